@@ -1,5 +1,6 @@
 /**
- * The load of api.ts, run in the network of a one-peer local cluster whose folder is the first argument. Prints Markdown rows.
+ * The load generator of api.ts. Runs in the network of a one-peer local cluster whose directory is the first argument. Prints
+ * Markdown rows.
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -38,7 +39,7 @@ const ms = (figure: number) => `${figure.toFixed(figure < 10 ? 2 : 0)} ms`;
 const latency = ({ p50, p99 }: Summary) => `p50 ${ms(p50)}, p99 ${ms(p99)}`;
 
 const tls = credentialsOf(lab.dir);
-// undici uses half as much processor time as Node's own client, and shares the machine with the daemon.
+// undici needs half the CPU time of Node's own client, which matters on a host shared with the daemon.
 const client = new Pool(url, { connect: tls, allowH2: false });
 const creator = await LeanClient.open(url, tls, 32);
 const headers = { 'content-type': 'application/json', accept: 'application/json' };
@@ -47,14 +48,14 @@ const send = async (method: 'GET' | 'POST' | 'PUT', path: string, object?: objec
   const answer = await body.text();
   if (statusCode >= 300) throw new Error(`${method} ${path} was answered ${statusCode}: ${answer}`);
 };
-// The windows of Go's client, which kubectl and operators use. With Node's smaller ones, a long list would wait again and again.
+// The window sizes of Go's client, as in kubectl and operators. Node's smaller ones would stall long lists.
 const sessions = [0, 1, 2, 3].map(() => http2.connect(url, { ...tls, settings: { initialWindowSize: 4 << 20 } }));
 for (const session of sessions) {
   session.setMaxListeners(0);
   session.once('connect', () => session.setLocalWindowSize(1 << 30));
 }
 
-/** Reads the whole answer and returns its length in bytes. */
+/** Reads the whole response and returns its length in bytes. */
 const read = (path: string, accept: string, take: (chunk: Buffer) => void = () => undefined) =>
   new Promise<number>((resolve, reject) => {
     const stream = (sessions[0] as http2.ClientHttp2Session).request({ ':path': path, accept });
@@ -84,7 +85,7 @@ await stalls.longest();
 const writtenBefore = writtenBytes(lab.dir);
 const one = await closedLoop(1, 3_000, createMap('one'));
 row('create of a 1 KiB ConfigMap, one client', latency(one));
-// The state follows the log after two seconds.
+// The state lags the log by two seconds.
 await wait(3_000);
 row('written to the disk for each of them', `${((writtenBytes(lab.dir) - writtenBefore) / one.count / 1e3).toFixed(1)} KB`);
 const get = () => send('GET', `${pathOf('configmaps')}/one-0`);
@@ -108,7 +109,7 @@ await Promise.all(
     const stream = (sessions[index % sessions.length] as http2.ClientHttp2Session).request({
       ':path': `/api/v1/namespaces/${namespace}/configmaps?watch=1&fieldSelector=metadata.name%3Dfan`,
     });
-    stream.on('error', () => undefined); // They end with the sessions.
+    stream.on('error', () => undefined); // The streams end with the sessions.
     stream.on('data', () => {
       if (--left === 0) arrived();
     });
@@ -168,7 +169,7 @@ function pathOf(resource: string, limit?: number): string {
   return `/api/v1/namespaces/${namespace}/${resource}${limit === undefined ? '' : `?limit=${limit}`}`;
 }
 
-/** Resolves when nothing was written for half a second: the scheduler handles pods long after they were created. */
+/** Resolves after half a second without writes: the scheduler handles pods long after their creation. */
 async function settled(): Promise<void> {
   let before: string | undefined;
   for (;;) {

@@ -1,9 +1,10 @@
 /**
- * `npm run bench -- api`: the Kubernetes API of one peer, through TLS, beside nothing else; then what the history of the state costs a create.
- * Prints Markdown rows. Clients run in the cluster's own network, as those on other machines would: the way from outside leads through another
- * process (src/cli/lab/balancer.ts).
- * `--tool FILE`: also runs that load tool (it must know `latency`, `throughput` and `watch` with `--kubeconfig`) and prints what
- * it says, for figures that were taken of other servers with the same tool. `--objects N` (50,000), `--pods N` (10,000), `--watchers N` (1,000).
+ * `npm run bench -- api`: one peer's Kubernetes API over TLS, in isolation; then the cost of the state history per create. Prints
+ * Markdown rows. Clients run in the cluster's network, as remote ones would: access from outside passes through another process
+ * (src/cli/lab/balancer.ts).
+ * `--tool FILE` also runs that load tool and prints its output, for comparison with other servers. It must support `latency`,
+ * `throughput` and `watch` with `--kubeconfig`.
+ * `--objects N` (50,000), `--pods N` (10,000), `--watchers N` (1,000).
  */
 import { spawnSync } from 'node:child_process';
 import { LabNetwork } from '../src/cli/lab/network.ts';

@@ -1,6 +1,6 @@
 /**
  * Measures a pod without an orchestrator. One shell mounts the overlay, creates the namespaces, sets up a veth pair with the same
- * batches of `ip`, and runs the same bundle with a runtime's `run`. The bundle is copied from a pod that runs here.
+ * `ip` batches, and calls a runtime's `run` on a bundle copied from a running pod.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,17 +9,17 @@ import { macOf } from '../src/agent/network/address.ts';
 import { parseAddress } from '../src/lib/addresses.ts';
 
 export interface BareOptions {
-  /** The folder for bundles and mounts. */
+  /** The directory for bundles and mounts. */
   dir: string;
-  /** The command that runs crun on this machine. */
+  /** The command that runs crun on this host. */
   crun: string;
   /** config.json of a pod's container. */
   template: string;
   /** The read-only layers of its image. */
   layers: string[];
-  /** The machine's network namespace, with the bridge kontiki0. */
+  /** The node's network namespace, with the bridge kontiki0. */
   netnsFile: string;
-  /** The first three numbers of the address range, and the first last number that no pod has. */
+  /** The first three octets of the pod CIDR, and the first free last octet. */
   prefix: string;
   firstFree: number;
 }
@@ -126,6 +126,6 @@ function quietly(command: string, ...args: string[]): void {
   try {
     execFileSync(command, args, { stdio: 'ignore' });
   } catch {
-    // The rest was never created. The end of the cluster shows what is left.
+    // The rest was never created. Cluster teardown reports leftovers.
   }
 }

@@ -1,7 +1,9 @@
 /**
- * Measures real local clusters. `placing`: one peer with simulated machines; how fast pods get their nodes, what the leader takes for it, and
- * how long a Deployment of 50 needs. `placing PODS/MACHINES …`: only these, see placing.ts. `peers`: three peers; memory, start, pods, writes, failover. Without an
- * argument both. Prints Markdown rows. Everything runs on one machine, including the clients, so compare ratios, not absolute times.
+ * Measures real local clusters. Prints Markdown rows. Everything shares one host, so compare ratios, not absolute times.
+ * `placing`: one peer with simulated nodes; scheduling throughput, its cost to the leader, and the time for a Deployment of 50.
+ * `placing PODS/MACHINES …`: only these rounds, see placing.ts.
+ * `peers`: three peers; memory, startup, pods, writes, failover.
+ * Without an argument, both.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -20,13 +22,13 @@ import { cpuNs, treeOf } from './process-usage.ts';
 
 const lab = new Lab();
 const value = 'x'.repeat(1024);
-/** V8 still compiles in the first minute what it finds to be used often. */
+/** V8 is still compiling hot code during the first minute. */
 const idle = { afterMs: 60_000, watchedMs: 30_000 };
 const row = (what: string, figure: string) => console.log(`| ${what} | ${figure} |`);
 const ms = (figure: number) => `${figure.toFixed(figure < 10 ? 2 : 0)} ms`;
 const summary = ({ p50, p99, ratePerSecond }: Summary) => `p50 ${ms(p50)}, p99 ${ms(p99)}, ${ratePerSecond.toFixed(0)}/s`;
 
-/** A process's memory in MB, as the kernel counts it: its own pages, and those of files that it shares with others. */
+/** A process's memory in MB: its private pages, and shared file pages. */
 function memoryMb(pid: number): { own: number; shared: number } {
   const text = readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8');
   const field = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1] ?? Number.NaN) / 1024;
@@ -43,13 +45,13 @@ function reportMemory(): void {
     const list = parts
       .map(({ name, own, shared }) => `${name} ${(own + shared).toFixed(0)} (${own.toFixed(0)} its own)`)
       .join(', ');
-    // The shared part is the program itself, which a machine has in memory once.
+    // The shared part is the binary, which a host holds in memory once.
     const once = parts.reduce((sum, part) => sum + part.own, 0) + Math.max(...parts.map((part) => part.shared));
     row(`idle memory of ${peer.name}, MB resident`, `${list}; all, shared pages counted once: ${once.toFixed(0)}`);
   }
 }
 
-/** The processor time of all processes of each machine, while nobody asks for anything. */
+/** The idle CPU time of all processes of each node. */
 async function reportIdleCpu(): Promise<void> {
   await delay(systemClock, idle.afterMs);
   const used = () => lab.state.peers.map((peer) => treeOf(pidOf(peer)!).reduce((sum, pid) => sum + cpuNs(pid), 0));
@@ -154,7 +156,7 @@ async function measureFailover(): Promise<void> {
   );
 }
 
-/** Pods by machines, one after the other on the same cluster. */
+/** Pods/nodes, run in order on the same cluster. */
 const allRounds = ['1000/100', '10000/100', '10000/100/waiting', '1000/1000', '10000/1000', '10000/1000/waiting'];
 
 async function measurePlacing(): Promise<void> {
@@ -171,7 +173,7 @@ async function measurePlacing(): Promise<void> {
   }
 }
 
-/** Real containers on the one machine. */
+/** Real containers on the single node. */
 async function measureDeployment(): Promise<void> {
   const client = lab.client();
   const labels = { app: 'fifty' };

@@ -1,4 +1,4 @@
-/** Three of our peers on loopback, each in its own process, with their data in the temporary folder. */
+/** Three Kontiki peers on loopback, one process each, with their data in the temporary directory. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ const clientPort = (index: number) => 23_911 + index;
 export class ConsensusCluster implements Contestant {
   readonly name = 'kontiki';
   readonly ports = [0, 1, 2].map(clientPort);
-  /** The call with which the log writes. */
+  /** The system call with which the log writes. */
   readonly syncedWrite = 'pwrite64';
   readonly #dir: string;
   readonly #options: PeerOptions[];
@@ -80,7 +80,7 @@ export class ConsensusCluster implements Contestant {
     rmSync(this.#dir, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  /** Asks the first peer, which is the founder. Retries while the newcomer is not ready. */
+  /** Sends the change to the first peer, which bootstrapped the cluster. Retries while the new member is not ready. */
   async #change(change: MembershipChange): Promise<void> {
     const founder = this.#peers[0] as ChildProcess;
     for (;;) {
@@ -94,7 +94,7 @@ export class ConsensusCluster implements Contestant {
   }
 }
 
-/** Codes of errors that are over when the newcomer has caught up. */
+/** Errors that clear once the new member has caught up. */
 const passing = ['LearnerBehind', 'NotReady', 'QuorumAtRisk'];
 
 interface PeerAnswer {

@@ -1,8 +1,7 @@
 /**
- * `npm run bench -- consensus`: three of our peers and three members of etcd, one after the other in the same run, on the same disk,
- * with the same client. Prints Markdown rows. Compare the ratios, not the times, because everything shares this machine.
- * `--rounds N` (2): figures are medians of this many rounds, with the contestants in turn; `--failovers N` (20); `--seconds N`
- * (2) of each load.
+ * `npm run bench -- consensus`: three Kontiki peers and three etcd members, in the same run, on the same disk, with the same
+ * client. Prints Markdown rows. Everything shares this host, so compare ratios, not times.
+ * `--rounds N` (2): figures are medians of this many alternating rounds; `--failovers N` (20); `--seconds N` (2) per load.
  */
 import { parseArgs } from 'node:util';
 import { ConsensusCluster } from './consensus-cluster.ts';
@@ -56,7 +55,7 @@ for (let round = 0; round < rounds; round++) {
 const figure = (value: number | undefined, digits = 2) =>
   value === undefined || Number.isNaN(value) ? 'not counted' : value >= 100 ? value.toFixed(0) : value.toFixed(digits);
 
-/** One row: each contestant's median over all rounds, and our median divided by etcd's. */
+/** One row: each contestant's median over all rounds, and Kontiki's median divided by etcd's. */
 function row(what: string, pick: (result: Results) => number | undefined): void {
   const ours = results.get('kontiki');
   const etcds = results.get('etcd');

@@ -1,4 +1,4 @@
-/** A cluster of three members on this machine that understands the messages of kv-wire.ts. */
+/** A local cluster of three members that speaks the messages of kv-wire.ts. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { delay, systemClock } from '../src/lib/clock.ts';
@@ -7,7 +7,7 @@ import { closedLoop, percentile, type Summary } from './measure.ts';
 
 export interface Contestant {
   readonly name: string;
-  /** The members' ports for requests. */
+  /** The members' client ports. */
   readonly ports: readonly number[];
   /** A system call that both writes and syncs, if the members use one. They must use it for nothing else. */
   readonly syncedWrite?: string;
@@ -33,15 +33,14 @@ export interface Figures {
 export const daemonFlags = ['--max-semi-space-size=4', '--heap-growing-percent=200', '--disable-warning=ExperimentalWarning'];
 
 /**
- * How long the load runs before it is measured. Daemons run for months, and V8 compiles functions after a number of calls, which
- * takes a single client longer than many.
+ * The warm-up before measuring. Daemons run for months, and V8 optimizes a function after a number of calls, which one client
+ * reaches later than many.
  */
 export const warmUpMs = (clients: number): number => (clients === 1 ? 30_000 : 10_000);
 const value = Buffer.alloc(1024, 'x');
-/** The run fails after this time. */
 const failoverMsMax = 30_000;
 
-/** Waits until all members name the same leader, and returns its index. */
+/** Waits until all members agree on a leader, and returns its index. */
 export async function leaderOf({ ports }: Contestant): Promise<number> {
   for (;;) {
     for (const [index, port] of ports.entries()) {
@@ -90,7 +89,7 @@ export async function loaded(contestant: Contestant, durationMs: number): Promis
   }
 }
 
-/** Measures from a put through one member to its event at another. */
+/** The latency from a put through one member to its event at another. */
 async function eventOfPut(watcher: KvClient, writer: KvClient): Promise<(number: number) => Promise<void>> {
   let arrived: () => void = () => undefined;
   await watcher.watch('/watched/', () => arrived());
@@ -102,7 +101,7 @@ async function eventOfPut(watcher: KvClient, writer: KvClient): Promise<(number:
   };
 }
 
-/** How many syncing system calls all members make for each write, counted by strace. Undefined where strace cannot attach. */
+/** Sync system calls per write over all members, counted by strace. Undefined if strace cannot attach. */
 export async function syncsPerWrite(contestant: Contestant, clientCount: number, writes: number): Promise<number | undefined> {
   const pids = contestant.ports.flatMap((_, index) => ['-p', String(contestant.pid(index))]);
   const calls = ['fdatasync', 'fsync', contestant.syncedWrite ?? []].flat();
@@ -137,7 +136,7 @@ async function until(condition: () => boolean): Promise<true | undefined> {
   return undefined;
 }
 
-/** Measures from kill -9 of the leader to the first put that another member confirms. A new put starts every 10 ms until then. */
+/** The time from kill -9 of the leader to the first put that another member acknowledges. A new put starts every 10 ms. */
 export async function failover(contestant: Contestant): Promise<number> {
   const leader = await leaderOf(contestant);
   const others = contestant.ports.filter((_, index) => index !== leader).map((port) => new KvClient(port));
@@ -164,7 +163,7 @@ export async function failover(contestant: Contestant): Promise<number> {
   return tookMs;
 }
 
-/** Waits until every member has confirmed a write, and gives the rest a moment to follow. */
+/** Waits until every member has acknowledged a write, and gives the rest a moment to catch up. */
 async function caughtUp(contestant: Contestant): Promise<void> {
   for (const port of contestant.ports) {
     for (let done = false; !done; ) {
@@ -172,7 +171,7 @@ async function caughtUp(contestant: Contestant): Promise<void> {
       const client = new KvClient(port);
       done = await client.put('/ready', value, AbortSignal.timeout(1_000)).then(
         () => true,
-        () => false, // Not yet.
+        () => false, // Not ready yet.
       );
       client.close();
       if (!done) await delay(systemClock, 20);

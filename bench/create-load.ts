@@ -1,7 +1,7 @@
 /**
- * Creates ConfigMaps of 1 KiB through the first machine of a local cluster, whose folder is the first argument and in whose network it runs.
- * Prints CreateFigures as JSON. With `--turn N`: only N creates by 32 clients, as one turn of several. With `--fill N`: fills the cluster up to
- * N of them in the end.
+ * Creates 1 KiB ConfigMaps through the first node of a local cluster. Runs in its network; its directory is the first argument.
+ * Prints CreateFigures as JSON.
+ * `--turn N`: only N creates by 32 clients, as one of several rounds. `--fill N`: finally fills the cluster to N of them.
  */
 import { parseArgs } from 'node:util';
 import { LabNetwork } from '../src/cli/lab/network.ts';
@@ -17,7 +17,7 @@ export interface CreateFigures {
   p99: number;
   /** Figures of 32 clients. */
   ratePerSecond: number;
-  /** Processor time of all daemons for one create. */
+  /** CPU time of all daemons per create. */
   processorUs: number;
 }
 
@@ -37,7 +37,7 @@ const create = async () => {
 };
 const usedNs = () => lab.peers.reduce((sum, peer) => sum + cpuNs(pidOf(peer) as number), 0);
 
-/** Creates by all clients: as many as `work` makes. */
+/** Measures the creates that `work` makes, over all clients. */
 async function measured(work: () => Promise<unknown>): Promise<Pick<CreateFigures, 'ratePerSecond' | 'processorUs'>> {
   const [createdBefore, usedBefore, startedMs] = [created, usedNs(), performance.now()];
   await work();

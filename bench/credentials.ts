@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-/** What its administrator shows to a local cluster's API, whose folder is `dir`. */
+/** The administrator's credentials for the local cluster in `dir`. */
 export function credentialsOf(dir: string): { ca: string; cert: string; key: string } {
   const text = readFileSync(`${dir}/kubeconfig`, 'utf8');
   const field = (name: string) => Buffer.from(new RegExp(`${name}: (\\S+)`).exec(text)?.[1] ?? '', 'base64').toString();

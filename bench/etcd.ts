@@ -1,6 +1,6 @@
 /**
- * Three members of etcd (installed by scripts/bench.sh) on loopback, with their data in the temporary folder. They run with
- * etcd's defaults, and TLS between members.
+ * Three etcd members (installed by scripts/bench.sh) on loopback, with their data in the temporary directory. They use etcd's
+ * defaults, and TLS between members.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

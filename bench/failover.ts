@@ -1,6 +1,7 @@
 /**
- * `bash scripts/bench.sh failover`: how long a pod with a mirrored volume is away when its machine is lost: cut off, with its daemon and agent
- * killed, or switched off. Each round has a new local cluster, in which each machine is lost once: one that is lost again soon is expected back.
+ * `bash scripts/bench.sh failover`: the downtime of a pod with a mirrored volume when its node is partitioned, has its daemon and
+ * agent killed, or is powered off. Each round uses a new local cluster and fails each node only once, since a node that soon
+ * fails again is expected to return.
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -28,7 +29,7 @@ const claimSpec = {
   accessModes: ['ReadWriteOnce'],
   resources: { requests: { storage: '80Mi' } },
 };
-/** It writes all the time, as a database does. */
+/** Writes continuously, like a database. */
 const templateOf = (app: string, volumes: object[] = []) => ({
   metadata: { labels: { app } },
   spec: {
@@ -69,7 +70,7 @@ interface Result extends Failover {
   kind: Kind;
 }
 
-/** Where the pods are, once all run and all volumes are on two machines. */
+/** The pods' locations, once all run and every volume has two replicas. */
 async function settled(lab: Lab): Promise<Map<Kind, LeavingPod>> {
   return lab.eventually('running pods with two copies each', async () => {
     const found = new Map<Kind, LeavingPod>();
@@ -88,7 +89,7 @@ async function settled(lab: Lab): Promise<Map<Kind, LeavingPod>> {
   });
 }
 
-/** Loses each machine with one of the pods once. */
+/** Fails each node that runs one of the pods once. */
 async function round(lab: Lab, first: number): Promise<Result[]> {
   const results: Result[] = [];
   const lost = new Set<string>();

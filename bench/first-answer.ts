@@ -1,6 +1,6 @@
 /**
- * Asks pods over HTTP until they answer, from inside a machine's network namespace. `ask(ip)` resolves with the wall time of the
- * answer. One process in the namespace makes all requests, so that no sample includes its start.
+ * Polls pods over HTTP from a node's network namespace. `ask(ip)` resolves with the wall time of the first response. One process
+ * makes all requests, so that no sample includes its startup.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { connect } from 'node:net';
@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 const port = 8080;
 const againMs = 2;
-/** An answer is noticed late by at most a quarter of the time that it took. */
+/** A response is detected late by at most a quarter of the elapsed time. */
 const againFactor = 1.25;
 const silenceMsMax = 1_000;
 const here = fileURLToPath(import.meta.url);
@@ -40,7 +40,7 @@ export class FirstAnswer {
   }
 }
 
-/** Retries quickly at first and more slowly later, because both sides share the processors. */
+/** Backs off, because client and server share the CPUs. */
 function ask(ip: string, waitMs = againMs): void {
   let answered = false;
   const socket = connect({ host: ip, port, timeout: silenceMsMax }, () => socket.write('GET / HTTP/1.0\r\n\r\n'));
@@ -50,7 +50,7 @@ function ask(ip: string, waitMs = againMs): void {
     socket.destroy();
   });
   socket.on('timeout', () => socket.destroy());
-  // 'close' follows, as it does when the server disconnects without an answer.
+  // 'close' follows, as it does when the server disconnects without a response.
   socket.on('error', () => {});
   socket.on('close', () => {
     if (!answered) setTimeout(() => ask(ip, waitMs * againFactor), waitMs);

@@ -1,4 +1,4 @@
-/** What runs on the simulated machines: Deployments with what they usually have around them. */
+/** The workloads of the simulated nodes: Deployments with their usual companion objects. */
 import type { Client } from '../src/machinery/client/client.ts';
 import {
   configMaps,
@@ -17,8 +17,8 @@ const nodeSelector = { simulated: 'yes' };
 const nameOf = (app: number) => `app-${app}`;
 
 /**
- * Each has a ConfigMap, a Secret, a disruption budget and a service, so every machine hears of its pods. The first service is balanced, and every fifth has an Ingress with a
- * certificate: these name all machines, and all machines read the certificates.
+ * Each app has a ConfigMap, a Secret, a disruption budget and a Service, so every node sees its pods. The first Service is a
+ * LoadBalancer, and every fifth has an Ingress with a certificate: these list all nodes, and all nodes read the certificates.
  */
 export async function prepareApp(client: Client, app: number): Promise<void> {
   const name = nameOf(app);
@@ -38,7 +38,7 @@ export async function prepareApp(client: Client, app: number): Promise<void> {
   await client.create(ingresses, { metadata, spec: routes }, { namespace });
 }
 
-/** Creates the Deployment on day 0, and gives it another image on later ones. */
+/** Creates the Deployment on day 0, and changes its image on later days. */
 export async function rollOut(client: Client, app: number, day: number): Promise<void> {
   const name = nameOf(app);
   const labels = { app: name };
@@ -64,7 +64,7 @@ export async function isRolledOut(client: Client, app: number): Promise<boolean>
   return status?.observedGeneration === metadata.generation && counts.every((count) => count === podsPerApp);
 }
 
-/** Returns a question: whether all machines run its pod. */
+/** Returns a check of whether all nodes run its pod. */
 export async function createDaemonSet(client: Client, nodes: number): Promise<() => Promise<boolean>> {
   const name = 'on-each';
   const labels = { app: name };

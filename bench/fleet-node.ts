@@ -1,6 +1,6 @@
 /**
- * A machine without processes that speaks to the others as a real worker does: it joins by a token, sends heartbeats, asks for its lease, follows
- * what an agent follows, and has pods (fleet-pods.ts). What each event holds is read only where the machine's answer depends on it.
+ * A simulated worker without processes that speaks the real protocol: it joins with a token, sends heartbeats, requests its
+ * lease, watches what an agent watches, and has pods (fleet-pods.ts). It parses an event only if its reaction depends on it.
  */
 import http from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -32,7 +32,7 @@ import { FleetPods } from './fleet-pods.ts';
 import { FleetReads } from './fleet-reads.ts';
 
 export interface FleetOptions {
-  /** Where these machines listen, each on a port of its own. */
+  /** Where these nodes listen, each on its own port. */
   address: string;
   /** host:port of a member, and the token for it. */
   join: string;
@@ -49,7 +49,10 @@ const summary: Summary = {
 };
 const allocatable = { cpu: '64', memory: '256Gi', 'ephemeral-storage': '1Ti', pods: '250' };
 const [routes, names] = [{ networkOnly: true }, { namesOnly: true }];
-/** What the agent, the service proxy and the name server of a machine follow when a policy of its pods names all namespaces, besides what fleet-pods.ts does. */
+/**
+ * What a node's agent, service proxy and DNS server watch when a policy of its pods selects all namespaces, in addition to
+ * fleet-pods.ts.
+ */
 const followed = [
   ...[r.nodes, r.nodes, r.services, r.endpointSlices, r.pods].map((resource) => [resource, routes]),
   ...[r.services, r.endpointSlices].map((resource) => [resource, names]),
@@ -60,11 +63,11 @@ const followed = [
 export const isReady = ({ status }: Node) =>
   status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
 
-/** Node.js calls these on whatever an agent opens. */
+/** Node.js calls these on every socket that an HTTP agent opens. */
 const nothing = () => undefined;
 const onlyOfSockets = { setTimeout: nothing, setNoDelay: nothing, setKeepAlive: nothing, ref: nothing, unref: nothing };
 
-/** Connects to the API by streams to the member that serves this machine. */
+/** Connects to the API over streams to the member that serves this node. */
 class Streams extends http.Agent {
   readonly #open: () => Promise<Duplex>;
 
@@ -106,11 +109,11 @@ export class FleetNode {
     this.name = name;
   }
 
-  /** Resolves when the machine is a member and its Node is registered. */
+  /** Resolves when the node is a member and its Node is registered. */
   async join({ address, join, token }: FleetOptions): Promise<void> {
     const logger = this.#logger;
     const { signal } = this.#stopping;
-    // Each machine has a grid of its own for its timers, as a daemon has.
+    // Each node aligns its timers to its own grid, like a daemon.
     const clock = daemonClock(this.#number);
     const { id, privateKey } = await generateIdentity();
     this.id = id;
@@ -178,15 +181,12 @@ export class FleetNode {
     return Number(this.name.replace(/.*-/, ''));
   }
 
-  /**
-   * An address in the local cluster's network, where nobody answers at it. Lists of addresses grow with the machines only if each has another
-   * one.
-   */
+  /** An unused address in the local cluster's network. Address lists grow with the nodes only if each has its own. */
   get #ownAddress(): string {
     return `10.77.${32 + (this.#number >> 7)}.${1 + (this.#number & 127)}`;
   }
 
-  /** Stops it as if its plug were pulled: nobody is told. */
+  /** Stops the node like a power failure, without notifying anyone. */
   async stop(): Promise<void> {
     this.#stopping.abort(new Error('the machine stops'));
     for (const stop of this.#stops.toReversed()) await stop();
@@ -199,7 +199,7 @@ export class FleetNode {
       'kubernetes.io/arch': 'amd64',
       simulated: 'yes',
     };
-    // The pod network of a cluster for tests has room for 64 machines.
+    // A test cluster's pod CIDR fits only 64 nodes.
     const number = this.#number;
     const podCIDR = `100.${64 + (number >> 8)}.${number & 255}.0/24`;
     const node = { metadata: { name: this.name, labels }, spec: { podCIDR, podCIDRs: [podCIDR] } } as Partial<Node> as Node;
@@ -215,7 +215,7 @@ export class FleetNode {
     await client.patch(r.nodes, this.name, 'strategic', { status }, { subresource: 'status' });
   }
 
-  /** Tries until it succeeds, or the machine stops. */
+  /** Retries until it succeeds or the node stops. */
   async #insist(attempt: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     for (let done = false; !done && !signal.aborted; ) {
@@ -229,13 +229,13 @@ export class FleetNode {
     }
   }
 
-  /** Does it again when it ends, until the machine stops. */
+  /** Restarts `once` whenever it ends, until the node stops. */
   #follow(once: () => Promise<void>): void {
     const forever = () => once().then(() => Promise.reject(new Error('it has ended')));
     void this.#insist(forever);
   }
 
-  /** A machine that was called dead says that it is ready, as soon as it sees that. */
+  /** A node that was declared dead reports Ready as soon as it notices. */
   async #keepNode(client: HttpClient, reads: FleetReads): Promise<void> {
     const own = { fieldSelector: `metadata.name=${this.name}`, allowWatchBookmarks: true, signal: this.#stopping.signal };
     for await (const { type, object } of reads.watch(r.nodes, own)) {

@@ -1,6 +1,6 @@
 /**
- * A part of the simulated machines of fleet.ts, in a process of its own: FIRST LAST ADDRESS JOIN TOKEN. Prints a line when all have joined. A line
- * with a name on its standard input stops that machine, and the end of that input ends the process.
+ * One process with a subset of fleet.ts' simulated nodes: FIRST LAST ADDRESS JOIN TOKEN. Prints a line when all have joined. A
+ * name on standard input stops that node, and EOF ends the process.
  */
 import { existsSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -9,13 +9,13 @@ import { FleetNode } from './fleet-node.ts';
 
 const [first, last, address = '', join = '', token = ''] = process.argv.slice(2);
 const nodes = new Map<string, FleetNode>();
-/** The number of machines that join at the same time. */
+/** The number of concurrent joins. */
 const atOnce = 2;
-/** Real machines have processors of their own. Here one that joins must not keep the others from sending their heartbeats. */
+/** Real nodes have their own CPUs. Here a joining node must not delay the others' heartbeats. */
 const lateMsMax = 50;
 const sessionNice = '/proc/self/autogroup';
 
-// Real machines are not late because the voters are busy. Linux shares the processor between sessions, and this process has its own.
+// Busy voters do not delay real nodes. Linux divides the CPU between sessions, and this process has its own.
 if (existsSync(sessionNice)) writeFileSync(sessionNice, '-12');
 
 let next = Number(first);
@@ -29,7 +29,7 @@ async function joinSome(): Promise<void> {
     console.log(name);
   }
 }
-/** How late a timer comes: so much work is waiting. */
+/** The event loop's lag. */
 async function lateMs(): Promise<number> {
   const afterMs = 200;
   const beganMs = performance.now();
@@ -37,7 +37,7 @@ async function lateMs(): Promise<number> {
   return performance.now() - beganMs - afterMs;
 }
 
-/** Whoever reads the figures must know when machines were called dead because this process stood still. */
+/** Reports stalls of this process, since they get nodes declared dead and so distort the figures. */
 async function tellStandstills(): Promise<void> {
   for (;;) {
     const ms = await lateMs();

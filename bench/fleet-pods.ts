@@ -1,4 +1,4 @@
-/** The pods of a simulated machine. They have no processes, but each makes the requests that an agent makes for it. */
+/** The pods of a simulated node. They have no processes, but cause the requests that an agent makes for them. */
 
 import { Objects, type ObjectsOptions, type PodObjects } from '../src/agent/pod-facts/objects.ts';
 import { Semaphore } from '../src/lib/semaphore.ts';
@@ -17,11 +17,11 @@ export interface FleetPodsOptions extends ObjectsOptions {
   writes: Client;
   nodeName: string;
   address: string;
-  /** Tries until it succeeds, or the machine stops. */
+  /** Retries until it succeeds or the node stops. */
   insist(attempt: () => Promise<void>): Promise<void>;
 }
 
-/** The slots are for all machines of a process. Real ones have processors of their own; here pods must not keep the heartbeats from being sent. */
+/** Shared by all nodes of a process. Real nodes have their own CPUs; here pods must not delay heartbeats. */
 const slots = new Semaphore(16);
 
 const digest = (uid = '') => uid.replaceAll('-', '').repeat(2);
@@ -56,10 +56,10 @@ export class FleetPods {
       } else if (deletionTimestamp) {
         if (!previous?.metadata.deletionTimestamp) inTurn(() => this.#stop(pod));
       } else if (type === 'added') whileWanted(() => this.#run(pod));
-      // The cluster says so of the pods of a machine that it has called dead.
+      // The cluster sets this on the pods of a node that it has declared dead.
       else if (conditionOf(pod, 'Ready')?.status === 'False') whileWanted(() => this.#report(pod, true, {}));
     });
-    // Every machine serves every Ingress, and needs its certificate.
+    // Every node serves every Ingress, and needs its certificate.
     const served = new Informer({ ...this.#options, resource: ingresses, networkOnly: true });
     served.onChange(({ type, object: { metadata, spec } }) => {
       const names = type === 'added' ? (spec?.tls ?? []).flatMap(({ secretName }) => secretName ?? []) : [];

@@ -1,4 +1,4 @@
-/** The lists and watches of a simulated machine. As those of a worker, they share one connection. */
+/** The lists and watches of a simulated node. Like a worker's, they share one connection. */
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import type { ResponseStream, SharedConnection } from '../src/api/relay/shared-connection.ts';
@@ -36,7 +36,7 @@ export class FleetReads {
       pathOf(resource, options.namespace) + queryText(watchQuery(resource, options)),
       options.signal,
     );
-    // It also passes on errors that come when nobody reads any more, which would end the process.
+    // It also forwards errors after the reader has gone, which would crash the process.
     const lines = createInterface({ input: answer }).on('error', () => undefined);
     try {
       for await (const line of lines) {
@@ -52,8 +52,8 @@ export class FleetReads {
   }
 
   /**
-   * Returns what follows a resource until its watch ends, and goes on from there when called again. It parses nothing, which would take a thousand
-   * machines more time than the computer has.
+   * Returns a function that watches a resource until the watch ends, and resumes when called again. It parses nothing: one host
+   * cannot do that for a thousand nodes.
    */
   skimmer(resource: Resource, options: ListOptions): () => Promise<void> {
     const path = pathOf(resource, undefined);

@@ -1,6 +1,6 @@
 /**
- * A cluster of real voters and many simulated machines that speak the real protocol (fleet-node.ts), and what the leader takes for them:
- * MACHINES PODS DAYS VOTERS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
+ * Measures the leader's cost for many simulated nodes that speak the real protocol (fleet-node.ts) to real voters: MACHINES PODS
+ * DAYS VOTERS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -23,10 +23,10 @@ import { cpuMs, memoryMb, sentMb } from './process-usage.ts';
 
 const nodeCount = Number(process.argv[2] ?? 1000);
 const podCount = Number(process.argv[3] ?? 10 * nodeCount);
-/** All Deployments roll once on each day. The days follow each other without a pause. */
+/** Every Deployment rolls once per day. Days run back to back. */
 const days = Number(process.argv[4] ?? 0);
 const voters = Number(process.argv[5] ?? 1);
-/** A process with more stands still for seconds when it collects garbage. */
+/** With more nodes, a process pauses for seconds during garbage collection. */
 const perProcess = 125;
 const apps = Math.ceil(podCount / podsPerApp);
 const rolloutsAtOnce = 5;
@@ -42,7 +42,7 @@ let leader = 1;
 const peer = () => lab.state.peers[leader - 1] as LabPeer;
 const pid = () => pidOf(peer()) as number;
 
-/** Starts the processes with the machines. Resolves when all have joined. */
+/** Starts the processes with the nodes. Resolves when all have joined. */
 async function startFleet(token: string): Promise<ChildProcess[]> {
   const net = new LabNetwork(lab.state.id);
   const join = `${net.peer(1).address}:${peerPort}`;
@@ -54,7 +54,7 @@ async function startFleet(token: string): Promise<ChildProcess[]> {
     const command = [`--net=${net.bridgeFile}`, process.execPath, ...process.execArgv, part];
     const child = spawn('nsenter', [...command, String(first), String(last), bridgeAddress, join, token], {
       stdio: ['pipe', 'pipe', 'inherit'],
-      // Linux shares the processor between sessions. In that of the client, machines would be late whenever it is busy.
+      // Linux divides the CPU between sessions. In the client's session, nodes would lag whenever the client is busy.
       detached: true,
     });
     parts.push(child);
@@ -78,7 +78,7 @@ async function usage(what: string): Promise<void> {
   row(`${what}: memory, now / the most so far`, `${memoryMb(pid()).toFixed(0)} / ${memoryMb(pid(), 'most').toFixed(0)} MB`);
 }
 
-/** The times of a client's creates, until the signal is aborted. */
+/** The latencies of a client's creates, until the signal is aborted. */
 async function probe(client: Client, signal: AbortSignal): Promise<number[]> {
   const samples: number[] = [];
   while (!signal.aborted) {
@@ -124,7 +124,7 @@ async function runPods(client: Client, day: number): Promise<void> {
   await usage(what);
 }
 
-/** Kills the leader. A lone voter is started again at once, one of several when another has rolled out a further Deployment. */
+/** Kills the leader. A single voter restarts at once; one of several after the new leader has rolled out another Deployment. */
 async function loseLeader(): Promise<void> {
   const lost = leader;
   const client = lab.client((lost % voters) + 1);

@@ -1,7 +1,8 @@
 /**
- * The load of greedy.ts, run in the network of a one-peer local cluster whose folder is the first argument. The operator is a service
- * account with `--clients N` connections (200) in a thread of its own, and `--objects N` ConfigMaps (3,000); each load lasts `--seconds N`
- * (10). Besides the time, which other processes lengthen, it tells how long the daemon's main thread has worked until the answer came.
+ * The load generator of greedy.ts. Runs in the network of a one-peer local cluster whose directory is the first argument. The
+ * operator is a service account in its own thread, with `--clients N` connections (200) and `--objects N` ConfigMaps (3,000);
+ * each load lasts `--seconds N` (10). Besides the latency, which other processes inflate, it reports the CPU time of the daemon's
+ * main thread until the response.
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -24,21 +25,21 @@ interface Flood {
 }
 
 const maps = '/api/v1/namespaces/default/configmaps';
-/** What `kubectl get configmaps -n kube-system` asks for. */
+/** The request of `kubectl get configmaps -n kube-system`. */
 const kubectlGet = '/api/v1/namespaces/kube-system/configmaps?limit=500';
 const asTable = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io,application/json' };
 const merge = { 'content-type': 'application/merge-patch+json' };
 type Send = ReturnType<typeof sender>['send'];
 const loads = {
   'lists everything': (send: Send) => send('GET', maps),
-  // Small answers for much work, so that the operator itself is not busy with them.
+  // Expensive requests with small responses, so that the operator itself is not the bottleneck.
   'searches by label': (send: Send) => send('GET', `${maps}?labelSelector=app%3Dnone`),
   'reads single objects': (send: Send) => send('GET', `${maps}/map-1`),
   'changes objects': (send: Send, number: number, objects: number) =>
     send('PATCH', `${maps}/map-${number % objects}`, { data: { number: String(number) } }, merge),
 };
 
-/** Sends requests with these headers; returns the code of the answer, which it reads whole. */
+/** Sends requests with these headers; reads each response fully and returns its status code. */
 function sender(
   { url, connect }: Pick<Flood, 'url' | 'connect'>,
   connections: number,
@@ -58,7 +59,7 @@ function sender(
 if (isMainThread) await main();
 else parentPort?.postMessage(await flood(workerData as Flood));
 
-/** What the operator does. */
+/** The operator's load. */
 async function flood({ load, clients, objects, seconds, ...server }: Flood): Promise<{ answers: number; refused: number }> {
   const operator = sender(server, clients, {
     'impersonate-user': 'system:serviceaccount:default:operator',
@@ -71,7 +72,7 @@ async function flood({ load, clients, objects, seconds, ...server }: Flood): Pro
     if (code !== 429) answers++;
     else {
       refused++;
-      // As Retry-After tells it.
+      // As Retry-After requests.
       await wait(1_000);
     }
   });

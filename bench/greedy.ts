@@ -1,7 +1,7 @@
 /**
- * `bash scripts/bench.sh greedy`: how long a person's requests take while an operator asks for everything again and again, of the releases
- * and of today's program. Prints Markdown rows. As for api.ts, the clients run in the network of a local cluster, here of one peer.
- * Options: see greedy-load.ts.
+ * `bash scripts/bench.sh greedy`: a user's request latency while an operator floods the API, for the releases and the current
+ * build. Prints Markdown rows. As in api.ts, clients run in the network of a local cluster, here of one peer. Options: see
+ * greedy-load.ts.
  */
 import { spawnSync } from 'node:child_process';
 import { LabNetwork } from '../src/cli/lab/network.ts';

@@ -1,6 +1,6 @@
 /**
- * `bash scripts/bench.sh growth [COUNT] [CASE…]`: whether one more Job, route or namespace costs a machine more when it has thousands already.
- * Prints a Markdown row for each case. The pods are on simulated machines, and say that they run as soon as they are bound.
+ * `bash scripts/bench.sh growth [COUNT] [CASE…]`: whether one more Job, route or namespace costs a node more when it already has
+ * thousands. Prints a Markdown row per case. Pods are on simulated nodes, and report Running as soon as they are bound.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { pidOf } from '../src/cli/lab-state/state.ts';
@@ -16,16 +16,16 @@ import { SimulatedNodes } from './simulated-nodes.ts';
 
 const total = Number(process.argv[2] ?? 2_000);
 const chosen = process.argv.length > 3 ? process.argv.slice(3) : Object.keys(cases);
-/** The number that are there before the first measurement, so that V8 has compiled the way. */
+/** The count before the first measurement, so that V8 has compiled the code path. */
 const few = 100;
-/** The number that are added in each measurement, one after the other. */
+/** The count added sequentially in each measurement. */
 const sample = 40;
 const pauseMs = 50;
 const atOnce = 8;
-/** Autoscalers look every 15 s. */
+/** Autoscalers sync every 15 s. */
 const restMs = 15_000;
 
-/** Does for each pod what its machine would, until the signal is aborted. A pod that is not restarted succeeds at once. */
+/** Acts as the node of each pod, until the signal is aborted. A pod that is never restarted succeeds at once. */
 async function playNodes(client: Client, signal: AbortSignal): Promise<void> {
   let count = 0;
   const play = async ({ metadata: { name, namespace = '', deletionTimestamp }, spec, status }: Pod) => {
@@ -42,7 +42,7 @@ async function playNodes(client: Client, signal: AbortSignal): Promise<void> {
   }
 }
 
-/** Milliseconds of the main thread, of the control loops, and of the agent with its programs. */
+/** CPU milliseconds of the main thread, of the controllers, and of the agent with its child processes. */
 async function usedBy(daemon: number, work: () => Promise<unknown>): Promise<number[]> {
   const now = () => {
     const threads = cpuMs(daemon, ['control-loops']);
@@ -54,13 +54,13 @@ async function usedBy(daemon: number, work: () => Promise<unknown>): Promise<num
   return now().map((ms, index) => ms - before[index]!);
 }
 
-/** Resolves when the machine has done what the changes have left to do, or after so many seconds. */
+/** Resolves when the node has processed its backlog, or after `secondsMax`. */
 async function calm(daemon: number, secondsMax = 30): Promise<void> {
   const lookMs = 1_000;
   for (let look = 0; look < secondsMax; look++) if (Math.max(...(await usedBy(daemon, () => wait(lookMs)))) < lookMs / 5) return;
 }
 
-/** Resolves when all pods run that can. */
+/** Resolves when every pod that can run does. */
 async function started(client: Client): Promise<void> {
   const pending = async () => (await client.list(pods, { fieldSelector: 'status.phase=Pending' })).items.length;
   for (let before = -1, now = await pending(); now !== before && now > 0; [before, now] = [now, await pending()])

@@ -1,6 +1,6 @@
 /**
- * What the history of the state costs a create. A daemon's figures differ by more from start to start, so the history is measured with a store
- * alone, in turns with one that has none, and compared with what a whole create costs a daemon.
+ * The cost of the state history per create. A daemon's figures vary by more than that between starts, so a bare store is measured
+ * alternately with and without history, and the difference is compared with a daemon's cost per create.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -25,7 +25,7 @@ async function ofDaemon(): Promise<number> {
   const lab = new Lab();
   await lab.up(1);
   try {
-    // The first turn is for V8.
+    // The first round warms up V8.
     const [, ...figures] = Array.from({ length: turns + 1 }, () => measureCreates(lab, '--turn', String(createsInTurn)));
     return mean(figures.map(({ processorUs }) => processorUs));
   } finally {

@@ -1,6 +1,6 @@
 /**
- * Applies the creates of ConfigMaps of 1 KiB to a store in memory, like a daemon: the first argument is a folder for the history of its state,
- * or empty for none. Prints the processor time of a create in µs, of all threads.
+ * Applies creates of 1 KiB ConfigMaps to an in-memory store, like a daemon. The first argument is a directory for the state
+ * history, or empty for none. Prints the CPU time per create in µs, over all threads.
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -9,9 +9,9 @@ import { DiskDirectory } from '../src/history/linux/directory.ts';
 import { Recorder } from '../src/history/recorder.ts';
 import { encodeTransaction, originCondition, Store } from '../src/store/index.ts';
 
-/** The first half is for V8. With fewer, one garbage collection more or less would decide. */
+/** The first half warms up V8. With fewer creates, a single garbage collection would dominate. */
 const creates = 160_000;
-/** Writes that come while a machine's thread is busy with others. */
+/** The writes that arrive while a node's thread is busy with others. */
 const together = 8;
 
 const dir = process.argv[2];

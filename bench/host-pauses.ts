@@ -1,6 +1,6 @@
 /**
- * Detects when the whole machine stood still, as guests of a busy host do. This process wakes up every millisecond with the
- * highest priority, and prints from when to when it could not, in milliseconds since 1970.
+ * Detects pauses of the whole machine, as guests of a busy hypervisor have. Wakes every millisecond at the highest priority, and
+ * prints the start and end of each gap in Unix milliseconds.
  */
 import { setPriority } from 'node:os';
 

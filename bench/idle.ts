@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- idle [--rounds N] [--release NAME]`: the CPU time and memory of an idle node in a cluster of three, by process. A release
- * and the current build take turns. Prints Markdown rows.
+ * `npm run bench -- idle [--rounds N] [--release NAME]`: the CPU time and memory of an idle node in a cluster of three, by
+ * process. Alternates between a release and the current build. Prints Markdown rows.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -23,9 +23,9 @@ const parts = ['daemon', 'agent', 'dns', 'other'] as const;
 
 interface Usage {
   part: (typeof parts)[number];
-  /** With that of its children that have exited. */
+  /** Includes children that have exited. */
   cpuMs: number;
-  /** Anonymous PSS. Pages of files are left out: the nodes of a local cluster share them, and the kernel drops them at will. */
+  /** Anonymous PSS. File pages are excluded: local nodes share them, and the kernel drops them at will. */
   memoryMb: number;
 }
 
@@ -61,7 +61,7 @@ async function usages(lab: Lab): Promise<Usage[]> {
   return [...all].flatMap((pid) => unlessGone(() => [usageOf(pid)]));
 }
 
-/** The mean of the nodes: in all, then for each part. */
+/** The mean over the nodes: in total, then for each part. */
 function cells(figure: (includes: (usage: Usage) => boolean) => number): string[] {
   const each = parts.map((part) => (figure((usage) => usage.part === part) / nodes).toFixed(1));
   return [(figure(() => true) / nodes).toFixed(1), each.join(' / ')];

@@ -1,6 +1,6 @@
 /**
- * Asks through an Ingress until its standard input ends, by HTTP/1.1, HTTP/2, WebSocket and new TLS connections. Then it prints how many
- * answers of each kind there were, and what went wrong when. Arguments: the machine's address, a file with the authority of certificates.
+ * Sends requests through an Ingress over HTTP/1.1, HTTP/2, WebSocket and new TLS connections until standard input closes. Then
+ * prints the response counts by kind, and the failures with their times. Arguments: the node's address, a CA file.
  */
 import { readFileSync } from 'node:fs';
 import http from 'node:http';
@@ -13,7 +13,7 @@ export interface LoadReport {
   counts: Record<string, number>;
   /** Wall times in milliseconds. */
   failures: { what: string; begunMs: number; endedMs: number }[];
-  /** How many different certificates were shown. */
+  /** The number of distinct certificates seen. */
   certificates: number;
 }
 
@@ -50,7 +50,7 @@ function ask(method: 'GET' | 'POST'): Promise<void> {
   });
 }
 
-/** Shakes hands anew each time, and trusts the authority alone. */
+/** Makes a full handshake each time, and trusts only the CA. */
 function askSecurely(): Promise<void> {
   const begunMs = Date.now();
   return new Promise((resolve) => {
@@ -65,7 +65,7 @@ function askSecurely(): Promise<void> {
   });
 }
 
-/** Servers end a session in peace when they read their configuration anew; its requests go on, and the next ones need another. */
+/** Servers close a session gracefully on reload: its requests complete, and later ones need a new session. */
 let session: http2.ClientHttp2Session | undefined;
 function askByHttp2(): Promise<void> {
   const begunMs = Date.now();
@@ -92,7 +92,7 @@ function askByHttp2(): Promise<void> {
 const hello = `GET / HTTP/1.1\r\nHost: ${host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: a2V5IG9mIDE2IGJ5dGVzLg==\r\n\r\n`;
 const silenceMsMax = 10_000;
 
-/** Sends a word each 50 ms. The pod's end also ends the connection, and the next one must come about at once. */
+/** Sends a message every 50 ms. The connection ends with its pod, and the next must be established at once. */
 function talk(): Promise<void> {
   const begunMs = Date.now();
   return new Promise((resolve) => {
@@ -105,7 +105,7 @@ function talk(): Promise<void> {
         if (!timer) count('WebSocket refused', begunMs);
         resolve();
       });
-    // A client of a machine that has died hears nothing more, and tries again.
+    // A client of a dead node receives nothing more, and retries.
     socket.setTimeout(silenceMsMax, () => socket.destroy());
     socket.write(hello);
     socket.on('data', (data) => {
@@ -119,7 +119,7 @@ function talk(): Promise<void> {
   });
 }
 
-/** The clients would keep all processors busy without a pause, and they share those with the machines. */
+/** Without a pause the clients would saturate the CPUs that they share with the nodes. */
 const pauseMs = 10;
 
 async function forever(step: () => Promise<void>): Promise<void> {

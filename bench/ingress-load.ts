@@ -1,9 +1,9 @@
 /**
- * `npm run bench -- ingress-load`: requests by HTTP/1.1, HTTP/2, WebSocket and TLS through an Ingress, while its Deployment rolls and scales, pods
- * are deleted and crash, the certificate changes, and machines are drained and cut off. Prints each kind of answer, and ends with 1 when a
- * client saw an error or a body arrived twice. Excused is what changes something and was under way at a pod that crashed or whose machine
- * was cut off, since it must not be sent twice; and a request that a machine took just before it was cut off and never answered (504).
- * `--minutes N` (3).
+ * `npm run bench -- ingress-load`: HTTP/1.1, HTTP/2, WebSocket and TLS requests through an Ingress, while its Deployment rolls
+ * and scales, pods are deleted and crash, the certificate changes, and nodes are drained and partitioned. Prints each kind of
+ * response, and exits with 1 if a client saw an error or a body arrived twice. `--minutes N` (3).
+ * Two failures are tolerated: a mutating request in flight at a pod that crashed or whose node was partitioned, since it must not
+ * be retried; and a request that a node accepted just before its partition and never answered (504).
  */
 import { spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
@@ -23,7 +23,10 @@ const { values } = parseArgs({ options: { minutes: { type: 'string', default: '3
 const minutes = Number(values.minutes);
 if (!(minutes > 0 && minutes <= 60)) throw new Error('--minutes must be a number up to 60');
 
-/** Notes the name of each body that arrives. When it is told to end, it takes no more connections and answers what it has. SIGUSR2 crashes it. */
+/**
+ * Records the name of each body received. When asked to stop, it accepts no more connections and finishes its requests. SIGUSR2
+ * crashes it.
+ */
 const serverProgram = `
 const http = require('node:http'), fs = require('node:fs'), crypto = require('node:crypto');
 const server = http.createServer((request, response) => {
@@ -43,7 +46,7 @@ server.listen(8080);`;
 
 const ca = await testCa();
 const lab = new Lab();
-/** When pods ended without a word. */
+/** When pods ended abruptly. */
 const losses: { of: 'pod' | 'machine'; atMs: number; untilMs: number }[] = [];
 await lab.up(3);
 let failed = false;
@@ -84,7 +87,7 @@ async function run(): Promise<boolean> {
   for (const [what, count] of Object.entries(report.counts).sort()) console.log(`| ${what} | ${count} |`);
   console.log(`| certificates | ${report.certificates} |`);
   console.log(`| bodies that arrived twice | ${twice} |`);
-  // The pods answer at once, so only one that has fallen silent lets haproxy wait until it says 504.
+  // Pods respond at once, so only a silent one makes haproxy time out with 504.
   const isExcused = ({ what, begunMs, endedMs }: LoadReport['failures'][number]) =>
     losses.some(
       ({ of, atMs, untilMs }) =>
@@ -115,7 +118,7 @@ async function inside(netnsFile: string, command: string[]): Promise<string> {
   return readAll(spawn('nsenter', [`--net=${netnsFile}`, ...command], { stdio: ['ignore', 'pipe', 'ignore'] }).stdout);
 }
 
-/** Disturbs the pods in every way in turn until `untilMs`. */
+/** Cycles through all pod disruptions until `untilMs`. */
 async function disturb(untilMs: number): Promise<{ name: string; atMs: number }[]> {
   const steps: [name: string, run: () => Promise<unknown>][] = [
     ['rollouts', () => lab.ok(['rollout', 'restart', 'deployment/load'])],
@@ -145,7 +148,7 @@ async function crash(): Promise<void> {
   losses.push({ of: 'pod', atMs, untilMs: Date.now() });
 }
 
-/** Cuts a machine off until the others have replaced its pods. */
+/** Partitions a node until the others have replaced its pods. */
 async function cutOff(): Promise<void> {
   const atMs = Date.now();
   await lab.kontiki('dev', 'cut', '3');
@@ -156,7 +159,7 @@ async function cutOff(): Promise<void> {
   await lab.ok(['wait', 'node/peer-3', '--for=condition=Ready', '--timeout=60s']);
 }
 
-/** The name of one of the pods that serve. */
+/** The name of a serving pod. */
 async function aPod(): Promise<string> {
   const { items } = JSON.parse(await lab.ok(['get', 'pods', '-l', 'app=load', '-o', 'json'])) as { items: Pod[] };
   const serves = ({ metadata, status }: Pod) =>
@@ -164,7 +167,7 @@ async function aPod(): Promise<string> {
   return items.find(serves)!.metadata.name!;
 }
 
-/** The pods run the machine's own Node.js. */
+/** The pods run the host's Node.js. */
 function objects(bodies: string): object[] {
   const labels = { app: 'load' };
   const container = {
@@ -187,7 +190,7 @@ function objects(bodies: string): object[] {
       ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'load' } },
       spec: { replicas: 3, selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
     },
-    // Without it, draining a machine may end the last ready pod.
+    // Without it, a drain may stop the last ready pod.
     {
       ...{ apiVersion: 'policy/v1', kind: 'PodDisruptionBudget', metadata: { name: 'load' } },
       spec: { selector: { matchLabels: labels }, maxUnavailable: 1 },

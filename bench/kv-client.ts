@@ -31,7 +31,7 @@ export class KvClient {
     return found && read(found.bytes, fields.keyValue.value)?.bytes;
   }
 
-  /** Whether the member says that it leads. */
+  /** Whether the member reports itself as leader. */
   async leads(): Promise<boolean> {
     const answer = await this.#call(paths.status, Buffer.alloc(0), AbortSignal.timeout(1_000));
     const header = read(answer, fields.statusResponse.header);
@@ -39,7 +39,7 @@ export class KvClient {
     return own !== undefined && read(answer, fields.statusResponse.leader)?.number === own;
   }
 
-  /** Calls `onEvents` for each answer with events, until `close`. Resolves when the watch is active. */
+  /** Calls `onEvents` for each response with events, until `close`. Resolves when the watch is active. */
   async watch(prefix: string, onEvents: () => void): Promise<void> {
     const stream = this.#session.request(headersOf(paths.watch));
     const unframer = new Unframer();

@@ -1,7 +1,4 @@
-/**
- * Creates objects for half of the processor time that undici takes, which counts where the clients share the processors with what they
- * measure.
- */
+/** Creates objects with half of undici's CPU time, which matters when clients share the CPUs with the server. */
 import { once } from 'node:events';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { assert } from '../src/lib/assert.ts';
@@ -9,7 +6,7 @@ import { type Deferred, deferred } from '../src/lib/deferred.ts';
 
 const headEnd = '\r\n\r\n';
 
-/** Connections, each for one request at a time. */
+/** A pool of connections, each with one request at a time. */
 export class LeanClient {
   readonly #all: readonly Connection[];
   readonly #free: Connection[];

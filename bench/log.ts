@@ -1,7 +1,6 @@
 /**
- * `node_modules/.bin/node bench/log.ts [--seconds N]`: writes durable batches to the log, one after the other, and the same bytes
- * in synced batches to LevelDB, in turns. Prints Markdown rows. Processor time is that of the whole process, and bytes are those of
- * the disk, whoever writes to it.
+ * `node_modules/.bin/node bench/log.ts [--seconds N]`: alternately writes sequential durable batches to the log, and the same
+ * bytes in synced batches to LevelDB. Prints Markdown rows. CPU time is for the whole process, and bytes are for the whole disk.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -58,7 +57,7 @@ interface Tally {
   diskBytes: number;
 }
 
-/** Measures in short turns, so that other load on the machine affects both equally. */
+/** Alternates in short slices, so that other load on the host affects both equally. */
 async function measured(count: number): Promise<Tally[]> {
   const tallies = [toLog, toLevel].map((write): Tally => ({ write, samplesMs: [], cpuMs: 0, diskBytes: 0 }));
   const endMs = performance.now() + durationMs;

@@ -39,7 +39,7 @@ export async function closedLoop(
   };
 }
 
-/** Calls `operation` `count` times, by so many clients at once. */
+/** Calls `operation` `count` times, from `clients` concurrent loops. */
 export async function filled(clients: number, count: number, operation: (number: number) => Promise<void>): Promise<void> {
   let next = 0;
   const work = async () => {

@@ -1,6 +1,6 @@
 /**
- * `bash scripts/bench.sh mirrored`: a mirrored volume beside one that is only on this disk, in turns, and what ten more need while nobody
- * writes. Both machines are processes of this one and share its disk.
+ * `bash scripts/bench.sh mirrored`: compares a mirrored volume with a local one, alternately, and measures the idle cost of ten
+ * more. Both nodes are processes on this host and share its disk.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -16,7 +16,7 @@ const [rounds, syncs, mebibytes] = [Number(values.rounds), 200, 200];
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-mirrored-'));
 const file = 'volume.ext4';
 const run = promisify(execFile);
-/** Does not block the processes' calls to this one. */
+/** Asynchronous, so that the processes' calls to this one are not blocked. */
 const shell = async (script: string) => (await run('sh', ['-ec', script], { cwd: dir })).stderr;
 const secondsIn = (text: string) => Number(/copied, ([\d.]+) s/.exec(text)?.[1]);
 
@@ -24,7 +24,7 @@ const nodes = new MirrorNodes(dir, file, 'a');
 const idle = { volumes: 10, seconds: 20 };
 const idleFiles = Array.from({ length: idle.volumes }, (_, index) => `idle-${index}.ext4`);
 
-/** Puts a volume on both machines, and mounts it at `place`. */
+/** Creates a volume on both nodes, and mounts it at `place`. */
 async function mirror(file: string, place: string): Promise<void> {
   await nodes.call('a', 'adopt', { file, line: 1 });
   nodes.change({ type: 'place', machine: 'b', at: new Date().toISOString() }, file);
@@ -33,7 +33,7 @@ async function mirror(file: string, place: string): Promise<void> {
   await shell(`mkdir -p ${place} && mount -o loop,noinit_itable ${path} ${place}`);
 }
 
-/** The cost of the whole processes, on the writing machine and on the other one. */
+/** The cost of the whole processes, on the writer's node and on the other. */
 async function measureIdle(): Promise<void> {
   const pids = ['a', 'b'].map((name) => nodes.pidOf(name));
   for (const each of idleFiles) {

@@ -1,4 +1,4 @@
-/** The cluster's DNS beside unbound: the same names, the same queries by dnsperf, each server on one processor and dnsperf on another. */
+/** Cluster DNS compared with unbound: the same names and dnsperf queries, with the server on one CPU and dnsperf on another. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -60,7 +60,7 @@ export async function measureDns({ netnsFile, dir, row, save }: DnsBench): Promi
       // Both warm up first.
       ask('-l', '3');
       const full = /Queries per second:\s+([\d.]+)/.exec(ask('-l', '5'))?.[1];
-      // With a line for each answer, which ends with its seconds.
+      // Prints a line per response, ending with its latency in seconds.
       const steady = ask('-l', '5', '-Q', '10000', '-v');
       const times = [...steady.matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map((match) => Number(match[1])).sort((a, b) => a - b);
       const lost = /Queries lost:\s+(\d+)/.exec(steady)?.[1];

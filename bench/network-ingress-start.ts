@@ -1,4 +1,4 @@
-/** The time from the start of `kubectl apply` for an Ingress to the first answer for its host, at a machine of a cluster. */
+/** The time from the start of `kubectl apply` for an Ingress to a node's first response for its host. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
@@ -6,7 +6,7 @@ import { LabNetwork } from '../src/cli/lab/network.ts';
 import { Lab } from '../test/support/lab.ts';
 import { percentile } from './measure.ts';
 
-/** Asks for the host until a pod answers, then prints when it did, in milliseconds since 1970. */
+/** Polls the host until a pod responds, then prints the time in Unix milliseconds. */
 const knock = `
 const [address, host] = process.argv.slice(1);
 const http = require('node:http'), agent = new http.Agent({ keepAlive: true });

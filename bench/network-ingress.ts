@@ -1,6 +1,6 @@
 /**
- * Requests through the haproxy that serves Ingresses, in turns with others: a haproxy that a person has set up for the same headers and
- * second tries, and haproxy and nginx with the least that a proxy needs. Each proxy has one processor, clients and pods have the other.
+ * Compares the Ingress haproxy, alternately, with a hand-configured haproxy that has the same headers and retries, and with
+ * minimal haproxy and nginx configurations. Each proxy has one CPU; clients and pods share the other.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -42,7 +42,7 @@ type Row = (...cells: string[]) => void;
 
 /** `netnsFile`: a network namespace for all of it. */
 export async function measureIngress(netnsFile: string, row: Row): Promise<void> {
-  // Workers of the proxies have users of their own, and read here.
+  // The proxies' workers run as other users, and must read this directory.
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-ingress-'));
   chmodSync(dir, 0o755);
   try {
@@ -105,7 +105,7 @@ async function compare(netnsFile: string, row: Row, bench: IngressBench): Promis
         );
       const us = (figures: number[]) => `${median(figures).toFixed(1)} µs`;
       for (const { name, rates, architecture, latencies, slowest } of contestants) {
-        // Shares are of neighbouring measurements, since the machine may have other work.
+        // Ratios use adjacent measurements, since the host may have other load.
         const shares = architecture.map((used, round) => used / contestants[0]!.architecture[round]!);
         table.push([
           name,
@@ -130,7 +130,7 @@ const contestant = (name: string, port: number, ...command: string[]): Contestan
   ...{ rates: [], latencies: [], slowest: [], architecture: [] },
 });
 
-/** What an agent writes for this many Ingresses, at another port. */
+/** The configuration that an agent generates for this many Ingresses, on another port. */
 function ownOf({ dir, save }: IngressBench, hosts: number): Contestant {
   const routing = routingOf(ingresses(hosts), () => undefined);
   const port = 8_001;
@@ -164,7 +164,7 @@ function ingresses(count: number): Ingress[] {
   });
 }
 
-/** What a person adds for what an Ingress does too: pods learn who asks for what, and a pod that dies costs no answer. */
+/** The manual equivalent of an Ingress' defaults: forwarding headers, and retries when a pod dies. */
 const sameDefaults = `
   option redispatch 1
   retry-on conn-failure empty-response`;
@@ -263,7 +263,7 @@ function load(netnsFile: string, port: number, hosts: number, connections: numbe
   };
 }
 
-/** Processor time of a process and its children, to the nanosecond. */
+/** CPU time of a process and its children, with nanosecond resolution. */
 function cpuMs(pid: number): number {
   const threads = readdirSync(`/proc/${pid}/task`).map((thread) => readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'));
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').filter(Boolean);

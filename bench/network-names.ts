@@ -1,4 +1,4 @@
-/** The time from a pod's readiness, as a watch reports it, to the first connection by its service's name from another machine. */
+/** The time from a pod's readiness, as a watch reports it, to the first connection by Service name from another node. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
@@ -9,7 +9,7 @@ import type { EndpointSlice, Service } from '../src/machinery/types.ts';
 import { Lab } from '../test/support/lab.ts';
 import { percentile } from './measure.ts';
 
-/** Prints when it was connected first, in milliseconds since 1970. */
+/** Prints the time of the first connection in Unix milliseconds. */
 const knock = `
 const [dns, name] = process.argv.slice(1);
 const resolver = new (require('node:dns').promises.Resolver)({ timeout: 200, tries: 1 });

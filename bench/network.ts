@@ -1,8 +1,11 @@
 /**
- * The pod network beside what it is made of, and DNS beside unbound. Prints Markdown rows. Everything runs in network namespaces of this
- * machine, so compare ratios. `paths`: throughput and round trips of pods. `services`: what services cost the kernel, beside a chain for each
- * service and each of its endpoints, as kube-proxy's nftables mode lays them out. `dns`. `names`: how soon a ready
- * pod is reached by name. `ingress`: requests through an Ingress, beside haproxy and nginx. Without an argument all.
+ * Compares the pod network with its building blocks, and DNS with unbound. Prints Markdown rows. Everything runs in network
+ * namespaces of this host, so compare ratios. Without an argument, all of:
+ * `paths`: pod throughput and round trips.
+ * `services`: the kernel cost of Services, against a chain per Service and endpoint as in kube-proxy's nftables mode.
+ * `dns`.
+ * `names`: how soon a ready pod is reachable by name.
+ * `ingress`: requests through an Ingress, against haproxy and nginx.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -97,7 +100,7 @@ async function measurePaths(members: readonly TestNode[]): Promise<void> {
     inside(netnsFile, 'ip', 'address', 'add', `${ip}/24`, 'dev', 'v0');
     inside(netnsFile, 'ip', 'link', 'set', 'v0', 'up');
   }
-  // The last row is a VXLAN between the two machines, without pods.
+  // The last row is a VXLAN between the two nodes, without pods.
   for (const [node, other, ip] of [
     [one, two, '198.51.100.1'],
     [two, one, '198.51.100.2'],

@@ -1,7 +1,7 @@
 /**
- * `node_modules/.bin/node bench/peer-streams.ts`: bytes between two machines through our transport, as uploads and downloads take them, and how long
- * a frame of consensus needs meanwhile, there and back. Each machine is a process on loopback. Prints the processor time of both, too, because busy
- * computers make the rest uncertain. Option: `--mb N`.
+ * `node_modules/.bin/node bench/peer-streams.ts [--mb N]`: stream throughput between two nodes over the peer transport, as in
+ * uploads and downloads, and the round trip of a consensus frame meanwhile. Each node is a process on loopback. Also prints their
+ * CPU time, since a busy host distorts the rest.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -67,7 +67,7 @@ async function measure(megabytes: number): Promise<void> {
     }, frameMs);
     const [beforeMs, startMs] = [await usedMs(), performance.now()];
     const open = () => transport.openStream(there.id, 'sink', new AbortController().signal);
-    // The second ping of a connection tells its distance.
+    // A connection's second ping measures its round-trip time.
     if (streams === 0) await new Promise((resolve) => setTimeout(resolve, 12_000));
     const bytes = (megabytes * 1e6) / Math.max(1, streams);
     await Promise.all(Array.from({ length: streams }, async () => fill(await open(), bytes)));

@@ -1,8 +1,8 @@
 /**
- * How fast pods get their nodes, and what the leader takes for it. Run by cluster.ts in the network of a one-peer local cluster whose folder
- * is the first argument; the others say how many `pods/machines` in turn. They are made by 16 clients; with `/replicaset` by one ReplicaSet.
- * With `/waiting` all pods exist and have been refused, because one pod wants the machines for itself; the clock starts when that is deleted,
- * so it covers decisions and bindings alone. Prints Markdown rows.
+ * Scheduling throughput and its cost to the leader. cluster.ts runs it in the network of a one-peer local cluster whose directory
+ * is the first argument; each further argument is a round of `pods/machines`. Prints Markdown rows.
+ * 16 clients create the pods; with `/replicaset`, one ReplicaSet does. With `/waiting` all pods exist and are unschedulable
+ * because one pod excludes them; timing starts at its deletion, and so covers only decisions and bindings.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { Pool } from 'undici';
@@ -43,7 +43,7 @@ const waits = (pod: Pod | undefined) => pod !== undefined && !pod.spec?.nodeName
 const isRefused = (pod: Pod | undefined) =>
   pod?.status?.conditions?.some(({ type, status }) => type === 'PodScheduled' && status === 'False') ?? false;
 
-/** Followed by one watch for all: how many are there, have no node, and have been refused by the scheduler. */
+/** Maintained by a single watch: how many pods exist, are unbound, and are unschedulable. */
 const left = { there: 0, unbound: 0, refused: 0, changed: () => {} };
 const informer = new Informer({ client, resource: pods, namespace, clock, random, logger: createLogger('bench', 'warn') });
 informer.onChange(({ type, object, previous }) => {
@@ -90,7 +90,7 @@ async function createByReplicaSet(podCount: number): Promise<void> {
   await until(() => left.there === podCount);
 }
 
-/** A pod that tolerates no other on any simulated machine: its deletion, a single write, frees all of them. */
+/** A pod that excludes all others from every simulated node: its deletion, a single write, frees all nodes. */
 const loner = {
   apiVersion: 'v1',
   kind: 'Pod',
@@ -102,7 +102,7 @@ const loner = {
     },
   },
 };
-/** Who was refused is not tried again within a second, whatever changes. */
+/** An unschedulable pod is not retried within a second, whatever changes. */
 const backoffMs = 1_000;
 const calmMs = 600;
 
@@ -114,7 +114,7 @@ async function createWaiting(creator: LeanClient, podCount: number, nodeCount: n
   await wait(backoffMs);
 }
 
-/** Resolves when the leader has cleaned up after the pods of the round before, and takes less than a third of a processor. */
+/** Resolves when the leader has cleaned up after the previous round, and uses less than a third of a CPU. */
 async function calm(): Promise<void> {
   const usedMs = () => [...cpuMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);
   for (let before = Number.NEGATIVE_INFINITY; ; ) {
@@ -125,7 +125,7 @@ async function calm(): Promise<void> {
   }
 }
 
-/** How the pods come to be, with the words for it. */
+/** How the pods are created, with the label for each mode. */
 const ways = { clients: '', replicaset: 'of a ReplicaSet ', waiting: 'that waited ' };
 type Way = keyof typeof ways;
 

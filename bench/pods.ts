@@ -1,8 +1,8 @@
 /**
- * `npm run bench -- pods`: pods of one machine (a cluster of one peer), in turns with the same bundle run by `runc run` and `crun
- * run` after the same preparation of overlay, namespaces and network. The difference is what the orchestrator adds. Prints
- * Markdown rows. `--samples N` (20) pods one after the other, `--at-once N` (50), `--idle N` (100) pods with probes. `--volumes`: only what a
- * claim adds to a pod's start, and how fast volumes are.
+ * `npm run bench -- pods`: compares pods on a single-node cluster, alternately, with the same bundle under `runc run` and `crun
+ * run` after the same overlay, namespace and network setup. The difference is the orchestrator's overhead. Prints Markdown rows.
+ * `--samples N` (20) sequential pods, `--at-once N` (50), `--idle N` (100) pods with probes. `--volumes`: only what a PVC adds to
+ * pod startup, and volume throughput.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -67,7 +67,7 @@ let bare: BarePods | undefined;
 const create = (name: string, container = server, volumes: Volume[] = []) =>
   client.create(pods, { metadata: { name }, spec: { containers: [container], volumes } }, { namespace });
 
-// One watch for all pods, because the measurement shares the processors with what it measures.
+// One watch for all pods, because the benchmark shares the CPUs with the cluster.
 const followed = new Informer({
   client,
   resource: pods,
@@ -142,7 +142,7 @@ const daemonPid = () => pidOf(peer)!;
 const agentPid = () => childrenOf(daemonPid()).find((pid) => commandOf(pid).some((word) => word.endsWith('agent.js')))!;
 const executorPid = () => childrenOf(agentPid()).find((pid) => commandOf(pid).some((word) => word.endsWith('executor.pl')))!;
 
-/** Processor seconds of a process, and of the children that it has waited for. */
+/** CPU seconds of a process, and of the children that it has waited for. */
 function cpuSeconds(pid: number | 'self'): { own: number; children: number; all: number } {
   const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const ticks = text
@@ -156,7 +156,7 @@ function cpuSeconds(pid: number | 'self'): { own: number; children: number; all:
 
 const monitors = () => processes(agentDir).filter(({ command }) => command[0]?.endsWith('conmon'));
 
-/** Processor seconds so far, by part. Those of the monitors include the runtime's `create`. */
+/** CPU seconds so far, by part. The monitors' include the runtime's `create`. */
 function cpuOfParts(): Record<string, number> {
   const executor = cpuSeconds(executorPid());
   return {
@@ -197,7 +197,7 @@ async function measureSequential(keep: Pod): Promise<void> {
   bare!.clear();
 }
 
-/** Pods without a claim, with one whose volume is still to be made, and with one whose volume has been used, in turns. */
+/** Alternates between pods without a PVC, with an unprovisioned one, and with a previously used one. */
 async function measureVolumes(): Promise<void> {
   const samples: number[][] = [[], [], []];
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '64Mi' } } };

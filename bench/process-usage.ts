@@ -1,4 +1,4 @@
-/** What a process has used so far: processor time by thread, and memory. */
+/** A process's resource usage so far: CPU time by thread, and memory. */
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { errorCode } from '../src/lib/errors.ts';
@@ -28,13 +28,13 @@ export function cpuNs(pid: number): number {
   return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + used(thread), 0);
 }
 
-/** A process, and all that it and those have started. */
+/** A process and all its descendants. */
 export function treeOf(pid: number): number[] {
   const started = (thread: string) => readFileSync(`/proc/${pid}/task/${thread}/children`, 'utf8').split(' ').filter(Boolean);
   return [pid, ...readdirSync(`/proc/${pid}/task`).flatMap(started).map(Number).flatMap(treeOf)];
 }
 
-/** Milliseconds of a process with all its threads, of its children, and of those that have ended. In steps of 10 ms. */
+/** CPU milliseconds of a process and its children, including exited ones. In steps of 10 ms. */
 export function familyMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -43,7 +43,7 @@ export function familyMs(pid: number): number {
   return (ticks * 1000) / ticksPerSecond + children.reduce((sum, child) => sum + childMs(child), 0);
 }
 
-/** One that has just ended counts for its parent from now on. */
+/** A child that has just exited counts towards its parent from now on. */
 function childMs(pid: number): number {
   try {
     return familyMs(pid);
@@ -60,13 +60,13 @@ export function ageMs(pid: number): number {
   return Number(readFileSync('/proc/uptime', 'utf8').split(' ')[0]) * 1000 - (ticks * 1000) / ticksPerSecond;
 }
 
-/** Resident memory in MB: now, or the most since the start. */
+/** Resident memory in MB: current or peak. */
 export function memoryMb(pid: number, which: 'now' | 'most' = 'now'): number {
   const line = which === 'now' ? /^VmRSS:\s+(\d+)/m : /^VmHWM:\s+(\d+)/m;
   return Number(line.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
 }
 
-/** What has left the process' network namespace so far, in MB. */
+/** The MB sent from the process' network namespace so far. */
 export function sentMb(pid: number): number {
   const devices = readFileSync(`/proc/${pid}/net/dev`, 'utf8').trim().split('\n').slice(2);
   const outward = devices.map((line) => line.trim().split(/[:\s]+/)).filter(([name]) => name !== 'lo');

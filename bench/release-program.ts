@@ -1,4 +1,4 @@
-/** Starts the local cluster of a benchmark by the program of a release, or by `today`'s. */
+/** Starts a benchmark's local cluster with a release's binary, or with the current build (`today`). */
 import { join } from 'node:path';
 import { execute, type Lab } from '../test/support/lab.ts';
 import { unpackRelease } from '../test/support/programs.ts';

@@ -1,7 +1,7 @@
 /**
- * `bash scripts/bench.sh release [--rounds N]`: writes to today's program and to each release, in turns, on clusters of one and of three; the
- * processor time of their machines while nobody asks for anything; the memory of daemon and agent, then and with 50,000 objects of 1 KiB.
- * Prints Markdown rows.
+ * `bash scripts/bench.sh release [--rounds N]`: compares the current build with each release, alternately, on clusters of one and
+ * three nodes: writes, idle CPU time, and the memory of daemon and agent when idle and with 50,000 objects of 1 KiB. Prints
+ * Markdown rows.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -18,7 +18,7 @@ const settleMs = 15_000;
 const idleMs = 30_000;
 const objects = 50_000;
 
-/** The memory of a machine's daemon and agent, in MB. */
+/** The memory of a node's daemon and agent, in MB. */
 function memoryOf(daemon: number): string {
   const agent = treeOf(daemon).find((pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('agent.js'));
   return [daemon, agent as number].map((pid) => memoryMb(pid).toFixed(0)).join(' + ');

@@ -1,6 +1,6 @@
 /**
- * `bash scripts/bench.sh restart [PODS] [ROUNDS]`: how long a lone daemon with many pods needs after `kill -9` until it answers, and until it has
- * placed a new pod. The pods belong to ReplicaSets and are bound to simulated machines. Prints Markdown rows.
+ * `bash scripts/bench.sh restart [PODS] [ROUNDS]`: how long a single daemon with many pods takes after `kill -9` to respond, and
+ * to schedule a new pod. The pods belong to ReplicaSets and are bound to simulated nodes. Prints Markdown rows.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { pidOf } from '../src/cli/lab-state/state.ts';
@@ -12,12 +12,12 @@ import { SimulatedNodes } from './simulated-nodes.ts';
 
 const podCount = Number(process.argv[2] ?? 40_000);
 const rounds = Number(process.argv[3] ?? 3);
-/** The number of pods of a ReplicaSet, and on a machine. */
+/** Pods per ReplicaSet, and per node. */
 const together = 100;
 const inDefault = { namespace: 'default' };
 const spec = {
   nodeSelector: { simulated: 'yes' },
-  // Nobody renews the leases of the machines during the restarts.
+  // The nodes' leases are not renewed during the restarts.
   tolerations: [{ operator: 'Exists' }],
   containers: [{ name: 'c', image: 'none:1', resources: { requests: { cpu: '10m', memory: '16Mi' } } }],
 };
@@ -26,7 +26,7 @@ const lab = new Lab();
 const daemon = () => pidOf(lab.state.peers[0]!)!;
 const age = () => `${(ageMs(daemon()) / 1_000).toFixed(1)} s`;
 
-/** Resolves when the pod has a node. Those that waited before it have one by then. */
+/** Resolves when the pod is bound. Pods queued before it are bound by then. */
 async function place(client: Client, name: string): Promise<void> {
   await client.create(pods, { metadata: { name }, spec }, inDefault);
   while (!(await client.get(pods, name, inDefault)).spec?.nodeName) await wait(50);

@@ -1,4 +1,4 @@
-/** Processor time that the scheduler takes to decide on one pod among 1,000 nodes and 10,000 pods of 200 replica sets, by what the pod asks. */
+/** The scheduler's CPU time per pod, by the pod's constraints, with 1,000 nodes and 10,000 pods of 200 ReplicaSets. */
 import type { Node, Pod, PodSpec } from '../src/machinery/types.ts';
 import { ClusterCache } from '../src/scheduler/cluster-cache.ts';
 import { needsOf } from '../src/scheduler/pod-needs.ts';
@@ -50,7 +50,7 @@ const cache = new ClusterCache();
 for (let index = 0; index < nodeCount; index++) cache.setNode(nodeOf(index));
 for (let index = 0; index < podCount; index++) {
   const set = index % setCount;
-  // Every other set keeps its pods apart, so that new pods meet the rules of those that are there.
+  // Every other set has anti-affinity, so that new pods meet the rules of existing ones.
   const pod = podOf(`pod-${index}`, set, set % 2 === 0 ? apart(set) : {});
   cache.assume(needsOf(pod), `node-${(index * 7) % nodeCount}`);
 }

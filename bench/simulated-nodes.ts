@@ -1,4 +1,4 @@
-/** Machines without any pods' processes: node objects whose leases are renewed as their kubelets would. */
+/** Simulated nodes: Node objects whose leases are renewed as by a kubelet, without pod processes. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Client } from '../src/machinery/client/client.ts';
 import { leases, nodes } from '../src/machinery/resources.ts';
@@ -19,7 +19,7 @@ export class SimulatedNodes {
     this.#renewed = this.#renew();
   }
 
-  /** Resolves when there are so many and pods can be placed on each. */
+  /** Resolves when there are `count` schedulable nodes. */
   async growTo(count: number): Promise<void> {
     if (count < this.#names.length) throw new Error('machines are only added: give the rounds with fewer machines first');
     const added = Array.from({ length: count - this.#names.length }, (_, index) => `sim-${this.#names.length + index}`);
@@ -56,7 +56,7 @@ export class SimulatedNodes {
     return { holderIdentity, leaseDurationSeconds: 40, renewTime: new Date().toISOString().replace('Z', '000Z') };
   }
 
-  /** A tenth of them at a time, so that none waits behind the others when the server is busy. */
+  /** Renews a tenth at a time, so that no lease queues behind the others on a busy server. */
   async #renew(): Promise<void> {
     const { signal } = this.#end;
     const options = { namespace: leaseNamespace };

@@ -1,7 +1,6 @@
 /**
- * The longest piece of work between two rounds of the event loop while a store of 200 MB is loaded, snapshotted, restored on
- * another disk, and opened there: `node bench/snapshot-stall.ts [MEGABYTES]`. Measured in processor time of the thread, so that a
- * busy machine does not matter.
+ * `node bench/snapshot-stall.ts [MEGABYTES]`: the longest event loop stall while a store of 200 MB is loaded, snapshotted,
+ * restored on another disk, and opened there. Measured in thread CPU time, so that a busy host does not matter.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,13 +13,13 @@ const valueBytes = 4 * 1024;
 const perTransaction = 64;
 const count = Math.ceil((megabytes * 1_000_000) / valueBytes);
 
-/** Processor time of this thread in milliseconds. */
+/** This thread's CPU time. */
 function usedMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;
 }
 
-/** The longest round of the event loop while `work` runs. */
+/** The longest event loop iteration while `work` runs. */
 async function measured<T>(what: string, work: () => Promise<T>): Promise<T> {
   let longest = 0;
   let watching = true;

@@ -1,6 +1,6 @@
 /**
- * The longest stalls of a daemon's main thread. Reads its metrics every half second, and skips the half seconds in which the
- * whole machine stood still.
+ * The longest stalls of a daemon's main thread. Polls its metrics every half second, and skips intervals in which the whole host
+ * paused.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -14,7 +14,7 @@ interface Span {
 }
 
 interface Reading extends Span {
-  /** Milliseconds by the clock and in processor time. */
+  /** Wall and CPU time in milliseconds. */
   clock: number;
   cpu: number;
 }
@@ -28,7 +28,6 @@ export class Stalls {
   #readMs = now();
   readonly #end = new AbortController();
 
-  /** `metrics` returns the daemon's metrics. */
   constructor(metrics: () => Promise<string>) {
     this.#metrics = metrics;
     const file = new URL('machine-stops.ts', import.meta.url).pathname;

@@ -1,7 +1,7 @@
 /**
- * `bash scripts/bench.sh starts`: the processor time of commands, of a machine that founds a cluster until its node is ready, and of its next
- * start until the daemon answers. Medians of `--rounds N`. The machine before the first round leaves compiled code for all others. The first row
- * is the time that a person waits, beside kind's: docs/contributing/performance.md says where that is from.
+ * `bash scripts/bench.sh starts`: the CPU time of commands, of bootstrapping a cluster until its node is ready, and of the next
+ * start until the daemon responds. Medians of `--rounds N`. A node started before the first round fills the code cache. The first
+ * row is wall time, compared with kind's, whose source is in docs/contributing/performance.md.
  */
 import { parseArgs } from 'node:util';
 import { pidOf } from '../src/cli/lab-state/state.ts';
@@ -11,9 +11,9 @@ import { percentile } from './measure.ts';
 import { ageMs, familyMs } from './process-usage.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5' } } });
-/** The code is kept by then: see src/lib/run-program.ts. */
+/** The code cache is written by then: see src/lib/run-program.ts. */
 const warmMs = 7_000;
-/** The time until the API of one node answers, with the image there. */
+/** The time until a single node's API responds, with the image already pulled. */
 const kindSeconds = '12.5 to 17.1';
 const samples = new Map<string, number[]>();
 const waits: number[] = [];

@@ -1,6 +1,6 @@
 /**
- * The web page in a real Chromium, on a local cluster of one peer with 5 and with 5,000 pods on simulated machines: its size, how soon it says something,
- * how soon it shows a change, its memory, how it scrolls, and what the daemon takes for it. Prints Markdown rows. Arguments: other numbers of pods.
+ * The dashboard in a real Chromium, on a one-peer local cluster with 5 and with 5,000 pods on simulated nodes: its size, time to
+ * first content, update latency, memory, scrolling, and cost to the daemon. Prints Markdown rows. Arguments: other pod counts.
  */
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -84,7 +84,7 @@ class Load {
     await this.report(number);
   }
 
-  /** Returns the number of restarts that the pod has now. */
+  /** Returns the pod's new restart count. */
   async report(number: number, isReady = true): Promise<number> {
     const restarts = ++this.#restarts;
     const options = { namespace, subresource: 'status' as const };
@@ -101,7 +101,7 @@ class Load {
   }
 }
 
-/** Resolves with the time at which the page fulfils the condition, as this process has it. */
+/** Resolves with the time, on this process' clock, at which the page meets the condition. */
 const seenAt = (page: Page, condition: string) =>
   page.evaluate(`new Promise((resolve, reject) => {
     const look = () => {
@@ -120,7 +120,7 @@ async function measureStart(browser: Browser, context: BrowserContext, origin: s
   const startMs: number[] = [];
   let bytes = 0;
   for (let sample = 0; sample < samples / 2; sample++) {
-    // With nothing in its cache.
+    // With an empty cache.
     const fresh = await browser.newContext({ ignoreHTTPSErrors: true, storageState: state });
     const page = await fresh.newPage();
     await page.goto(`${origin}/ui/`, { waitUntil: 'commit' });
@@ -191,7 +191,7 @@ async function measureScrolling(page: Page, load: Load, origin: string): Promise
   }
 }
 
-/** What only the page's process has in memory. */
+/** The private memory of the page's process. */
 async function measureMemory(browser: Browser, page: Page): Promise<void> {
   const session = await browser.newBrowserCDPSession();
   const { processInfo } = await session.send('SystemInfo.getProcessInfo');
@@ -207,7 +207,7 @@ async function measureMemory(browser: Browser, page: Page): Promise<void> {
   row('memory of the page after that', `${Math.max(...own).toFixed(0)} MB, of which objects ${heap.toFixed(0)} MB`);
 }
 
-/** Measures the share of one processor that the daemon needs while pods change and pages are open or not. */
+/** Measures the daemon's CPU usage while pods change, with and without open pages. */
 async function measureDaemon(context: BrowserContext, load: Load, origin: string): Promise<void> {
   const pid = pidOf(lab.state.peers[0] as (typeof lab.state.peers)[0]) as number;
   const usedMs = () => [...cpuMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);

@@ -1,4 +1,4 @@
-/** How fast a pod writes and reads through each kind of volume on a machine's disk, beside that disk itself. */
+/** A pod's read and write throughput on each kind of local volume, compared with the bare disk. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { percentile } from './measure.ts';
 const rounds = 5;
 const mebibytes = 128;
 const commits = 200;
-/** The number by which the process is found whose view of its volumes is used. */
+/** Identifies the process whose view of the volumes is used. */
 const sleeper = '987654321';
 
 const manifest = (dir: string) => `apiVersion: v1
@@ -48,7 +48,7 @@ export async function measureSpeeds(lab: Lab): Promise<void> {
     places[name] = `/proc/${pid}/root/mnt/${kind}`;
   }
   const seconds = new Map(Object.keys(places).map((name) => [name, [[], [], []] as number[][]]));
-  // In turns, so that whatever else the machine does meets all of them.
+  // Interleaved, so that other load on the host affects all equally.
   for (let round = 0; round < rounds; round++) {
     for (const [name, place] of Object.entries(places)) {
       const file = join(place, 'file');
@@ -74,7 +74,7 @@ export async function measureSpeeds(lab: Lab): Promise<void> {
   }
 }
 
-/** Resolves with the seconds that dd tells. */
+/** Returns the seconds that dd reports. */
 function copy(...words: string[]): number {
   const said = execFileSync('sh', ['-c', 'LC_ALL=C dd "$@" 2>&1', 'sh', ...words], { encoding: 'utf8' });
   return Number(/([\d.e-]+) s,/.exec(said)![1]);

@@ -1,4 +1,4 @@
-/** A week of usage files on a machine of the cluster: some pods that stay, and those of Jobs that come and go. */
+/** A week of one node's usage files: some long-running pods, and those of Jobs that come and go. */
 import type { Measured } from '../src/agent/usage-history/entries.ts';
 import { UsageHistory } from '../src/agent/usage-history/usage-history.ts';
 import type { Clock } from '../src/lib/clock.ts';
@@ -14,7 +14,7 @@ export async function writeUsage(
   const nowMs = () => startMs + minute * minuteMs;
   const clock = { wallMs: nowMs } as Clock;
   const counters = new Map<string, number>();
-  /** Programs differ from each other, and from what they did a minute ago. */
+  /** Usage varies between workloads, and from minute to minute. */
   const near = (value: number) => value * (0.9 + 0.2 * Math.random());
   const usageOf = (name: string, size: number) => {
     const rxBytes = (counters.get(name) ?? 0) + Math.round(near(size * 10_000));

@@ -1,6 +1,6 @@
 /**
- * What a Deployment writes when it rolls, and a CronJob when it runs, as a real local cluster did it. `Workload` repeats it as often as
- * wanted, each time with new names, ids and times.
+ * The writes of a Deployment rollout and a CronJob run, recorded from a real local cluster. `Workload` replays them any number of
+ * times with new names, ids and times.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -18,9 +18,9 @@ import { Lab } from '../test/support/lab.ts';
 type Written = [key: string, text: string | undefined];
 
 export interface Recorded {
-  /** Both workloads have names of this length, so that others can take their place. */
+  /** Both workloads have names of this length, so that other names can be substituted. */
   name: string;
-  /** The workload with what it owns, before. */
+  /** The workload and its dependents, before the recording. */
   before: Written[];
   changes: Written[][];
   atMs: number;
@@ -29,14 +29,14 @@ export interface Recorded {
 export interface Recording {
   rollout: Recorded;
   run: Recorded;
-  /** What the cluster wrote while nothing happened, by the hour. */
+  /** The idle cluster's writes per hour. */
   quietWritesPerHour: number;
 }
 
 const [web, tick] = ['web-000', 'job-000'];
 const quietMs = 60_000;
 
-/** Takes about three minutes, as CronJobs run each minute at most. `replicas` are those of the Deployment. */
+/** Takes about three minutes, as CronJobs run at most once a minute. `replicas` is for the Deployment. */
 export async function recordWrites(replicas: number): Promise<Recording> {
   const lab = new Lab();
   const options = { namespace: 'default' };
@@ -50,7 +50,7 @@ export async function recordWrites(replicas: number): Promise<Recording> {
     writeImageArchive(image, busyboxImage('busybox:1'));
     await lab.kontiki('dev', 'image', 'import', image);
     const client = lab.client();
-    // Without former revisions and runs, each round replaces all that the one before has made.
+    // Without revision and Job history, each round replaces everything that the previous one created.
     const deployment = { replicas, revisionHistoryLimit: 0, selector: { matchLabels: labels }, template };
     await client.create(deployments, { metadata: { name: web }, spec: deployment }, options);
     await lab.ok(['rollout', 'status', `deployment/${web}`]);
@@ -107,7 +107,7 @@ export async function recordWrites(replicas: number): Promise<Recording> {
 
 const isEvent = (key: string) => key.includes('/events/');
 
-/** The changes, from the history of one of its machines. */
+/** The changes, from one node's history. */
 async function changesOf(lab: Lab): Promise<{ atMs: number; writes: Written[] }[]> {
   const paths = pathsOf(lab.state.peers[0]!.dataDir);
   const { files } = await callDaemon(paths.controlSocket, 'GET /past/files');
@@ -125,12 +125,12 @@ const time = '\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d(?:\\.\\d+)?Z';
 /** Milliseconds and a number, at the end of an event's name. */
 const moment = '\\.[0-9a-f]{16}\\b';
 
-/** What many workloads like the recorded one have in common. Texts are divided once: every second piece is new in each round. */
+/** What copies of the recorded workload have in common. Texts are split once: every second piece changes in each round. */
 export class Template {
   readonly recorded: Recorded;
-  /** The names and ids that a round makes, each with the one that it replaces. */
+  /** The names and ids that a round creates, each with the one that it replaces. */
   readonly replaced: [made: string, former: string][];
-  /** The ids of what stays, such as the Deployment itself. */
+  /** The ids of long-lived objects, such as the Deployment itself. */
   readonly lasting: string[];
   readonly #pattern: RegExp;
   readonly #pieces = new Map<string, string[]>();
@@ -168,7 +168,7 @@ export class Template {
 
 export class Workload {
   readonly #template: Template;
-  /** What each recorded name and id is now. */
+  /** The current value of each recorded name and id. */
   readonly #now = new Map<string, string>();
 
   constructor(template: Template, name: string) {
@@ -177,7 +177,7 @@ export class Workload {
     for (const part of [...template.lasting, ...template.replaced.map(([, former]) => former)]) this.#now.set(part, likeIt(part));
   }
 
-  /** The records with which it begins. */
+  /** The initial records. */
   begin(atMs: number): Written[] {
     return this.#template.recorded.before.map((written) => this.#renewed(written, atMs, new Map(this.#now)));
   }
@@ -203,7 +203,7 @@ export class Workload {
   }
 }
 
-/** A time, or the end of an event's name, so much later. Undefined for anything else. */
+/** Shifts a time, or an event name's suffix, by `laterMs`. Undefined for anything else. */
 function later(found: string, laterMs: number): string | undefined {
   if (found.startsWith('.')) return `.${(Number.parseInt(found.slice(1, 12), 16) + laterMs).toString(16)}${found.slice(12)}`;
   if (!found.endsWith('Z')) return undefined;
@@ -211,7 +211,7 @@ function later(found: string, laterMs: number): string | undefined {
   return found.includes('.') ? `${iso.slice(0, -1)}000Z` : `${iso.slice(0, 19)}Z`;
 }
 
-/** The parts of names and the ids by which such objects differ, in the same order each time. */
+/** The name parts and ids that distinguish such objects, in a stable order. */
 function partsOf(objects: [key: string, text: string][], name: string): string[] {
   const inOrder = objects.toSorted(([a], [b]) => (a < b ? -1 : 1));
   const parts = inOrder.flatMap(([, text]) => {

@@ -1,7 +1,7 @@
 /**
- * `bash scripts/bench.sh week`: a week of a cluster with 5 machines and 200 pods, in simulated time: what its history and usage files take on
- * a machine's disk, what the state and its history need in memory, and how long a former state takes to answer, also with 20,000 objects.
- * Its writes are those of a real local cluster (week-writes.ts), which is started first. `--days N` simulates another time. Prints Markdown.
+ * `bash scripts/bench.sh week [--days N]`: a simulated week of a cluster with 5 nodes and 200 pods: the disk space of history and
+ * usage files, the memory of the state and its history, and the latency of point-in-time reads, also with 20,000 objects. The
+ * writes are first recorded from a real local cluster (week-writes.ts). Prints Markdown.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
@@ -51,19 +51,19 @@ async function sizeOf(dir: string): Promise<number> {
   return (await Promise.all(sizes)).reduce((sum, bytes) => sum + bytes, 0);
 }
 
-/** What this process needs when everything superfluous is gone. */
+/** This process' memory without garbage. */
 function memory(): number {
   collect();
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }
 
-/** The state and its history on one machine that holds them. */
+/** The state and its history on one control-plane node. */
 async function live(templates: { rollout: Template; run: Template }, dir: string, objects: number) {
   const before = memory();
   const store = await MemoryCluster.open();
   const archive = await Archive.open(new DiskDirectory(dir));
-  // While there is more than a file's worth, the disk is at work.
+  // While more than one file's worth is pending, the disk is still writing.
   const settled = async () => {
     await settle();
     while (store.revision - (archive.last ?? 0) > 4_000) await turn();
@@ -94,7 +94,7 @@ async function live(templates: { rollout: Template; run: Template }, dir: string
   const jobs: Workload[] = [];
   for (let index = 0; index < deployments; index++) webs.push(await begin(templates.rollout, index));
   for (let index = 0; index < cronJobs; index++) jobs.push(await begin(templates.run, index));
-  // More of the same, of which nothing changes.
+  // More of the same objects, which never change.
   for (let index = deployments; store.list('').records.length < objects; index++) await begin(templates.rollout, index);
   const expiry = eventExpiry({ store, clock, logger: silentLogger });
   keeper.start();
@@ -114,7 +114,7 @@ async function live(templates: { rollout: Template; run: Template }, dir: string
   return { store, archive, clock, reader: keeper.reader, needed };
 }
 
-/** The times of questions as `kontiki kubeconfig --at` and then `kubectl get pods -A` ask. */
+/** The latencies of the requests of `kontiki kubeconfig --at` and then `kubectl get pods -A`. */
 async function answerTimes({ store, clock, reader }: Awaited<ReturnType<typeof live>>): Promise<string[]> {
   const endMs = clock.wallMs();
   const clusterKey = randomBytes(32);

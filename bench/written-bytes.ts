@@ -1,8 +1,8 @@
-/** What a disk has written so far, whoever asked for it. The kernel's counts for each process are wrong with large pages. */
+/** The bytes written to a disk by all processes. The kernel's per-process counters are wrong with large pages. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 
-/** The bytes written to the disk with `dir`, once everything that waits in memory is there. */
+/** The bytes written to the disk that holds `dir`, after a sync. */
 export function writtenBytes(dir: string): number {
   execFileSync('sync', ['-f', dir]);
   const { dev } = statSync(dir);

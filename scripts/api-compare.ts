@@ -1,7 +1,7 @@
 /**
- * `npm run test:long -- api-compare FILE…` prints what differs between our API and that of a Kubernetes release. The files are the release's
- * documents, from api/openapi-spec and api/discovery of its source: OpenAPI v2, v3, aggregated discovery. data/api-exceptions.tsv lists the
- * differences that we want. Exits with 1 if there are others.
+ * `npm run test:long -- api-compare FILE…` prints the differences between Kontiki's API and a Kubernetes release's. The files
+ * come from api/openapi-spec and api/discovery of its source: OpenAPI v2, v3, aggregated discovery. Exits with 1 on any
+ * difference that data/api-exceptions.tsv does not list.
  */
 import { readFileSync } from 'node:fs';
 import { type ApiDescription, describeApi, joinDescriptions } from './api-compare/description.ts';

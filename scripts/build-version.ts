@@ -1,4 +1,4 @@
-/** The version of what is built here: each commit has its own, and so has each state of files that are being changed. */
+/** The version of this build: unique for each commit, and for each state of uncommitted changes. */
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -7,11 +7,11 @@ import { errorCode } from '../src/lib/errors.ts';
 
 const bytesMax = 2 ** 28;
 
-/** That of package.json for the commit with its tag, and for sources without their history. Others sort by their time, also in Debian. */
+/** package.json's version for the tagged commit, and for sources without Git history. Other versions sort by time, also in Debian. */
 export function buildVersion(dir = '.'): string {
   const { version } = manifest;
   if (!existsSync(`${dir}/.git`)) return version;
-  // Git reads no folder of somebody else, as that of a build by root is.
+  // Git refuses a directory of another user, as in a build by root.
   const git = (...words: string[]) =>
     execFileSync('git', ['-C', dir, '-c', 'safe.directory=*', ...words], { encoding: 'utf8', maxBuffer: bytesMax }).trim();
   try {

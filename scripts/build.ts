@@ -7,10 +7,10 @@ import { bundlePage } from './bundle-page.ts';
 import { generateSchemas } from './generate-schemas.ts';
 import { SourceLineTable } from './source-lines.ts';
 
-/** The texts about fields of Kubernetes' types are from here (generate-schemas.ts). */
+/** The source of the field descriptions of Kubernetes types (generate-schemas.ts). */
 const descriptions = ['node_modules/@kubernetes/client-node/package.json'];
 
-/** `out` is relative to the project's root, which must be the working directory. Returns the files of which something went in. */
+/** `out` is relative to the project's root, which must be the working directory. Returns the bundled source files. */
 export async function buildProgram(out: string): Promise<string[]> {
   generateSchemas(out);
   const lines = new SourceLineTable();
@@ -42,7 +42,7 @@ export async function buildProgram(out: string): Promise<string[]> {
   const others = await bundle(
     {
       ...late,
-      // Not one of the programs above: compiled code takes memory.
+      // Not one of the programs above: the code cache costs memory.
       witness: 'src/daemon/witness/linux/start.ts',
       backup: 'src/cluster/backup/linux/backup-process.ts',
       'volume-backup': 'src/agent/volumes/local/backup-process.ts',
@@ -76,7 +76,7 @@ export async function buildProgram(out: string): Promise<string[]> {
   ]) {
     copyFileSync(`src/${program}`, `${out}/${basename(program)}`);
   }
-  // The launcher compares other times with that of this file, so it must be the newest.
+  // The launcher compares other mtimes with this file's, so it must be the newest.
   const now = new Date();
   await utimes(`${out}/main.js`, now, now);
   return [...files, ...others, ...page, ...descriptions];

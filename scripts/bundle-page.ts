@@ -1,4 +1,4 @@
-/** Bundles the web page into dist/ui/. Names of files that never change hold a hash, so browsers keep them. */
+/** Bundles the dashboard into dist/ui/. Immutable files have a hash in their name, so that browsers cache them. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { build } from 'esbuild';
@@ -6,7 +6,7 @@ import { filesIn } from './bundle.ts';
 
 const room = 'src/ui';
 
-/** Returns the files that went in. */
+/** Returns the bundled source files. */
 export async function bundlePage(outdir: string): Promise<string[]> {
   rmSync(outdir, { recursive: true, force: true });
   mkdirSync(outdir, { recursive: true });

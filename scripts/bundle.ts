@@ -8,8 +8,8 @@ import { buildVersion } from './build-version.ts';
 import type { SourceLineTable } from './source-lines.ts';
 
 /**
- * A module of Node.js gives only what is used of it. An import of names would read all of its exports, and one of node:http loads the client
- * behind `fetch`, which took half of a process's start.
+ * Reads only the used exports of Node.js modules. A named import reads all exports, and for node:http that loads the client
+ * behind `fetch`, which took half of a process's startup.
  */
 const builtInModules: Plugin = {
   name: 'built-in modules',
@@ -26,7 +26,7 @@ const builtInModules: Plugin = {
   },
 };
 
-/** Pino's question who calls it, for which V8 counts the lines of a whole program. */
+/** Stubs Pino's caller lookup, for which V8 counts the lines of the whole bundle. */
 const unusedParts: Plugin = {
   name: 'unused parts',
   setup({ onLoad }) {
@@ -38,7 +38,7 @@ const unusedParts: Plugin = {
 const addOns: Plugin = {
   name: 'native add-ons',
   setup({ onResolve, onLoad }) {
-    // Only the native part of LevelDB: to find the other files takes longer than to open a store.
+    // Only LevelDB's native part: resolving the other files takes longer than opening a store.
     onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
       importer.includes('/classic-level/') ? { path: 'classic-level/binding.js', external: true } : undefined,
     );
@@ -63,7 +63,7 @@ const oneCopy: Plugin = {
   },
 };
 
-/** The program says which build it is. */
+/** Embeds the build's version. */
 const ownVersion: Plugin = {
   name: 'own version',
   setup({ onLoad }) {
@@ -91,7 +91,7 @@ const common = {
 } satisfies BuildOptions;
 const plugins = [builtInModules, unusedParts, addOns, oneCopy, ownVersion];
 
-/** The daemon and the frequent commands are programs: see bundlePrograms. */
+/** The daemon and the frequent commands are bundled separately: see bundlePrograms. */
 const programsApart: Plugin = {
   name: 'programs apart',
   setup({ onResolve }) {
@@ -109,15 +109,15 @@ function scriptsOf(outputs: OutputFile[]): { script: OutputFile; sourceMap: stri
   });
 }
 
-/** The files, relative to the project's root, of which something is in the bundles. */
+/** The source files that contribute to the bundles, relative to the project's root. */
 export function filesIn({ outputs }: Metafile): string[] {
   const inputs = Object.values(outputs).flatMap((output) => Object.entries(output.inputs));
   return inputs.filter(([, { bytesInOutput }]) => bytesInOutput > 0).map(([file]) => file);
 }
 
 /**
- * `entryPoints` maps names of bundles to files, relative to the project's root. Removes the chunks of earlier builds from
- * `outdir`. Returns the files that went in. With `lines`, which the caller writes to `outdir`, stack traces name source lines.
+ * `entryPoints` maps bundle names to files, relative to the project's root. Removes the chunks of earlier builds from `outdir`.
+ * Returns the bundled source files. With `lines`, which the caller writes to `outdir`, stack traces show source lines.
  */
 export async function bundle(entryPoints: Record<string, string>, outdir: string, lines?: SourceLineTable): Promise<string[]> {
   const { outputFiles, metafile } = await build({
@@ -146,9 +146,9 @@ export async function bundle(entryPoints: Record<string, string>, outdir: string
 }
 
 /**
- * Bundles what runs for long, and starts often: each as one script, NAME.program.js, of which V8's compiled code can be kept, and NAME.js, which
- * runs it by src/lib/run-program.ts. Returns the files that went in, and the entry points that `bundle` has to make for them: what they load only
- * when needed, except for `parts`, which are in the script.
+ * Bundles long-running and frequently started code. Each becomes one script, NAME.program.js, which can use V8's code cache, and
+ * NAME.js, which runs it through src/lib/run-program.ts. Returns the bundled source files, and the entry points that `bundle`
+ * must build for lazy imports, except for `parts`, which are inlined.
  */
 export async function bundlePrograms(
   entryPoints: Record<string, string>,
@@ -195,7 +195,7 @@ export async function bundlePrograms(
     writeFileSync(program, `${opening}${body}})`);
     lines.add(program, sourceMap, opening.length);
     const given = names.length > 0 ? `export const{${names.join()}}=` : '';
-    // With another program this file is another one, too: by that an agent knows that its DNS process is outdated.
+    // This file changes with the program, which is how an agent detects that its DNS process is outdated.
     writeFileSync(path, `import{runProgram}from"./run-program.js";${given}await runProgram(import.meta.url);// ${hash}\n`);
   }
   return { late, files: filesIn(metafile) };

@@ -1,18 +1,18 @@
 # Sourced by install.sh. Installs Debian packages without removing any, and without starting, stopping or enabling a service.
 packages=(perl-base crun runc conmon iproute2 nftables conntrack tar zstd util-linux e2fsprogs busybox-static golang-github-containers-common haproxy)
-# These programs count wherever they came from: Docker's and nginx's own packages conflict with Debian's.
+# These programs are accepted from any source: Docker's and nginx's own packages conflict with Debian's.
 declare -A program_of=([runc]=runc [containerd]=containerd [nginx-light]=nginx)
 # scripts/image-archive.ts looks here first.
 unpacked_busybox=/var/cache/kontiki-busybox
 apt_options=(-y -q --no-install-recommends --no-remove -o APT::Get::AutomaticRemove=false -o DPkg::Lock::Timeout=300)
 
-# Prints one a line the installed packages, and those that they provide.
+# Prints the installed packages and those that they provide, one per line.
 installed_packages() {
   dpkg-query -W -f '${db:Status-Status} ${Package}, ${Provides}\n' 2>/dev/null |
     sed -n 's/ *([^)]*)//g; s/^installed //p' | tr -s ', ' '\n' || true
 }
 
-# Runs a command of apt with its output in $log. The usual reason for a failure is an old package list, so it updates that and tries again.
+# Runs an apt command with its output in $log. On failure, usually from a stale package list, updates the list and retries.
 with_current_lists() {
   "$@" >"$log" 2>&1 </dev/null || { apt-get update -q >"$log" 2>&1 && "$@" >"$log" 2>&1 </dev/null; }
 }
@@ -33,12 +33,12 @@ unpack_busybox() {
   mv $unpacked_busybox/busybox{.new,}
 }
 
-# Runs apt-get or dpkg to its end in a session of its own, whatever happens to this script: the next apt would start the services of packages
-# that are half installed.
+# Runs apt-get or dpkg to completion in its own session, whatever happens to this script: the next apt would start the services of
+# half-installed packages.
 run_to_end() {
   local status=0
   trap 'exit 130' INT
-  # After an installation Debian indexes all manuals, which takes up to 13 seconds. It does so each day, too.
+  # After an installation Debian indexes all man pages, which takes up to 13 seconds. It also does so daily.
   DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 setsid --wait sh -c '
     index_manuals=/var/lib/man-db/auto-update
     [ ! -e $index_manuals ] || { rm $index_manuals && trap "touch $index_manuals" EXIT; }
@@ -52,7 +52,7 @@ install_with_apt() {
   local path=$PWD/scripts/apt-shims:/usr/sbin:/usr/bin:/sbin:/bin
   if compgen -G '/var/lib/dpkg/updates/[0-9]*' >/dev/null; then
     echo '== finishing an interrupted run of dpkg, without starting or enabling services'
-    # It also fails while another dpkg is still at work. Then apt waits for that one, or reports what is wrong.
+    # This also fails while another dpkg is running. apt then waits for that one, or reports the problem.
     run_to_end env "PATH=$path" dpkg --force-confold --configure --pending || true
   fi
   with_current_lists apt-get install --simulate "${apt_options[@]}" "$@" || apt_failed "$@"

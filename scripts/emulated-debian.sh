@@ -1,9 +1,9 @@
-# Sourced by scripts that test in emulated machines: makes disks with Debian and its kernel. Needs debootstrap and kmod.
+# Sourced by scripts that test in emulated machines: builds disks with Debian and its kernel. Needs debootstrap and kmod.
 cache=/var/cache/kontiki-emulator
-# Which Debian: 12 or 13. Of 11 only the kernel is used.
+# The Debian release: 12 or 13. Of 11 only the kernel is used.
 debian=12
 own=$(dpkg --print-architecture)
-# What the package depends on, as the machines have no network; what a machine has anyway; and zsh, for its completion.
+# The package's dependencies, as the VMs have no network; the base system; and zsh, to test its completion.
 packages=systemd-sysv,udev,kmod,busybox-static,libatomic1,crun,conmon,iproute2,nftables,conntrack,zstd
 packages+=,e2fsprogs,haproxy,golang-github-containers-common,containernetworking-plugins,zsh
 mirror=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' | head -1)
@@ -11,8 +11,8 @@ mirror=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' | head -
 codename() { case $debian in 11) echo bullseye ;; 12) echo bookworm ;; 13) echo trixie ;; esac; }
 unpack() { dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$2"; }
 
-# add_kernel BASE ARCH: unpacks the newest kernel into the root. Installed, it would make an initial file system with everything in it. The lists
-# are its own: this machine's apt need not know other processors.
+# add_kernel BASE ARCH: unpacks the newest kernel into the root. Installing it would build a complete initramfs. Uses its own package
+# lists, so the host's apt need not know other architectures.
 add_kernel() {
   local base=$1 arch=$2 lists=$1/apt
   mkdir -p "$lists/lists/partial" "$lists/cache/archives/partial" "$lists/preferences.d"
@@ -21,7 +21,7 @@ add_kernel() {
   local options=(-q -o "APT::Architecture=$arch" -o "APT::Architectures=$arch" -o APT::Sandbox::User=root -o "Dir::State=$lists"
     -o "Dir::State::lists=$lists/lists" -o "Dir::State::status=$lists/status" -o "Dir::Cache=$lists/cache" -o "Dir::Etc=$lists")
   apt-get "${options[@]}" update >/dev/null
-  # The package of that name only depends on the one of the newest version.
+  # That metapackage only depends on the newest kernel's package.
   local package
   package=$(apt-cache "${options[@]}" depends "linux-image-cloud-$arch" | sed -n 's/^ *Depends: \(linux-image-[0-9].*\)$/\1/p' | head -1)
   (cd "$lists" && apt-get "${options[@]}" download "$package")
@@ -30,7 +30,7 @@ add_kernel() {
   rm -r "$lists"
 }
 
-# make_root ARCH [SUITE]: the root/ of a suite of test/system goes over the common one. What was made of other packages or files is made anew.
+# make_root ARCH [SUITE]: overlays the common root/ with that of a suite of test/system. Rebuilds if packages or files have changed.
 make_root() {
   local arch=$1 base=$cache/debian-${2:-$debian-$1} made
   local files=(test/system/package/root ${2:+"test/system/$2/root"})
@@ -41,13 +41,13 @@ make_root() {
     echo "== Debian $debian for $arch"
     rm -rf "$base" && mkdir -p "$base"
     debootstrap "${what[@]}" "$base/root" "$mirror"
-    # With these apt would want recommended packages, which it cannot get without a network.
+    # With these lists apt would want recommended packages, which it cannot fetch without a network.
     rm -rf "$base"/root/var/lib/apt/lists/*
-    # In a container debootstrap makes a link of it.
+    # In a container debootstrap makes it a symlink.
     [ ! -L "$base/root/proc" ] || { rm "$base/root/proc" && mkdir "$base/root/proc"; }
   else
-    # Only the emulator could run the packages' scripts, which takes very long. What they make is the same for all processors: so the files
-    # of this one's packages go over a copy of the root for this machine.
+    # Only the emulator could run the maintainer scripts, very slowly. Their results are the same on all architectures, so this
+    # architecture's packages are unpacked over a copy of the native root.
     make_root "$own"
     echo "== Debian $debian for $arch"
     rm -rf "$base/root" && mkdir -p "$base"

@@ -1,4 +1,4 @@
-/** Writes what is made from the program itself: the example configuration, and the pages of docs/reference on keys, commands and metrics. */
+/** Generates the example configuration, and the docs/reference pages on keys, commands and metrics. */
 import { writeFileSync } from 'node:fs';
 import { references } from '../src/cli/reference.ts';
 

@@ -1,9 +1,9 @@
 /**
- * Builds what the machinery knows about the types of the Kubernetes API, from the official client's models (fields, formats,
- * required, descriptions; a build-time dependency) joined with our own tables in data/ (patch strategies, protobuf numbers, what the models do not describe).
+ * Builds the schemas of the Kubernetes API types from the official client's models (fields, formats, required, descriptions; a
+ * build-time dependency) and the tables in data/ (patch strategies, protobuf numbers, whatever the models lack).
  *
- * Writes into dist/ (or the folder given as argument): schemas.json, descriptions.json and protobuf.json. Each is an object with one
- * type per line, so that a reader can find and parse a single type without the rest (see src/machinery/type-file.ts).
+ * Writes schemas.json, descriptions.json and protobuf.json into dist/, or the directory given as argument. Each has one type per
+ * line, so that a single type can be parsed alone (see src/machinery/type-file.ts).
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -83,7 +83,7 @@ function readModels(): Map<string, Model> {
     const model = readModel(file.slice(0, -'.d.ts'.length));
     if (model) all.set(model.model, model);
   }
-  // The folder also has files of former releases, from before the type's name got its group.
+  // The directory also has files of earlier releases, whose type names lack the group.
   for (const { group, model } of [...all.values()]) if (group) all.delete(model.slice(group.length));
   return all;
 }
@@ -121,7 +121,7 @@ function nameReached(all: Map<string, Model>, names: Map<string, string>): boole
   return found;
 }
 
-/** The schema name of each model. Kinds that are newer than our tables have none. */
+/** The schema name of each model. Kinds that are newer than the tables have none. */
 function nameModels(all: Map<string, Model>, go: GoTypes): Map<string, string> {
   const kindGroups = new Map<string, string[]>();
   for (const [group, version, kind] of table('kinds.tsv')) {
@@ -244,7 +244,7 @@ class SchemaBuilder {
   readonly #names: Map<string, string>;
   readonly #mergeRules = new Map<string, string[]>();
   readonly #atomicTypes = new Set<string>();
-  /** Fields that Kubernetes has and we do not serve. */
+  /** Fields that Kubernetes has and Kontiki does not serve. */
   readonly #leftOut = new Set(apiExceptions().map(({ subject, item }) => `${subject} ${item}`));
   readonly #enums = new Map(table('enums.tsv').map(([type, values]) => [type!, values!.split(',')]));
 
@@ -297,7 +297,7 @@ class SchemaBuilder {
     return this.#completed(owner, name, field);
   }
 
-  /** Adds what depends on the field's type in Go, and how patches merge it. */
+  /** Adds what depends on the field's Go type, and its patch strategy. */
   #completed(owner: string, name: string, field: FieldSchema): FieldSchema {
     const goField = this.#go.field(owner, name);
     const go = goField?.go ?? '';
@@ -368,7 +368,7 @@ class SchemaBuilder {
     this.descriptions.set(name, Object.fromEntries(shown));
   }
 
-  /** Adds our own descriptions where the official client has none. A type's description has the field name ''. */
+  /** Adds Kontiki's descriptions where the official client has none. A type's description has the field name ''. */
   describeRest(): void {
     const own = new Map(table('descriptions.tsv').map(([type, field, text = '']) => [`${type}.${field}`, text]));
     for (const [name, { fields }] of this.schemas) {

@@ -77,7 +77,6 @@ export const packageAliases: Record<string, string> = {
   authorizationv1: 'authorization.v1',
 };
 
-/** The Go types from the table of protobuf fields. */
 export class GoTypes {
   readonly types: Map<string, GoFields>;
   readonly #stringTypes = new Set(table('string-types.tsv').map(([name]) => name));

@@ -57,12 +57,11 @@ const importsSystem = (statement: string, specifier: string): boolean =>
   (systemModules.test(specifier) && !pureImports.test(statement)) ||
   (specifier === 'node:crypto' && /\brandom(Bytes|Int|Fill)/.test(statement));
 
-/** Whether the rule applies to this file. */
 export function isAboveHost(file: string): boolean {
   return directories.some((directory) => file.startsWith(`src/${directory}`)) && !isLinux(file);
 }
 
-/** What `file` uses of the system directly. `read` gives the text of a file of src/lib that it imports. */
+/** The direct system uses of `file`. `read` returns the text of a file of src/lib that it imports. */
 export function systemUses(file: string, text: string, read: (file: string) => string): string[] {
   const uses: string[] = [];
   for (const [statement, specifier = ''] of importsOf(text)) {

@@ -1,4 +1,4 @@
-/** Builds small container images from this machine's programs, as Docker archives for the demo and for tests. */
+/** Builds small container images from this host's binaries, as Docker archives for the demo and for tests. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -17,23 +17,22 @@ import { dirname, join, resolve } from 'node:path';
 export interface ImageArchive {
   /** The image's name, for example `demo:1`. */
   reference: string;
-  /** More names for the same image. */
   aliases?: string[];
-  /** Maps a path in the image to text, or to a file of this machine, which becomes executable. */
+  /** Maps a path in the image to text, or to a host file, which becomes executable. */
   files: Record<string, { text: string } | { from: string }>;
   /** Maps a path in the image to the link's target. */
   links?: Record<string, string>;
   entrypoint?: string[];
   cmd?: string[];
   env?: string[];
-  /** The architecture, as images name processors. Default: amd64. */
+  /** The OCI architecture name. Default: amd64. */
   architecture?: string;
 }
 
 const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
 
 export function writeImageArchive(file: string, image: ImageArchive): void {
-  // Beside the archive, where there must be room anyway.
+  // Next to the archive, where there must be free space anyway.
   const staging = mkdtempSync(join(dirname(resolve(file)), '.image-'));
   try {
     const root = join(staging, 'root');
@@ -144,7 +143,7 @@ export function busyboxImage(reference: string, extra: Partial<ImageArchive> = {
   };
 }
 
-/** A program of this machine and the libraries that it needs, at the same paths in the image. */
+/** A host binary and its libraries, at the same paths in the image. */
 export function programFiles(program: string): Record<string, { from: string }> {
   const listed = execFileSync('ldd', [program], { encoding: 'utf8' });
   const libraries = [...listed.matchAll(/(\/\S+) \(0x/g)].map((match) => match[1] as string);

@@ -21,7 +21,7 @@ case "${1:-}" in
   *) install_debian_packages "$@" ;;
 esac
 
-# npm ci would delete everything in the folder behind the link.
+# npm ci would delete everything in the link's target.
 [ ! -L node_modules ] || fail "node_modules is a link; remove it, then try again"
 stamp=node_modules/.kontiki-installed
 if [ ! -e "$stamp" ] || [ package-lock.json -nt "$stamp" ]; then

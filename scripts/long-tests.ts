@@ -3,11 +3,11 @@ import { type Command, install, nodeScript } from './steps.ts';
 
 export interface LongTest {
   setup?: Command[];
-  /** It gets the arguments after the name. */
+  /** Gets the arguments after the name. */
   command: Command;
   /** A directory that holds only this test, and so is no suite of a tier. */
   directory?: string;
-  /** It runs the *.test.ts files at the top of its directory. */
+  /** Runs the *.test.ts files at the top of its directory. */
   runsTestFiles?: true;
 }
 

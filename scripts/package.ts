@@ -1,6 +1,7 @@
 /**
- * `npm run package`: makes packages/ with the program as one file, as a Debian package and as npm's, each with everything in it, a list of what
- * that is, and checksums. With --arch arm64 or amd64 for that processor, whatever this machine has. The same commit gives the same bytes.
+ * `npm run package`: builds packages/ with the single binary, the Debian package and the npm package, each self-contained, plus a
+ * bill of materials and checksums. --arch arm64 or amd64 selects the architecture, on any host. The same commit gives the same
+ * bytes.
  */
 import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -27,7 +28,7 @@ if (!(values.arch in cpus)) {
 const architecture = values.arch as Architecture;
 const version = buildVersion();
 const out = 'packages';
-/** This is not dist/, where files of earlier builds may be, and a daemon's. */
+/** Not dist/, which may hold files of earlier builds, and those of a running daemon. */
 const build = join(out, 'build');
 
 rmSync(build, { recursive: true, force: true });
@@ -44,7 +45,7 @@ try {
   const bundled = await buildProgram(build);
   makeTree(tree, architecture, build, version);
   const programs = addGitOpsPrograms(tree, architecture);
-  // Who has npm has the packages of a checkout, too.
+  // Without tools: a host with npm also has the packages that a checkout needs.
   make(`${architecture}/kontiki-${version}.tgz`, (file) => writeFileSync(file, archive(tree, { time, prefix: 'package' })));
   const tools = makeTools(tree, architecture);
   make(`${architecture}/kontiki`, (file) => makeExecutable(file, tree, architecture, version));
@@ -61,7 +62,7 @@ try {
 for (const file of [...made, join(out, 'SHA256SUMS')])
   console.log(`${(statSync(file).size / 1e6).toFixed(1).padStart(6)} MB  ${file}`);
 
-/** The sums as `sha256sum` writes and checks them. Also those of the other processor's packages, if they are there. */
+/** Checksums in `sha256sum` format. Includes the other architecture's packages, if present. */
 function checksums(dir: string, ofVersion: string): string {
   const names = Object.keys(cpus).flatMap((one) => [
     `${one}/kontiki`,

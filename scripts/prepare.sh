@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# npm runs this in its clone for `npm install git+…`, before it packs the clone. In a checkout, where npm runs it too, there is nothing to do.
+# npm runs this in its clone for `npm install git+…`, before packing it. npm also runs it in a checkout, where it does nothing.
 set -euo pipefail
 case $PWD in */_cacache/tmp/*) ;; *) exit 0 ;; esac
 
-# npm hands --global on to its own installation of the clone's packages. Then these are missing here, and where the package belongs
-# there is a link to the clone, through which npm would unpack the package into a folder that it is about to delete.
+# npm passes --global on to its installation of the clone's dependencies. They are then missing here, and the package's location is a
+# link to the clone, through which npm would unpack the package into a directory that it is about to delete.
 if [ "${npm_config_global:-}" = true ]; then
   link=$(npm root --global)/kontiki
   [ "$(readlink -f "$link")" != "$(readlink -f .)" ] || { rm "$link" && mkdir "$link"; }

@@ -1,10 +1,10 @@
-/** What the processors of this machine have left, as the kernel counts it, and whether that is enough for one more suite of tests. */
+/** Measures the host's spare CPU, and decides whether it is enough for one more test suite. */
 import { readFileSync } from 'node:fs';
 
 export interface FreeCpus {
-  /** That nobody wanted. Both are in whole processors: 0.5 is half of one. */
+  /** Idle time. Both fields are in CPUs: 0.5 is half of one. */
   idle: number;
-  /** That only processes took which yield to all others. */
+  /** Time used only by low-priority (niced) processes. */
   yielded: number;
 }
 
@@ -28,12 +28,12 @@ export class CpuWatch {
     this.#since = this.#counts();
   }
 
-  /** Forgets what was free until now. */
+  /** Starts a new sample. */
   begin(): void {
     this.#since = this.#counts();
   }
 
-  /** What was free since the beginning, once that is `forMs` ago; then it begins anew. */
+  /** The spare CPU of the current sample once it has lasted `forMs`; then starts a new one. */
   after(forMs: number): FreeCpus | undefined {
     const now = this.#counts();
     const seconds = (now.atMs - this.#since.atMs) / 1_000;
@@ -45,7 +45,7 @@ export class CpuWatch {
   }
 
   #counts(): Counts {
-    // Of all processors: user, nice, system, idle, iowait.
+    // Summed over all CPUs: user, nice, system, idle, iowait.
     const [, , yielded = 0, , idle = 0, waiting = 0] = (this.#read().split('\n')[0] ?? '').split(/\s+/).map(Number);
     return { idle: idle + waiting, yielded, atMs: this.#nowMs() };
   }
@@ -55,21 +55,21 @@ interface Work {
   yields?: true;
 }
 
-/** The share of a processor that must have been idle for one more suite to start. */
+/** The idle share of a CPU that one more suite needs to start. */
 const idleMin = 0.4;
 /** Each suite may be a whole cluster, which takes memory. */
 const suitesPerCpu = 3;
 
 /**
- * Machines cost processor time as long as they live, so more suites at once than the processors can serve would only make all of them dearer.
- * How many that is depends on the computer, so it is measured. `free` is undefined while the watch goes on.
+ * Nodes use CPU as long as they run, so more suites than the CPUs can serve only make each costlier. The limit depends on the
+ * host, so it is measured. `free` is undefined while sampling.
  */
 export function hasRoom(next: Work, running: readonly Work[], free: FreeCpus | undefined, cpus: number): boolean {
   const rivals = running.filter(({ yields }) => yields === next.yields).length;
   if (rivals === 0) return true;
-  // One more than there are processors, since each waits now and then.
+  // One more than there are CPUs, since each suite waits now and then.
   if (next.yields && rivals === running.length) return rivals <= cpus;
   if (!free || running.length >= suitesPerCpu * cpus) return false;
-  // Those that yield get a share even of busy processors.
+  // Low-priority suites get a share even of busy CPUs.
   return free.idle + (next.yields ? 0 : free.yielded / 2) >= idleMin;
 }

@@ -1,6 +1,6 @@
 /**
- * `npm run generate -- screenshots`: the pictures of the web page in README.md and docs/user/dashboard.md, from a local cluster of three machines on which a small shop
- * runs. One of its parts is broken, because somebody forgot a setting.
+ * `npm run generate -- screenshots`: the dashboard screenshots in README.md and docs/user/dashboard.md, from a three-node local
+ * cluster that runs a small shop. One component is broken by a missing setting.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, statSync } from 'node:fs';
@@ -14,7 +14,7 @@ const bytesMax = 150_000;
 const wide = { width: 1200, height: 800 };
 const phone = { width: 390, height: 780 };
 const namespace = 'shop';
-/** The curves of use get a point each minute. Single pictures, named by arguments, do not wait for them. */
+/** The usage graphs get a point per minute. Screenshots selected by arguments do not wait for them. */
 const curvesMs = 150_000;
 
 /** What each image runs. */
@@ -110,7 +110,7 @@ interface Picture {
   name: string;
   size: { width: number; height: number };
   path: string;
-  /** Makes the view ready. */
+  /** Prepares the view. */
   show(page: Page): Promise<void>;
 }
 
@@ -149,7 +149,7 @@ async function start(lab: Lab): Promise<void> {
     writeImageArchive(file, busyboxImage(reference, { files, cmd: ['sh', '/app/run'] }));
     await lab.kontiki('dev', 'image', 'import', file);
   }
-  // By its usual name, because the first page tells with which program somebody made a change.
+  // Under its usual name, because the first page shows which client made a change.
   const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: shop });
   const { code, stderr } = await execute('kubectl', ['apply', '-f', '-'], {
     input,
@@ -167,7 +167,7 @@ async function take(browser: Browser, { name, size, path, show }: Picture, link:
   const [address, code] = link.split('#');
   await page.goto(`${address}${path}#${code}`);
   await show(page);
-  // Whatever the view has asked for is there.
+  // Lets the view's requests complete.
   await page.waitForTimeout(1_500);
   const file = `${dir}/${name}.png`;
   await page.screenshot({ path: file });

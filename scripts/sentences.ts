@@ -1,9 +1,9 @@
 /**
- * Finds code that reads sentences, to learn a fact from their words. Facts travel as values: codes and fields of errors, reasons, findings
- * (src/machinery/findings.ts). A sentence of our own is only for people, so it may change at any time.
+ * Finds code that parses message text. Facts travel as values: error codes and fields, reasons, findings
+ * (src/machinery/findings.ts). Kontiki's messages are only for humans, and may change at any time.
  */
 
-/** Where the words of other programs are read, each in one place: they have no codes for what they say. */
+/** The files that parse other programs' messages, one for each: those programs have no error codes. */
 export const edges: Record<string, string> = {
   'src/agent/findings.ts': 'containerd and its CNI library',
   'src/agent/cni/plugins.ts': 'the CNI plugin dhcp',
@@ -33,11 +33,11 @@ export const edges: Record<string, string> = {
 };
 
 const search = '(?:includes|startsWith|endsWith|match|matchAll|split|replace|replaceAll|search|indexOf|lastIndexOf)';
-/** Two words side by side. */
+/** Two adjacent words. */
 const words = '[a-z]{2,} [A-Za-z]{2,}';
 const text = `(?:'[^'\\n]*${words}[^'\\n]*'|"[^"\\n]*${words}[^"\\n]*"|\`[^\`\\n]*${words}[^\`\\n]*\`)`;
 const pattern = `/(?![/*])(?:[^/\\n\\\\]|\\\\.)*${words}(?:[^/\\n\\\\]|\\\\.)*/[a-z]*(?=[.,;)\\]\\s])`;
-/** What holds a message, by its name. */
+/** Identifiers that hold a message. */
 const message = "(?:\\b[mM]essage|\\b(?:errorMessage|messageOf|textOf)\\([^()]*\\))(?:\\s*\\?\\?\\s*'')?\\)?";
 /** A pattern without letters, such as one for line breaks, reads no words. */
 const letters = "(?:'[^'\\n]*[A-Za-z]{3}|/[^/\\n]*[A-Za-z]{3}|`|[a-zA-Z])";
@@ -46,7 +46,7 @@ const readings = [
   new RegExp(`\\.${search}\\(\\s*${text}`, 'g'),
   new RegExp(`(?<![\\w)\\]] {0,2})(?<![/*])${pattern}`, 'g'),
   new RegExp(`${message}\\s*\\??\\.${search}\\(\\s*${letters}`, 'g'),
-  // Line breaks are no words.
+  // Line breaks are not words.
   new RegExp(`(?<!\\[\\\\r\\\\n\\]/)\\.(?:test|exec)\\((?:[^()\\n]|\\([^()\\n]*\\))*${message}`, 'g'),
   new RegExp(`${message}\\s*[!=]==\\s*(?:'[^']|"[^"]|\`)`, 'g'),
 ];
@@ -54,13 +54,13 @@ const readings = [
 const withoutComments = (code: string) =>
   code.replace(/\/\*[\s\S]*?\*\//g, (comment) => comment.replace(/[^\n]/g, '')).replace(/(^|\s)\/\/.*/g, '$1');
 
-/** Searches for a sentence that the file has as a constant. */
+/** Searches for a message that the file defines as a constant. */
 function constantsRead(code: string): RegExp[] {
   const constants = [...code.matchAll(new RegExp(`^const (\\w+) = (?:${text});`, 'gm'))];
   return constants.map(([, name]) => new RegExp(`\\.${search}\\(${name}\\b`, 'g'));
 }
 
-/** The lines, from 1, on which a sentence is read. */
+/** The 1-based lines that parse a message. */
 export function linesReadingSentences(code: string): number[] {
   const bare = withoutComments(code);
   const found = [...readings, ...constantsRead(bare)].flatMap((reading) =>

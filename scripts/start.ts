@@ -1,6 +1,6 @@
 /**
- * `npm start`: runs examples/hello.yaml on a local cluster of three peers, and asks it as a browser would. Can be repeated; it uses what
- * already exists and starts what is down. Uses only our own client, so it works without kubectl.
+ * `npm start`: runs examples/hello.yaml on a local cluster of three peers, and requests it like a browser. Idempotent: it reuses
+ * what exists and starts what is down. Uses Kontiki's own client, so it works without kubectl.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ import type { KubeObject, Pod } from '../src/machinery/types.ts';
 import { busyboxImage, programFiles, writeImageArchive } from './image-archive.ts';
 
 const dir = '.kontiki';
-/** Much longer than anything takes on a busy machine. */
+/** Generous, for busy hosts. */
 const timeoutMs = 240_000;
 
 function step(title: string): void {
@@ -65,7 +65,7 @@ async function apply(client: Client, file: string): Promise<void> {
 const isReady = (pod: Pod) =>
   !pod.metadata.deletionTimestamp && pod.status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True');
 
-/** The ready pods, as many as the Deployment wants by now: it may have been scaled. */
+/** The ready pods, at the Deployment's current replica count: it may have been scaled. */
 async function readyPods(client: Client): Promise<Pod[]> {
   const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {
@@ -84,7 +84,7 @@ async function readyPods(client: Client): Promise<Pod[]> {
   }
 }
 
-/** Resolves when the port of the machines is open on 127.0.0.1. */
+/** Resolves when the nodes' port is open on 127.0.0.1. */
 async function openPort(port: number | undefined): Promise<OpenPort> {
   const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {
@@ -95,7 +95,7 @@ async function openPort(port: number | undefined): Promise<OpenPort> {
   }
 }
 
-/** What a browser gets; only the first answer takes a moment. The name is not looked up, since not every system knows it. */
+/** What a browser gets; only the first response is slow. The name is not resolved, since not every system knows it. */
 async function browse(host: string, port: number): Promise<string> {
   const timeout = AbortSignal.timeout(timeoutMs);
   for (;;) {

@@ -13,7 +13,7 @@ export interface Suite {
   files: string[];
   /** A suite that prints nothing for longer has failed. Each test prints something at its end. */
   silentMinutesMax: number;
-  /** It is CPU-bound, and runs at low priority (scripts/processors.ts). */
+  /** CPU-bound, and run at low priority (scripts/processors.ts). */
   yields?: true;
 }
 
@@ -40,7 +40,7 @@ const checks = Object.entries({
   tidy: [node, 'scripts/tidy.ts'],
 }).map(([name, command]): Suite => ({ name, kind: 'check', command, files: [], silentMinutesMax, yields: true }));
 
-/** A hint: suites start in this order, and those not listed follow. System suites that mostly wait come first, then the longest. */
+/** A hint: suites start in this order, then the unlisted ones. System suites that mostly wait come first, then the longest. */
 const order = [
   ...['network', 'agent', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster', 'chaos']
     .concat('sites', 'joining', 'network-probe', 'compose', 'gitops', 'differential')

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# `npm run test:long -- anywhere`: one cluster of machines with musl and busybox alone, Debian 11 and unstable, Debian 13 with OpenRC, and a read-only /usr,
-# and a witness; then an upgrade that fails, and a good one, while applications ask on. Not part of `npm test`, which has two machines with busybox.
+# `npm run test:long -- anywhere`: one cluster of hosts with only musl and busybox, Debian 11 and unstable, Debian 13 with OpenRC, a
+# read-only /usr, and a witness; then a failing and a successful upgrade under application traffic. Not part of `npm test`, which has
+# two busybox hosts.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/install.sh patchelf debootstrap musl-tools gcc make bzip2
@@ -14,7 +15,7 @@ for release in bullseye trixie sid; do
   touch "$cache/$release/ready"
 done
 
-# No package of Debian has programs for musl: this makes busybox for it, from Debian's source.
+# Debian ships no binaries for musl, so this builds busybox for it from Debian's source.
 if [ ! -e "$cache/musl/ready" ]; then
   echo '== busybox with musl'
   rm -rf "$cache/musl" && mkdir -p "$cache"/musl/{apt/lists/partial,apt/preferences.d,headers,source}
@@ -24,7 +25,7 @@ if [ ! -e "$cache/musl/ready" ]; then
   apt-get "${options[@]}" update >/dev/null
   apt-get "${options[@]}" source --download-only busybox >/dev/null
   tar -xf busybox_*.orig.tar.* -C source --strip-components 1
-  # The kernel's, and none of glibc.
+  # The kernel's headers, and none of glibc's.
   ln -s /usr/include/{linux,asm-generic,mtd,scsi} /usr/include/x86_64-linux-gnu/asm headers
   make -s -C source defconfig >/dev/null
   make -s -C source -j2 CC="musl-gcc -idirafter $PWD/headers" CONFIG_PREFIX="$PWD/root" install >log 2>&1 || { tail -20 log >&2; exit 1; }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# `npm run test:long -- arm64`, at a release: makes all packages for arm64, and has an emulated processor run unit tests, and the one file with a pod.
-# Not part of `npm test`, as emulation takes ten times as long.
+# `npm run test:long -- arm64`, for a release: builds all arm64 packages, then runs unit tests, and the single binary with a pod, under
+# emulation. Not part of `npm test`, as emulation is ten times slower.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/install.sh patchelf qemu-user-static

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# `npm run test:long -- cgroup2`: runs containers on a machine with cgroups version 2 only, which qemu emulates in software.
-# Not part of `npm test`, because it installs an emulator of 190 MB and takes up to several minutes.
+# `npm run test:long -- cgroup2`: runs containers on a cgroup v2-only VM, which qemu emulates in software. Not part of `npm test`,
+# because it installs a 190 MB emulator and takes up to several minutes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/install.sh qemu-system-x86 criu apparmor
 
-# Unpack the kernel's package instead of installing it, or this machine would boot that kernel next time.
+# Unpack the kernel's package instead of installing it, or this host would boot that kernel next time.
 kernel=/var/cache/kontiki-emulator/kernel
 if ! compgen -G "$kernel/boot/vmlinuz-*" >/dev/null; then
   folder=$(mktemp -d)

@@ -21,7 +21,7 @@ function probe(script: string): string | undefined {
   return status === 0 ? undefined : (error?.message ?? stderr.trim());
 }
 
-/** The privilege that this process lacks for running a cluster, if any. Needs no package, so nothing is installed in vain. */
+/** The privilege that this process lacks for running a cluster, if any. Needs no package, so nothing is installed needlessly. */
 export function missingPrivilege(): string | undefined {
   if (process.getuid?.() !== 0) return 'not running as root';
   const denied = probe('true');

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# `npm run test:long -- kernel [SUITE…]`: tests on the kernel of Debian 12: what this machine's kernel may lack (test/system/kernel), or suites of
-# test/system, or single files of them (network/services.test.ts). The kernel is Debian's user-mode Linux: a program with one processor. An
-# emulated machine would be too slow for many of these tests.
-# Not part of `npm test`: the first run makes a Debian of its own, which takes from ten minutes on.
+# `npm run test:long -- kernel [SUITE…]`: runs tests on Debian 12's kernel: features that this host's kernel may lack
+# (test/system/kernel), suites of test/system, or single files of them (network/services.test.ts). Uses Debian's user-mode Linux, with
+# one CPU, since an emulated VM is too slow for many of these tests. Not part of `npm test`: the first run builds a Debian root, which
+# takes at least ten minutes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/install.sh debootstrap kmod xz-utils gcc make libc6-dev flex bison bc
@@ -25,7 +25,7 @@ add_kernel() {
   dpkg-deb --fsys-tarfile "$source"/*.deb | tar -xO ./usr/src/linux-source-6.1.tar.xz |
     tar -xJ -C "$source" --strip-components=1 --exclude='*/Documentation/*/*' --exclude='*/drivers/gpu/*.[ch]'
   { zcat "$root/usr/share/doc/user-mode-linux/config.gz" && printf 'CONFIG_%s\n' $options; } >"$source/.config"
-  # It warns of each symbol of the kernel, which is not built here.
+  # It warns about every symbol of the kernel, which is not built here.
   { make -C "$source" ARCH=um olddefconfig && make -C "$source" -j"$(nproc)" ARCH=um "${modules[@]/%/.ko}"; } >"$source/log" 2>&1 || {
     tail -n 40 "$source/log" >&2
     return 1

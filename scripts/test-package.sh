@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# `npm run test:long -- package [--arch arm64] [--debian 13]`, otherwise on Debian 12 and 13: three bare machines become a cluster by the words of
-# docs/user/install.md; then the Debian package on an emulated machine: installed, rebooted, removed; and the image in a container there. Another
-# processor has only what is emulated.
-# Not part of `npm test`: it brings an emulator and a Debian of its own, and takes from several minutes on.
+# `npm run test:long -- package [--arch arm64] [--debian 13]`, by default on Debian 12 and 13: three bare hosts form a cluster by
+# following docs/user/install.md; then the Debian package is installed, rebooted and removed on an emulated VM, and the image runs in a
+# container there. Another architecture gets only the emulated part. Not part of `npm test`: it needs an emulator and its own Debian
+# root, and takes at least several minutes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 arch=amd64 releases='12 13'

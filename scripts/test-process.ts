@@ -4,17 +4,17 @@ import { writeFileSync } from 'node:fs';
 import { resolve as pathOf } from 'node:path';
 import type { Suite } from './suites.ts';
 
-/** Spares processor time in the thousands of processes that the tests start. */
+/** Saves CPU time in the thousands of processes that the tests start. */
 const thrift = {
-  /** Most of the compilation, and that of types away: a tenth of a machine's start, a quarter of a command's. */
+  /** Caches most compilation and type stripping: a tenth of a node's startup, a quarter of a command's. */
   NODE_COMPILE_CACHE: pathOf('node_modules/.cache/compile'),
-  /** The tests begin with a build, so the launcher need not look for changed sources: a tenth of a command's time. */
+  /** Tests start with a build, so the launcher need not check for changed sources: a tenth of a command's time. */
   KONTIKI_BUILT: '1',
-  /** A third of kubectl's time: it need not collect garbage in the tenth of a second that it runs, and has nothing to do on a second processor. */
+  /** Saves a third of kubectl's time: in its 0.1 s it needs neither garbage collection nor a second CPU. */
   GOGC: '1600',
   GOMAXPROCS: '1',
 };
-/** The time for a suite's process to end by itself after its last test. */
+/** The time for a suite's process to exit by itself after its last test. */
 const endMs = 30_000;
 
 export interface Outcome {
@@ -26,18 +26,18 @@ export interface Outcome {
   failures: string[];
 }
 
-/** The niceness of suites that yield. They get a third of what others get that want the same processor, so they go on in any case. */
+/** The niceness of low-priority suites. They get a third of the CPU of competing ones, so they never starve. */
 const nice = 5;
 
-/** Process groups of their own, which do not hear of a Ctrl-C in the terminal. */
+/** Separate process groups, which do not receive the terminal's Ctrl-C. */
 const underWay = new Set<number>();
 
-/** Linux may divide the processors among sessions first, and then a process's own priority counts only within its session. */
+/** With autogroup scheduling, Linux divides the CPU among sessions first, and a process's priority counts only within its session. */
 function letOthersFirst(pid: number): void {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, String(nice));
   } catch {
-    // This one does not.
+    // This kernel has no autogroup scheduling.
   }
 }
 
@@ -63,7 +63,7 @@ export function runSuite({ name, command, silentMinutesMax, yields }: Suite, env
     const take = (chunk: Buffer) => {
       output += chunk;
       timer.refresh();
-      // uvu's last line. Whoever is still there then tells what some test has left open, and ends (test/support/uvu-errors.ts).
+      // uvu's last line. A process that lingers after it reports what a test left open, and exits (test/support/uvu-errors.ts).
       if (/^ *Duration: .*ms/m.test(String(chunk))) leftOpen ??= setTimeout(() => child.kill('SIGTERM'), endMs);
     };
     child.stdout.on('data', take);
@@ -98,7 +98,7 @@ function read(coloured: string, succeeded: boolean): Outcome {
   const failures = output.match(failure) ?? [];
   const totals = /Total:\s+(\d+)\s+Passed:\s+(\d+)\s+Skipped:\s+(\d+)/.exec(output);
   if (!totals) return { passed: succeeded ? 1 : 0, failed: succeeded ? 0 : 1, skipped: 0, failures };
-  // uvu does not count skipped tests among all.
+  // uvu's total excludes skipped tests.
   const [total, passed, skipped] = totals.slice(1).map(Number) as [number, number, number];
   const failed = total - passed;
   return { passed, failed: succeeded ? failed : Math.max(1, failed), skipped, failures };

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# `npm run test:long -- s3`: backups in buckets of real S3 servers. micromamba installs these from conda-forge, since Debian has none. They run in a network
-# that has only a loopback, where their ports are free and nobody else reaches them.
+# `npm run test:long -- s3`: backups to real S3 servers, which micromamba installs from conda-forge, since Debian has none. They run in
+# a loopback-only network namespace, where their ports are free and unreachable from outside.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 command -v micromamba >/dev/null || {

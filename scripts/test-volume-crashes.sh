@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# `VOLUME_SEED=S npm run test:long -- volume-crashes`: volumes are copied, moved, grown, saved and restored while first agents are killed, then daemons.
+# `VOLUME_SEED=S npm run test:long -- volume-crashes`: copies, moves, grows, backs up and restores volumes while first agents, then
+# daemons are killed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/install.sh

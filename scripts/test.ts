@@ -68,7 +68,7 @@ async function setUpHost(): Promise<void> {
   isHostReady = true;
 }
 
-/** Whether everything is there that a suite reads and starts. Checks read sources only. */
+/** Whether everything that a suite reads and starts is ready. Checks read only sources. */
 function isPrepared(suite: Suite): boolean {
   if (suite.kind === 'build' || suite.kind === 'check') return true;
   return isBuilt && (isHostReady || !needsCluster(suite));
@@ -85,7 +85,7 @@ async function runAndReport(suite: Suite): Promise<void> {
   console.log(`${failed === 0 ? 'ok  ' : 'FAIL'} ${suite.name.padEnd(18)} ${counts} (${seconds.toFixed(1)} s)`);
 }
 
-/** Starts the waiting suites in order, each as soon as there is spare CPU. Later ones fill what the longer ones leave. */
+/** Starts the waiting suites in order, each as soon as there is spare CPU. Later ones fill the gaps. */
 async function runAll(): Promise<void> {
   const hostReady = setUpHost();
   const running = new Map<Suite, Promise<void>>();

@@ -1,4 +1,4 @@
-/** Names the tests of a file of src: those that import it, or else those that import what imports it, and so on. `npm run tests-of FILE` */
+/** `npm run tests-of FILE`: lists the tests that import a file of src, or else the nearest that import it indirectly. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 
@@ -19,7 +19,7 @@ function importersByFile(): Map<string, string[]> {
   return importers;
 }
 
-/** The nearest ones, a test at the file's own path first. */
+/** The nearest tests, starting with the one at the file's own path. */
 function testsOf(file: string): string[] {
   const importers = importersByFile();
   const seen = new Set([file]);

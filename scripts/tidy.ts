@@ -1,4 +1,4 @@
-/** Checks what the linter cannot: dependencies between rooms and files, file sizes, names, and unfinished work. */
+/** Checks what the linter cannot: dependencies between modules and files, file sizes, names, and unfinished work. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { isAboveHost, systemUses } from './host-rule.ts';
@@ -11,7 +11,7 @@ const belowCluster = [
   ...['agent', 'why', 'config', 'records', 'data-dir', 'peer', 'rpc'],
 ];
 
-/** What each room of src may import besides itself. docs/contributing/architecture.md has the same table. */
+/** What each module of src may import besides itself. docs/contributing/architecture.md has the same table. */
 const rooms: Record<string, string[]> = {
   lib: [],
   host: ['lib'],
@@ -80,7 +80,7 @@ const typeOnly: Record<string, string[]> = {
 /** The CLI imports only their cli.ts files. An index.ts would load the daemon's parts, and slow down every command. */
 const daemonModules = ['cluster', 'daemon', 'peer', 'records', 'data-dir'];
 
-/** Files that may import each other in a circle, and count as one file. */
+/** Files that may import each other cyclically, and count as one file. */
 const oneFile: string[][] = [
   // A value may be a list or a map, whose elements are values.
   ['src/cel/values.ts', 'src/cel/lists.ts', 'src/cel/maps.ts'],
@@ -102,7 +102,7 @@ function filesBelow(dir: string): string[] {
 /** The files of src that each file imports, types included. */
 const imported = new Map<string, string[]>();
 
-/** Only this one and its own parts may use a YAML parser, so that YAML means the same everywhere. */
+/** Only this file and its parts may use a YAML parser, so that YAML means the same everywhere. */
 const yamlReader = 'src/machinery/bodies/yaml-text.ts';
 const yamlReaderParts = [yamlReader, 'src/machinery/bodies/yaml-lexemes.ts'];
 
@@ -133,8 +133,8 @@ function checkImports(file: string, text: string): void {
 }
 
 /**
- * The parts of each folder of src, files and subfolders, with those of their neighbours that they import, and an import that shows it. Parts
- * that import each other in a circle can only be understood together, even if they share nothing but types.
+ * For each directory of src: its files and subdirectories, the siblings that each imports, and an example import. Entries in a
+ * cycle can only be understood together, even if they share only types.
  */
 function floors(): Map<string, Map<string, Map<string, string>>> {
   const nameOf = (file: string) => oneFile.find((files) => files.includes(file))?.[0] ?? file;
@@ -153,7 +153,7 @@ function floors(): Map<string, Map<string, Map<string, string>>> {
   return dirs;
 }
 
-/** Finds at least one circle in each tangle, as the imports that make it. */
+/** Finds at least one cycle in each strongly connected component, as a list of imports. */
 function circles(): string[][] {
   const found: string[][] = [];
   for (const parts of floors().values()) {
@@ -223,7 +223,7 @@ for (const file of ['src', 'test', 'bench', 'scripts']
   });
 }
 
-/** Rooms of test/unit whose tests are about several rooms of src, or about scripts. */
+/** Directories of test/unit that test several modules of src, or scripts. */
 const otherTests = ['test/unit/simulation', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs'];
 
 for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test.ts'))) {

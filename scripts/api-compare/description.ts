@@ -1,12 +1,12 @@
 /**
- * What a server says about its API, in a form that can be compared: types with their fields, and resources with their verbs. Read from
- * OpenAPI documents (v2 or v3) or from aggregated discovery documents.
+ * A comparable description of a server's API: types with their fields, and resources with their verbs. Read from OpenAPI (v2 or
+ * v3) or aggregated discovery documents.
  */
 import { isObject } from '../../src/lib/json.ts';
 
 type Json = Record<string, unknown>;
 
-/** What is known of a field or resource, by the name of the aspect: `type`, `enum`, `verbs`. */
+/** The traits of a field or resource, by aspect: `type`, `enum`, `verbs`. */
 export type Traits = Record<string, string>;
 
 export type DocumentForm = 'OpenAPI v2' | 'OpenAPI v3' | 'discovery';
@@ -27,7 +27,7 @@ const sorted = (value: unknown): string => (Array.isArray(value) ? [...value].so
 /** `io.k8s.api.core.v1.PodSpec` and references to it → `core.v1.PodSpec`. */
 const typeName = (name: string) => name.split('/').at(-1)!.split('.').slice(-3).join('.');
 
-/** Leaves out what says nothing. Go's zero values are no defaults: upstream's generator adds them to every plain field. */
+/** Omits empty traits. Go's zero values are not defaults: upstream's generator adds them to every plain field. */
 function known(traits: Record<string, unknown>): Traits {
   const nothing = ['', '{}', 'undefined', '""', '0', 'false'];
   return Object.fromEntries(
@@ -82,7 +82,7 @@ const operations: Record<string, string> = {
 /** /apis/GROUP/VERSION/namespaces/{namespace}/RESOURCE/{name}/SUBRESOURCE, where only version and resource are certain. */
 const pathShape = /^\/api(?:s\/([^/]+))?\/(v\d\w*)(?:\/namespaces\/\{namespace\})?\/(\w+)(?:\/\{name\}(\/.+)?)?$/;
 
-/** Paths below `/watch` are an old way to ask for what `?watch` gives, and do not count. */
+/** Paths below `/watch` are the legacy form of `?watch`, and are ignored. */
 function pathResources(paths: unknown): ApiDescription['resources'] {
   const found = new Map<string, Map<string, Set<string>>>();
   for (const [path, item] of records(paths)) {
@@ -145,7 +145,7 @@ export function describeApi(document: unknown): ApiDescription | undefined {
   return { form: 'discovery', types: new Map(), resources: discoveredResources(document.items) };
 }
 
-/** Joins descriptions of one form: each OpenAPI v3 document has one group and version, and discovery has the core group apart. */
+/** Merges descriptions of one form: each OpenAPI v3 document has one group version, and discovery lists the core group separately. */
 export function joinDescriptions(form: DocumentForm, parts: ApiDescription[]): ApiDescription {
   return {
     form,

@@ -1,4 +1,4 @@
-/** Compares two descriptions of an API, without what is in the list of exceptions. */
+/** Compares two API descriptions, ignoring the listed exceptions. */
 import type { ApiDescription, Traits } from './description.ts';
 
 export interface Difference {
@@ -40,7 +40,7 @@ function memberDifferences(subject: string, theirs: Map<string, Traits>, ours: M
   return found;
 }
 
-/** Types that only one side has are told by the field or resource that leads to them. */
+/** A type that only one side has is reported through the field or resource that refers to it. */
 function typeDifferences(theirs: Members, ours: Members): Difference[] {
   return [...theirs].flatMap(([name, fields]) => {
     const own = ours.get(name);

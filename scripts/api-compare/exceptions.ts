@@ -1,4 +1,4 @@
-/** data/api-exceptions.tsv: the differences from Kubernetes' API that we want, each with its reason. */
+/** data/api-exceptions.tsv: the intended differences from the Kubernetes API, each with its reason. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Exception } from './differences.ts';

@@ -18,7 +18,7 @@ function discoveryDocuments(): Json[] {
   const table = new KindTable(kinds);
   const discovery = new Discovery(table, { groups: () => table.groups(), discovery: { resources: () => undefined } as never });
   const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
-  // With the old versions, which the other documents have as well.
+  // Includes the old versions, as the other documents do.
   const headers: Record<string, string> = { accept, [commandHeader]: 'kubectl get' };
   const exchange = { header: (name: string) => headers[name] ?? '' } as Exchange;
   return ['/api', '/apis'].map((path) => discovery.find(path, exchange)?.body as Json);

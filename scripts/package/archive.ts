@@ -1,19 +1,19 @@
 /**
- * Archives that are the same bytes wherever they are made: all of a file that counts is its path, its content and whether it is a program. Node.js
- * may compress otherwise on other processors.
+ * Reproducible archives: only a file's path, content and executable bit count. Node.js may compress differently on other
+ * architectures.
  */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, lutimesSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 const bytesMax = 2 ** 30;
-/** Options in the environment, and the order of another language, would change what the programs write. */
+/** Options in the environment, and another locale's sort order, would change the output. */
 const env = { PATH: process.env.PATH, LC_ALL: 'C', TZ: 'UTC' };
 
-/** What a tar archive may tell of a file besides its content. */
+/** Normalizes the file metadata in a tar archive. */
 const plainFiles = ['--format=gnu', '--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--hard-dereference'];
 
-/** Everything in `dir`, below `prefix`, with the same time in seconds. `level` is gzip's, from 1 to 9. */
+/** Everything in `dir`, below `prefix`, with the same mtime in seconds. `level` is gzip's, from 1 to 9. */
 export function archive(dir: string, { time = 0, prefix = '.', level = 6 } = {}): Buffer {
   return compress(plainArchive(dir, time, prefix), level);
 }
@@ -31,7 +31,7 @@ export function compress(content: string | Buffer, level = 9): Buffer {
   return execFileSync('gzip', ['--no-name', `-${level}`], { input: content, env, maxBuffer: bytesMax });
 }
 
-/** Gives everything in `dir` the permissions that it needs, whatever the umask was, and the same time in seconds. */
+/** Normalizes the permissions in `dir` regardless of umask, and sets the same mtime in seconds. */
 export function settle(dir: string, time: number): void {
   for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
@@ -42,7 +42,7 @@ export function settle(dir: string, time: number): void {
   lutimesSync(dir, time, time);
 }
 
-/** The time of the commit that is checked out, in seconds, unless SOURCE_DATE_EPOCH says another one. 0 for sources without their history. */
+/** The time of the checked-out commit in seconds, unless SOURCE_DATE_EPOCH overrides it. 0 without Git history. */
 export function timeOfSources(): number {
   const given = process.env.SOURCE_DATE_EPOCH;
   if (given !== undefined) {

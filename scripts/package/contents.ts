@@ -1,4 +1,4 @@
-/** The list of what a package contains besides our own code, as CycloneDX describes it. */
+/** The CycloneDX bill of materials of a package's third-party content. */
 import { globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
@@ -14,7 +14,7 @@ interface Component {
   version: string;
   description?: string;
   licenses?: (License | { expression: string })[];
-  /** Names npm's package, or Debian's. */
+  /** Identifies the npm or Debian package. */
   purl?: string;
   components?: Component[];
 }
@@ -25,10 +25,10 @@ interface PackageManifest {
   license?: string;
 }
 
-/** The folder of npm's package that a file belongs to. Undefined for our own files. */
+/** The directory of the npm package that a file belongs to. Undefined for Kontiki's own files. */
 export const packageOf = (file: string) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file)?.[0];
 
-/** `dirs` are those of npm's packages, in any order and some of them twice. `time` is in seconds. */
+/** `dirs` are npm package directories, unordered and possibly repeated. `time` is in seconds. */
 export function contentsOf(
   dirs: Iterable<string>,
   version: string,
@@ -73,7 +73,7 @@ function debianComponent({ package: name, version, source }: DebianSource): Comp
 
 const purlOf = (name: string, version: string) => `pkg:npm/${name.replace('@', '%40')}@${version}`;
 
-/** Its license file has those of all libraries in it. */
+/** Its license file includes those of all its bundled libraries. */
 function nodeJs(dir: string, name: string, version: string): Component {
   const text = { content: readFileSync(join(dir, 'LICENSE'), 'utf8') };
   // This process runs the same version.
@@ -109,7 +109,7 @@ function part(name: string, version: string, file: string): Component {
   return { type: 'library', name, version, licenses: [{ license }] };
 }
 
-/** The folders of npm's packages below `modules`. */
+/** The directories of the npm packages below `modules`. */
 export function packagesIn(modules: string): string[] {
   const manifests = ['{*,@*/*}/package.json', '**/node_modules/{*,@*/*}/package.json'];
   return globSync(manifests, { cwd: modules }).map((file) => join(modules, dirname(file)));

@@ -1,14 +1,14 @@
-/** The files of Debian's packages for any processor, unpacked and not installed. This machine's apt need not know that processor. */
+/** Unpacks Debian packages of any architecture without installing them. The host's apt need not know that architecture. */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Debian's name of the release decides the versions. */
+/** The Debian codename determines the versions. */
 const release = 'bookworm';
 const bytesMax = 2 ** 26;
 
 export interface DebianFiles {
-  /** Has the files of all packages. */
+  /** Holds the files of all packages. */
   root: string;
   /** The package that a file is from, by its path below `root`. */
   owners: ReadonlyMap<string, DebianSource>;
@@ -17,7 +17,7 @@ export interface DebianFiles {
 export interface DebianSource {
   package: string;
   version: string;
-  /** The name of its sources at Debian. */
+  /** The name of its Debian source package. */
   source: string;
 }
 
@@ -29,7 +29,7 @@ const say = (program: string, ...words: string[]) =>
     env: { ...process.env, LC_ALL: 'C' },
   });
 
-/** Gets `names` and all libraries that they depend on into `dir`, which is empty. */
+/** Unpacks `names` and all libraries that they depend on into the empty directory `dir`. */
 export function debianFiles(dir: string, names: readonly string[], architecture: string): DebianFiles {
   const place = (path: string) => join(dir, path);
   for (const path of ['lists/partial', 'cache/archives/partial', 'preferences.d', 'packages', 'root'])
@@ -50,7 +50,7 @@ export function debianFiles(dir: string, names: readonly string[], architecture:
   say('apt-get', ...options, 'update');
   const only = ['recommends', 'suggests', 'conflicts', 'breaks', 'replaces', 'enhances'].map((relation) => `--no-${relation}`);
   const all = say('apt-cache', ...options, 'depends', '--recurse', ...only, ...names).split('\n');
-  // gcc-…-base has the license of the libraries of gcc. libelogind stands in for a library of systemd that is among them, too.
+  // gcc-…-base has the license of gcc's libraries. libelogind is an alternative to a systemd library that is also listed.
   const libraries = all.filter((line) => /^(lib(?!elogind)|zlib|gcc-)/.test(line));
   execFileSync('apt-get', [...options, 'download', ...new Set([...names, ...libraries])], {
     cwd: place('packages'),

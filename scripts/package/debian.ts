@@ -1,4 +1,4 @@
-/** The Debian package, made by dpkg-deb alone. */
+/** Builds the Debian package with dpkg-deb alone. */
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import {
@@ -26,7 +26,7 @@ import type { Architecture } from './tree.ts';
 export interface DebianPackage {
   architecture: Architecture;
   version: string;
-  /** The time of all files, in seconds. */
+  /** The mtime of all files, in seconds. */
   time: number;
 }
 
@@ -44,7 +44,7 @@ Description: Kubernetes-compatible orchestrator with one daemon per node
  etcd, no containerd and no kubelet.
 `;
 
-/** The size in KiB and as Debian counts it, which depends on no file system. */
+/** The size in KiB as Debian counts it, independent of the file system. */
 const sizeOf = (path: string) => {
   const about = lstatSync(path);
   return about.isFile() ? Math.ceil(about.size / 1024) : 1;
@@ -77,7 +77,7 @@ export function makeDebianPackage(file: string, tree: string, made: DebianPackag
     write('usr/share/man/man1/kontiki.1.gz', compress(manualPage(program, version)));
     write('usr/share/bash-completion/completions/kontiki', bashCompletion(program));
     write('usr/share/zsh/vendor-completions/_kontiki', zshCompletion(program));
-    // Before the folder of what dpkg needs to know, which is not installed.
+    // Listed before dpkg's control directory is added, which is not installed.
     const entries = readdirSync(root, { recursive: true, withFileTypes: true });
     const paths = entries.map(({ parentPath, name }) => join(parentPath, name));
     const installedKiB = paths.reduce((sum, path) => sum + sizeOf(path), 0);

@@ -1,4 +1,4 @@
-/** `kontiki` as one file: unpack.sh with the tree behind it. */
+/** The single binary: unpack.sh with the tree appended. */
 import { createHash } from 'node:crypto';
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,13 +8,13 @@ import type { Architecture } from './tree.ts';
 
 /** `level` is gzip's, from 1 to 9. */
 export function makeExecutable(file: string, tree: string, architecture: Architecture, version: string, level?: number): void {
-  // All files have the time 0, which unpack.sh checks.
+  // All files have mtime 0, which unpack.sh checks.
   const content = withHelmCompressed(tree, () => archive(tree, { level }));
   const digest = createHash('sha256').update(content).digest('hex');
   const entries = readdirSync(tree, { recursive: true, withFileTypes: true });
   const filesWithContent = entries.filter((entry) => entry.isFile() && statSync(join(entry.parentPath, entry.name)).size > 0);
   const script = readFileSync('scripts/package/unpack.sh', 'utf8');
-  // The script is part of the name: a directory that an earlier one has unpacked with less care is never reused.
+  // The script is part of the name, so a directory unpacked by an earlier, less careful script is never reused.
   const build = createHash('sha256').update(script).update(digest).digest('hex');
   const values: Record<string, string> = {
     VERSION: version,

@@ -1,4 +1,4 @@
-/** Kontiki as a container image: the tree, busybox and the usual certificate authorities. In an archive that Docker and Podman load. */
+/** Kontiki as a container image: the tree, busybox and the usual CA certificates, in an archive for Docker and Podman. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -31,7 +31,7 @@ interface Blob {
 export interface MadeImage {
   architecture: Architecture;
   version: string;
-  /** The time of all files, in seconds. */
+  /** The mtime of all files, in seconds. */
   time: number;
   /** Gzip's, from 1 to 9. */
   level?: number;
@@ -61,12 +61,12 @@ export function makeImage(file: string, tree: string, { architecture, version, t
     const config = {
       ...{ architecture, os: 'linux', created },
       config: {
-        // A person outside reaches the API at the port that the container publishes.
+        // External users reach the API at the container's published port.
         Env: [`PATH=/${home}/tools/bin:/usr/sbin:/usr/bin:/sbin:/bin`, 'KONTIKI_SERVER=https://127.0.0.1:6443'],
         Entrypoint: [`/${home}/container`],
         Volumes: { [dataDir]: {} },
         ExposedPorts: { '80/tcp': {}, '443/tcp': {}, '6443/tcp': {}, '7420/tcp': {} },
-        // The daemon ends its pods first.
+        // The daemon stops its pods first.
         StopSignal: 'SIGTERM',
       },
       rootfs: { type: 'layers', diff_ids: [`sha256:${createHash('sha256').update(files).digest('hex')}`] },
@@ -105,12 +105,12 @@ export function makeImage(file: string, tree: string, { architecture, version, t
   }
 }
 
-/** What a container needs besides: a shell with the usual commands, and the certificate authorities that registries' certificates are from. */
+/** Adds what else a container needs: a shell with the usual commands, and the CA certificates for registries. */
 function fillRoot(root: string, work: string, architecture: Architecture): void {
   const { root: debian } = debianFiles(work, ['busybox-static', 'ca-certificates', 'netbase'], architecture);
   const [busybox = ''] = globSync('{usr/,}bin/busybox', { cwd: debian });
   copyFileSync(join(debian, busybox), join(root, 'bin/busybox'));
-  // Those of this machine's busybox, since that one may be another processor's.
+  // Lists the host busybox's applets, since the image's may be for another architecture.
   for (const name of execFileSync('busybox', ['--list'], { encoding: 'utf8' }).split('\n').filter(Boolean))
     if (name !== 'busybox') symlinkSync('busybox', join(root, 'bin', name));
   const cas = globSync('usr/share/ca-certificates/mozilla/*.crt', { cwd: debian }).sort();
@@ -118,7 +118,7 @@ function fillRoot(root: string, work: string, architecture: Architecture): void 
     join(root, 'etc/ssl/certs/ca-certificates.crt'),
     cas.map((path) => readFileSync(join(debian, path), 'utf8')).join(''),
   );
-  // Without it nft lists protocols by number, and an agent that starts would take every Service for changed.
+  // Without it nft lists protocols by number, and a starting agent would consider every Service changed.
   copyFileSync(join(debian, 'etc/protocols'), join(root, 'etc/protocols'));
   writeFileSync(join(root, 'etc/passwd'), 'root:x:0:0:root:/root:/bin/sh\n');
   writeFileSync(join(root, 'etc/group'), 'root:x:0:\n');

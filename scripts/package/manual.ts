@@ -1,4 +1,4 @@
-/** The manual page and the shells' completions, made of the commands' own help. Pure. */
+/** Generates the man page and shell completions from the commands' help. Pure. */
 import type { Command, Help } from 'commander';
 import { isGroup } from '../../src/cli/reference.ts';
 import { capitalized } from '../../src/cli/tree/command.ts';
@@ -20,7 +20,7 @@ function* describe(command: Command, path = command.name()): Generator<Described
   }
 }
 
-/** Text for troff: a backslash, and a dot or quote at the start of a line, would be its own. */
+/** Escapes backslashes, and a dot or quote at the start of a line, for troff. */
 function plain(text: string): string {
   return text.replaceAll('\\', '\\e').replaceAll('-', '\\-').replace(/^[.']/gm, '\\&$&');
 }
@@ -33,7 +33,7 @@ export function manualPage(program: Command, version: string): string {
       .filter(({ long }) => long !== '--help')
       .flatMap((option) => ['.TP', `.B ${plain(help.optionTerm(option))}`, plain(help.optionDescription(option))]);
   const sections = commands.slice(1).flatMap((one) => {
-    // A group says what it is about; its commands follow.
+    // A group shows its description; its commands follow.
     const usage = isGroup(one.command) ? one.path : `${one.path} ${one.command.usage()}`;
     const examples = examplesOf(one.command).flatMap((example) => [
       '.PP',
@@ -61,7 +61,7 @@ export function manualPage(program: Command, version: string): string {
   ].join('\n');
 }
 
-/** What can follow each command: its commands and options. */
+/** The completions after each command: its subcommands and options. */
 function followers(program: Command): [path: string, words: string][] {
   return [...describe(program)].map(({ path, command, help }) => [
     path,
@@ -72,7 +72,7 @@ function followers(program: Command): [path: string, words: string][] {
   ]);
 }
 
-/** Where nothing fits, bash offers files. */
+/** Where nothing matches, bash offers files. */
 export function bashCompletion(program: Command): string {
   const table = followers(program).map(([path, words]) => `  ["${path}"]="${words}"`);
   return `declare -gA _kontiki_next=(

@@ -1,9 +1,9 @@
 /**
- * tools/: the programs that a daemon starts, with their libraries and data, out of Debian's packages. With them a machine needs no packages of its
- * distribution, and all machines run the same versions.
+ * tools/: the binaries that a daemon starts, with their libraries and data, taken from Debian packages. So a host needs no
+ * distribution packages, and all nodes run the same versions.
  *
- * A program names its loader and the folder of its libraries by whole paths, which are known only where the tree ends up. So there is room for them,
- * and settle.sh writes them there. A path from the program itself would not do: crun starts from a copy of itself in memory.
+ * A binary names its loader and library directory by absolute paths, which are known only after unpacking. It gets placeholders,
+ * which settle.sh overwrites. A path relative to the binary would not work: crun runs from an in-memory copy of itself.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -25,7 +25,7 @@ import { type DebianSource, debianFiles } from './debian-files.ts';
 import { makeRoomForLoader } from './gitops-programs.ts';
 import type { Architecture } from './tree.ts';
 
-/** The programs, by Debian's package. docs/contributing/dependencies.md says what for. */
+/** The binaries, by Debian package. docs/contributing/dependencies.md gives their purpose. */
 const programs: Record<string, string> = {
   bzip2: 'bzip2',
   conmon: 'conmon',
@@ -56,8 +56,8 @@ const programs: Record<string, string> = {
 const otherNames = { 'mkfs.ext4': 'mke2fs', 'fsck.ext4': 'e2fsck', sh: 'dash' };
 
 /**
- * tools/fallback comes last in PATH, for hosts that lack these programs. The host's own fit its configuration and its firewall rules better.
- * Each has a wrapper script there, if it needs one, and is itself in tools/libexec.
+ * tools/fallback comes last in PATH, for hosts that lack these binaries: the host's own match its configuration and firewall
+ * rules better. Each is in tools/libexec, with a wrapper script in tools/fallback if needed.
  */
 const fallbacks = {
   'tools/fallback/ssh': 'usr/bin/ssh',
@@ -69,29 +69,29 @@ const fallbacks = {
 const wrappers = { git: 'git.sh', 'xtables-legacy-multi': 'xtables.sh', 'xtables-nft-multi': 'xtables.sh' };
 const gitNames = { 'git-remote-https': 'git-remote-http', 'git-upload-pack': 'git' };
 
-/** What programs read, and we. By its name in tools/share. */
+/** Data files for the tools and for Kontiki, by name in tools/share. */
 const data = {
   'seccomp.json': 'usr/share/containers/seccomp.json',
   'mke2fs.conf': 'etc/mke2fs.conf',
   perl: 'usr/lib/*-linux-gnu/perl-base',
   xtables: 'usr/lib/*-linux-gnu/xtables',
 };
-/** The packages of that filter and of the fallbacks, and what Node.js needs. */
+/** The packages of the seccomp profile and of the fallbacks, and what Node.js needs. */
 const others = ['golang-github-containers-common', 'git', 'iptables', 'openssh-client', 'libstdc++6', 'libatomic1'];
 
 const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
-/** These stand in place of paths, and are long enough for any. */
+/** Placeholders that are long enough for any path. */
 const [loaderRoom, librariesRoom] = ['/loader', '/folder'].map((name) => name.repeat(36)) as [string, string];
 
 const patchelf = (...words: string[]) => execFileSync('patchelf', words, { encoding: 'utf8' });
 
-/** Makes tools/ in `tree`, and has the Node.js there use it. Returns what it is made of. */
+/** Builds tools/ in `tree`, and links the tree's Node.js against it. Returns the packages used. */
 export function makeTools(tree: string, architecture: Architecture): DebianSource[] {
   const work = mkdtempSync(join(tmpdir(), 'kontiki-tools-'));
   try {
     const { root, owners } = debianFiles(work, [...Object.keys(programs), ...others], architecture);
     const sources = new Map<string, DebianSource>();
-    /** Copies what the pattern finds first. Returns the place, below `tree`. */
+    /** Copies the pattern's first match. Returns its path below `tree`. */
     const take = (pattern: string, to: string) => {
       const [from] = globSync(pattern, { cwd: root });
       if (!from) throw new Error(`none of Debian's packages has ${pattern}`);
@@ -116,7 +116,7 @@ export function makeTools(tree: string, architecture: Architecture): DebianSourc
     const addOns = globSync(['node_modules/**/*.node', 'tools/share/{perl,xtables}/**/*.so'], { cwd: tree });
     const loader = `tools/lib/${loaders[architecture]}`;
     const linked = [node, ...executables, ...addOns];
-    // Grows meanwhile: libraries need libraries.
+    // The list grows during the loop: libraries need libraries.
     for (const file of linked) {
       for (const name of patchelf('--print-needed', join(tree, file)).split('\n').filter(Boolean)) {
         const place = `tools/lib/${name}`;
@@ -126,7 +126,7 @@ export function makeTools(tree: string, architecture: Architecture): DebianSourc
     if (!linked.includes(loader)) take(`{usr/,}lib/*-linux-gnu/${basename(loader)}`, loader);
     const settled = [node, ...executables].filter((file) => isDynamic(join(tree, file)));
     const places = settled.map((file) => {
-      // Of the two kinds of such paths this one counts for libraries of libraries, too, and before LD_LIBRARY_PATH.
+      // Unlike RUNPATH, RPATH also applies to indirect dependencies, and takes precedence over LD_LIBRARY_PATH.
       patchelf('--force-rpath', '--set-rpath', librariesRoom, '--set-interpreter', loaderRoom, join(tree, file));
       const content = readFileSync(join(tree, file));
       return `${content.indexOf(loaderRoom)} ${file} ${loader}\n${content.indexOf(librariesRoom)} ${file} tools/lib\n`;
@@ -145,7 +145,7 @@ export function makeTools(tree: string, architecture: Architecture): DebianSourc
   }
 }
 
-/** `place`: where `tree` will be. Without tools there is nothing to do. */
+/** `place`: the final location of `tree`. Does nothing without tools. */
 export function settleTools(tree: string, place: string): void {
   if (existsSync(join(tree, 'tools'))) execFileSync('sh', [join(tree, 'tools/settle'), tree, place]);
 }

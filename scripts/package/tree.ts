@@ -1,15 +1,15 @@
-/** The folder that every package holds: the launcher, the build, and what it needs of npm's packages for one processor. */
+/** The directory tree in every package: the launcher, the build, and its npm dependencies for one architecture. */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 
-/** The names of processors at Debian, and in Node.js. */
+/** Debian's architecture names, mapped to Node.js'. */
 export const cpus = { amd64: 'x64', arm64: 'arm64' } as const;
 export type Architecture = keyof typeof cpus;
 
-/** Files of npm's packages that nobody needs: sources, programs for other machines, and what is for developers. */
+/** Unneeded files of npm packages: sources, binaries for other platforms, and development files. */
 const needless = (cpu: string) => [
   ...[
     '.package-lock.json',
@@ -22,13 +22,13 @@ const needless = (cpu: string) => [
   ...['classic-level/{deps,binding.cc,binding.gyp}', `classic-level/prebuilds/!(linux-${cpu})`, '**/*.musl.node'],
 ];
 
-/** `modules` is a folder of npm's packages as npm has installed them. */
+/** `modules` is a node_modules directory as npm has installed it. */
 export function removeNeedless(modules: string, architecture: Architecture): void {
   for (const path of globSync(needless(cpus[architecture]), { cwd: modules }))
     rmSync(join(modules, path), { recursive: true, force: true });
 }
 
-/** Makes the tree in `dir`, of the build in `dist` and of npm's packages in the lock file. */
+/** Builds the tree in `dir` from the build in `dist` and the npm packages in the lock file. */
 export function makeTree(dir: string, architecture: Architecture, dist: string, version: string): void {
   const cpu = cpus[architecture];
   const staging = mkdtempSync(join(tmpdir(), 'kontiki-tree-'));
@@ -45,7 +45,7 @@ export function makeTree(dir: string, architecture: Architecture, dist: string, 
     cpSync(modules, join(dir, 'node_modules'), { recursive: true, verbatimSymlinks: true });
     cpSync(dist, join(dir, 'dist'), { recursive: true });
     for (const file of ['kontiki', 'LICENSE']) copyFileSync(file, join(dir, file));
-    // What is for the checkout alone: npm would ask whoever installs the package to allow its scripts.
+    // Drops checkout-only fields: npm would ask users to allow the package's scripts.
     const { scripts, devDependencies, overrides, ...rest } = manifest;
     writeFileSync(join(dir, 'package.json'), `${JSON.stringify({ ...rest, version }, undefined, 2)}\n`);
   } finally {

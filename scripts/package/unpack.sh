@@ -1,17 +1,17 @@
 #!/bin/sh
-# Kontiki @VERSION@ for @ARCHITECTURE@: this script, and behind it the program as a compressed archive. It is unpacked at the first start, into a
-# directory of its own for each build: so a daemon that runs keeps its files when this one is replaced. Any shell and busybox will do.
+# Kontiki @VERSION@ for @ARCHITECTURE@: this script, followed by a compressed archive. The first start unpacks it into a directory per
+# build, so a running daemon keeps its files when this one is replaced. Works with any shell and busybox.
 set -eu
 fail() { echo "kontiki: $*" >&2; exit 1; }
 user=$(id -u)
 
-# Every file is there, has content, belongs to root or to this user, and was not changed: none is newer than the license.
+# Every file exists, is not empty, belongs to root or this user, and is unmodified: none is newer than the license.
 whole() {
   [ -d "$1/@NAME@" ] || return
   files=$(find "$1/@NAME@" ! -user 0 ! -user "$user" -prune -o -type f -size +0c ! -newer "$1/@NAME@/LICENSE" -print 2>/dev/null | wc -l)
   [ "$files" -eq @FILES@ ]
 }
-# Files can be written there, and programs run: neither is so everywhere.
+# Whether files can be written and executed there.
 usable() (
   umask 022
   try=$1/.kontiki-try.$$
@@ -23,19 +23,19 @@ archive() { tail -n +@FIRST_LINE@ "$0"; }
 flush() { if sync -f /proc 2>/dev/null; then sync -f "$1"; else sync; fi; }
 matches() { echo "${1##*/}" | grep -Eq "$2"; }
 
-# The cache may hold users' files, too. Ours have a build's name, and in a finished build the time 0. Earlier releases unpacked into new.PID.
-# src/cli/install/unpacked-builds.ts has the same rule.
+# The cache may also hold users' files. Kontiki's have a build's name, and mtime 0 in a finished build. Earlier releases unpacked into
+# new.PID. src/cli/install/unpacked-builds.ts has the same rule.
 is_unused() {
   [ -d "$1" ] && [ ! -L "$1" ] || return
   case $running in *"$1/"*) return 1 ;; esac
-  # The process that made it is still at work.
+  # The process that created it is still running.
   ! matches "$1" '(new|damaged)\.[0-9]+$' || [ ! -d "/proc/${1##*.}" ] || [ "${1##*.}" = $$ ] || return
   if matches "$1" '[-][0-9a-f]{12}\.(new|damaged)\.[0-9]+$'; then true
   elif [ "${1##*/}" = @NAME@ ]; then ! whole "${1%/*}"
   else matches "$1" '[-][0-9a-f]{12}$|^new\.[0-9]+$' && [ "$(date -r "$1/LICENSE" +%s 2>/dev/null)" = 0 ]; fi
 }
 remove_unused() {
-  # Busybox's readlink takes one at a time.
+  # Busybox's readlink takes one argument at a time.
   running=$(for program in /proc/[0-9]*/exe; do readlink "$program" || true; done 2>/dev/null)
   for other in "$1"/*; do
     # Renamed first, so that an interrupted removal is recognized and finished later.
@@ -50,7 +50,7 @@ extract() {
   # The content must be on disk before the name that declares it complete.
   flush "$new"
 }
-# Several first starts at once each do it, and one of them wins: not every machine has a program that locks.
+# Concurrent first starts all unpack, and one wins: not every host has a locking tool.
 unpack() {
   [ "$(archive | sha256sum)" = '@DIGEST@  -' ] || fail "$0 is corrupt (checksum mismatch); download it again"
   new=$1/@NAME@.new.$$
@@ -63,19 +63,19 @@ unpack() {
     *) fail "cannot unpack 400 MB into $1: $(echo "$errors" | head -n 1)" ;;
   esac
   if ! whole "$1"; then
-    # Whoever runs from a damaged directory keeps what is left of it.
+    # Processes that run from a damaged directory keep what is left of it.
     [ ! -e "$1/@NAME@" ] || mv "$1/@NAME@" "$1/@NAME@.damaged.$$"
     mv "$new" "$1/@NAME@"
     flush "$1"
   fi
-  # If another start has won just now, mv has put ours inside of its directory.
+  # If another start has just won, mv has put this copy inside its directory.
   rm -rf "$new" "$1/@NAME@/${new##*/}"
   trap - EXIT HUP INT TERM
 }
 
 if [ -n "${KONTIKI_CACHE:-}" ]; then cache=$KONTIKI_CACHE
 elif [ -O / ]; then
-  # Another owner could exchange what root runs. Only the first directory is certainly ours to take back.
+  # Another owner could replace what root runs. Only the first directory is certainly Kontiki's, and may be reclaimed.
   is_foreign() { [ -e "$1" ] && [ ! -O "$1" ]; }
   ! is_foreign /var/cache/kontiki || chown -h 0:0 /var/cache/kontiki 2>/dev/null || true
   for cache in /var/cache/kontiki /opt/kontiki /run/kontiki-program; do

@@ -6,9 +6,9 @@ export interface Step {
   command: string;
   /** The step fails when it takes longer. Default: `defaultTimeoutHours`. */
   timeoutHours?: number;
-  /** Its result is files, which may have changed since it passed: every full run repeats it. */
+  /** Produces files, which may have changed since it passed: every full run repeats it. */
   alwaysRuns?: true;
-  /** What a person must still do, since no exit code tells it. */
+  /** A manual check that no exit code covers. */
   review?: string;
 }
 

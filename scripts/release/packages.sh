@@ -7,7 +7,7 @@ build() { for architecture in amd64 arm64; do npm run package -- --arch $archite
 
 clone=$(mktemp -d)
 is_reproduced=
-# Without checksums, nobody takes the packages of a failed run for a release.
+# Without checksums, the packages of a failed run cannot be mistaken for a release.
 trap 'rm -rf "$clone"; [ -n "$is_reproduced" ] || rm -f packages/SHA256SUMS' EXIT
 
 build

@@ -12,7 +12,7 @@ export interface StepContext {
   signal: AbortSignal;
 }
 
-/** A step that is told to stop gets this long to take down its clusters. Then it is killed. */
+/** The time for a stopped step to take down its clusters before it is killed. */
 const gracePeriodMs = 60_000;
 
 /** Resolves with why the step failed, or with undefined when it passed. */

@@ -106,7 +106,7 @@ async function runSteps({ root, steps, only, signal, say }: ReleaseOptions): Pro
         failure,
       });
     }
-    // The result counts only if the step saw this commit to its end.
+    // The result counts only if the commit did not change during the step.
     if (commitOf(root) !== commit)
       throw new ReleaseError('CommitChanged', `HEAD changed during step ${name}; run the release again`);
     requireCleanTree(root);

@@ -1,6 +1,6 @@
 /**
- * Makes a cluster large: COUNT machines join as workers, and are off from then on. Arguments: COUNT ADDRESS JOIN TOKEN, with the address from which
- * they ask, and host:port of a member.
+ * Inflates a cluster: COUNT nodes join as workers, and then stay down. Arguments: COUNT ADDRESS JOIN TOKEN, where ADDRESS is
+ * their source address and JOIN is a member's host:port.
  */
 
 import { joinCluster } from '../../src/cluster/membership/join/join.ts';

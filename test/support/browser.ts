@@ -1,10 +1,10 @@
-/** A real browser that stands in the network of a local cluster, and sees the machines by their own addresses. */
+/** A real browser in a local cluster's network, which reaches the nodes by their own addresses. */
 import { writeFileSync } from 'node:fs';
 import { type Browser, chromium } from 'playwright-core';
 import { LabNetwork } from '../../src/cli/lab/network.ts';
 import { execute, type Lab } from './lab.ts';
 
-/** Chromium asks the hosts of its maker otherwise. */
+/** Keeps Chromium from contacting its vendor's hosts. */
 export const alone = [
   '--disable-background-networking',
   '--disable-component-update',
@@ -14,8 +14,8 @@ export const alone = [
 ];
 
 /**
- * The browser runs beside the machines: on one of them, each pod that starts or ends changes the network, and Chromium gives up all its requests
- * then.
+ * The browser runs outside the nodes: on a node, every pod start or stop changes the network, and Chromium then aborts all its
+ * requests.
  */
 export function openBrowser(lab: Lab): Promise<Browser> {
   const program = `${lab.dir}/chromium`;
@@ -24,7 +24,7 @@ export function openBrowser(lab: Lab): Promise<Browser> {
   return chromium.launch({ executablePath: program, args: alone });
 }
 
-/** The link of `kontiki ui`, to the page of this peer. */
+/** The `kontiki ui` link to this peer's dashboard. */
 export async function signInLink(lab: Lab, peer: number): Promise<string> {
   const { stdout, stderr } = await execute('./kontiki', ['ui', '--no-open', '--kubeconfig', `${lab.dir}/kubeconfig`]);
   const code = stdout.trim().split('#')[1];

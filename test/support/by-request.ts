@@ -1,7 +1,4 @@
-/**
- * Objects of a local cluster by plain requests, for tests that need them and are about something else: a kubectl takes fifty times as much
- * processor time.
- */
+/** Manages a local cluster's objects with direct API requests, for test setup: kubectl takes fifty times the CPU time. */
 import * as all from '../../src/machinery/resources.ts';
 import { apiVersionOf, deployments, pods, type Resource } from '../../src/machinery/resources.ts';
 import { StatusError } from '../../src/machinery/status.ts';
@@ -16,7 +13,7 @@ function resourceOf({ apiVersion, kind }: { apiVersion: string; kind: string }):
   return found;
 }
 
-/** One after the other; in the namespace `default` unless they name another. */
+/** Creates them in order, in the namespace `default` unless they name another. */
 export function create(lab: Lab, ...objects: KubeObject[]): Promise<void> {
   return lab.ask(async (client) => {
     for (const object of objects) {
@@ -26,7 +23,7 @@ export function create(lab: Lab, ...objects: KubeObject[]): Promise<void> {
   });
 }
 
-/** The object as soon as it is so; while it does not exist, `isSo` gets undefined. */
+/** Resolves with the object once it satisfies `isSo`, which gets undefined while the object does not exist. */
 export function when<T extends KubeObject>(
   lab: Lab,
   resource: Resource<T>,
@@ -50,19 +47,18 @@ export function when<T extends KubeObject>(
 export const isReady = (pod: Pod | undefined) =>
   pod?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
 
-/** Resolves when all these pods are ready. */
 export async function podsReady(lab: Lab, ...names: string[]): Promise<void> {
   await Promise.all(names.map((name) => when(lab, pods, name, isReady)));
 }
 
-/** Does not wait for their end. */
+/** Does not wait for them to terminate. */
 export function endPods(lab: Lab, ...names: string[]): Promise<void> {
   return lab.ask(async (client) => {
     for (const name of names) await client.delete(pods, name, { namespace: 'default' });
   });
 }
 
-/** Resolves when all pods of the Deployment are of its present template and available. */
+/** Resolves when all pods of the Deployment have its current template and are available. */
 export async function rolledOut(lab: Lab, name: string, namespace = 'default'): Promise<void> {
   const isSo = ({ metadata, spec, status }: Deployment) => {
     const counts = [status?.replicas, status?.updatedReplicas, status?.availableReplicas];

@@ -1,6 +1,6 @@
 /**
- * A driver of ResourceClaims that keeps to the letter of the kubelet's API: it never gives a device to two claims, remembers across its own
- * crashes what it has prepared, and answers repeated calls like the first. It can be told to hang, to fail and to answer nonsense.
+ * A strict ResourceClaim driver for the kubelet API: it never gives a device to two claims, remembers prepared claims across
+ * crashes, and is idempotent. It can be made to hang, fail and return garbage.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,11 +19,11 @@ import { type GrpcServer, type Served, served, serveGrpc } from '../../src/proto
 
 export interface ClaimDriverOptions {
   name: string;
-  /** `/var/lib/kubelet`, as it is on this machine. */
+  /** The local path of `/var/lib/kubelet`. */
   kubelet: string;
-  /** Gets a claim, as a driver asks the API. */
+  /** Fetches a claim, as a driver does from the API. */
   claim: (place: ClaimRef) => Promise<ResourceClaim>;
-  /** Where it describes its devices for containers. */
+  /** Where it writes its CDI specifications. */
   cdi?: string;
   services?: readonly string[];
 }
@@ -31,15 +31,15 @@ export interface ClaimDriverOptions {
 type Name = keyof typeof claimCalls;
 
 export class TestClaimDriver {
-  /** What it was asked, with the names of the claims. */
+  /** The calls received, with the names of the claims. */
   readonly calls: [name: Name, ...claims: string[]][] = [];
-  /** Devices that somebody wanted for a second claim. */
+  /** Devices that were requested for a second claim. */
   readonly conflicts: string[] = [];
   /** The devices of each claim. */
   readonly prepared = new Map<string, string[]>();
-  /** Runs before each answer, and may throw a GrpcError, or never resolve. */
+  /** Runs before each response, and may throw a GrpcError, or never resolve. */
   before: (name: Name) => Promise<void> | void = () => {};
-  /** Changes an answer. */
+  /** Modifies a response. */
   spoil: (answer: object) => object = (answer) => answer;
   readonly #options: ClaimDriverOptions;
   readonly #watchers = new Set<() => void>();
@@ -73,7 +73,7 @@ export class TestClaimDriver {
     this.#servers = [own, registering];
   }
 
-  /** Ends like a crash, but for its sockets. What it has prepared stays so. */
+  /** Stops like a crash, except for its sockets. Prepared claims stay prepared. */
   async stop(): Promise<void> {
     for (const server of this.#servers.splice(0)) await server.close();
   }

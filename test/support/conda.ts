@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 const cache = resolve(import.meta.dirname, '../../node_modules/.cache/conda');
 const installTimeoutMs = 8 * 60_000;
 
-/** Returns the directory with the programs of `spec`, such as `kustomize=5.8.1`. Pin the version: results must not change by themselves. */
+/** Returns the directory with the binaries of `spec`, such as `kustomize=5.8.1`. Pin the version to keep results stable. */
 export async function condaPrograms(spec: string): Promise<string> {
   const prefix = join(cache, spec.replace('=', '-'));
   const complete = join(prefix, 'complete');

@@ -1,7 +1,6 @@
 /**
- * A storage driver that keeps to the letter of the Container Storage Interface: every call can be repeated, and calls out of order are
- * refused. Its volumes are real folders, attached and mounted for real; as a raw device it gives a file in the folder. It can be told to
- * hang, to fail and to restart.
+ * A strict CSI driver: every call is idempotent, and out-of-order calls are rejected. Its volumes are real directories, really
+ * attached and mounted; a raw block volume is a file in the directory. It can be made to hang, fail and restart.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
@@ -15,42 +14,42 @@ import { type GrpcServer, serveGrpc } from './grpc-server.ts';
 export interface CsiDriverOptions {
   name: string;
   nodeId: string;
-  /** The kubelet's folder on this machine. */
+  /** The local path of the kubelet's directory. */
   kubelet: string;
-  /** Where its volumes are kept. Drivers of several machines may share it, and `books`. */
+  /** Where its volumes are stored. Drivers on several nodes may share it, and `books`. */
   store: string;
   books?: Books;
-  /** Default: all that are known. */
+  /** Default: all known capabilities. */
   controller?: number[];
   node?: number[];
   maxVolumes?: number;
-  /** Bytes that it says are left. */
+  /** The free bytes that it reports. */
   room?: number;
   topology?: Record<string, string>;
-  /** It refuses all others in a class. Default: none. */
+  /** The StorageClass parameters that it accepts. Default: none. */
   parameters?: string[];
 }
 
 interface Volume {
   id: string;
-  /** The folder below the store. */
+  /** The directory below the store. */
   dir: string;
   bytes: number;
   parameters: string;
-  /** Those that may change. */
+  /** The mutable parameters. */
   mutable: Record<string, string>;
   context: Record<string, string>;
-  /** The nodes that have it, by node id. */
+  /** The IDs of the nodes that it is attached to. */
   attached: Set<string>;
-  /** Paths on the machines. */
+  /** Paths on the nodes. */
   staged: Set<string>;
-  /** While it is staged as a raw device. */
+  /** Set while it is staged as a raw block volume. */
   device?: string;
   published: Set<string>;
   topology?: Record<string, string>;
 }
 
-/** What the storage system itself knows. */
+/** The state of the storage backend. */
 export class Books {
   readonly volumes = new Map<string, Volume>();
   readonly snapshots = new Snapshots();
@@ -70,7 +69,7 @@ export class CsiDriver {
   readonly books: Books;
   /** Runs before each call, and may throw a GrpcError, or never resolve. */
   before: (call: Call) => Promise<void> | void = () => {};
-  /** The same after the work is done and before it is answered. */
+  /** Like `before`, but runs after the work and before the response. */
   after: (call: Call) => Promise<void> | void = () => {};
   readonly #options: CsiDriverOptions;
   readonly #busy = new Set<string>();
@@ -96,7 +95,7 @@ export class CsiDriver {
     this.#servers = [];
   }
 
-  /** The names of the calls so far, without the service's. */
+  /** The method names of the calls so far, without the service. */
   get log(): string[] {
     return this.calls.map(({ name }) => name.split('/')[1]!);
   }
@@ -107,7 +106,7 @@ export class CsiDriver {
     return { type: 'CSIPlugin', name, endpoint: `/var/lib/kubelet/plugins/${name}/csi.sock`, supportedVersions: ['1.0.0'] };
   }
 
-  /** Tests call this, too, when they play the part of the controllers. */
+  /** Tests also call this when they act as the controllers. */
   async answer(name: CallName, request: Record<string, unknown>): Promise<object> {
     const call = { name, request };
     this.calls.push(call);
@@ -286,7 +285,7 @@ export class CsiDriver {
     return {};
   }
 
-  /** The storage knows one setting. */
+  /** The backend supports one mutable parameter. */
   #checkMutable(parameters: Record<string, string>): void {
     if (Object.keys(parameters).length === 0) return;
     const { controller } = this.#options;
@@ -364,7 +363,7 @@ export class CsiDriver {
   #unpublish({ volumeId = '', targetPath }: RequestOf<'csi.v1.Node/NodeUnpublishVolume'>) {
     const path = this.#path(targetPath);
     if (isMounted(path)) execFileSync('umount', [path]);
-    // A folder that is not empty stays, and is an error.
+    // A non-empty directory stays, and is an error.
     if (existsSync(path)) execFileSync('find', [path, '-maxdepth', '0', '-delete']);
     this.books.volumes.get(volumeId)?.published.delete(path);
     const inline = this.books.volumes.get(`id-${volumeId}`);
@@ -397,7 +396,7 @@ export class CsiDriver {
     return this.books.volumes.get(id) ?? refuse('NotFound', `there is no volume ${id}`);
   }
 
-  /** A driver in a container would have the kubelet's folder at this path. */
+  /** A containerized driver would see the kubelet's directory at this path. */
   #path(path = ''): string {
     const kubelet = '/var/lib/kubelet/';
     if (!path.startsWith(kubelet)) return refuse('InvalidArgument', `a path below ${kubelet} is required, not "${path}"`);

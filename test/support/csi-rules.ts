@@ -1,7 +1,7 @@
-/** Rules of the test driver: what it may be called for, and how it names its volumes' folders. */
+/** Rules of the test driver: which calls are allowed, and how it names its volumes' directories. */
 import { type CallName, controllerCapabilities, nodeCapabilities } from '../../src/protocols/csi/calls.ts';
 
-/** What a driver must have told that it can before it may be called for it. */
+/** The capability that a driver must advertise before each call is allowed. */
 export const needs: { [Name in CallName]?: ['controller' | 'node', number] } = {
   'csi.v1.Controller/CreateVolume': ['controller', controllerCapabilities.createDelete],
   'csi.v1.Controller/DeleteVolume': ['controller', controllerCapabilities.createDelete],
@@ -19,7 +19,10 @@ export const needs: { [Name in CallName]?: ['controller' | 'node', number] } = {
   'csi.v1.Node/NodeExpandVolume': ['node', nodeCapabilities.expand],
 };
 
-/** Drivers for file servers make a folder for each volume, which a class can name after the claim. What is not known stays as it is. */
+/**
+ * File server drivers create a directory per volume, which a StorageClass can name after the PVC. Unknown placeholders stay as
+ * they are.
+ */
 export function dirFor({ subDir, ...others }: Record<string, string>): string | undefined {
   const known = { 'pvc.metadata.name': 'pvc/name', 'pvc.metadata.namespace': 'pvc/namespace', 'pv.metadata.name': 'pv/name' };
   return Object.entries(known).reduce((name, [gap, key]) => {

@@ -1,4 +1,4 @@
-/** The snapshots of the test driver: real copies of its volumes' folders, by the letter of the Container Storage Interface. */
+/** The test driver's snapshots: real copies of its volumes' directories, with strict CSI semantics. */
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CsiSnapshot, RequestOf } from '../../src/protocols/csi/calls.ts';
@@ -8,7 +8,7 @@ type Create = RequestOf<'csi.v1.Controller/CreateSnapshot'>;
 
 export class Snapshots {
   readonly taken = new Map<string, CsiSnapshot & { parameters: string }>();
-  /** How often a new snapshot says that it is not ready yet. */
+  /** How many times a new snapshot reports that it is not ready. */
   delays = 0;
 
   /** `volume`: the source; undefined when there is none. */
@@ -45,7 +45,7 @@ export class Snapshots {
     return { entries: entries.map((snapshot) => ({ snapshot })) };
   }
 
-  /** Gives a new volume the content of a snapshot. */
+  /** Fills a new volume from a snapshot. */
   restore(store: string, snapshotId: string, volume: string, bytes: number): void {
     const { sizeBytes = 0 } = this.taken.get(snapshotId) ?? {};
     if (sizeBytes === 0) throw new GrpcError('NotFound', `there is no snapshot ${snapshotId}`);

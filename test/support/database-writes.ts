@@ -1,4 +1,4 @@
-/** What a database is told to write, seen and stopped from outside: what reaches the disk shows only when the power fails. */
+/** Observes and fails a database's writes from outside, since only a power failure would show what reached the disk. */
 import { Level } from 'level';
 
 type Options = { sync?: boolean } | undefined;
@@ -7,7 +7,7 @@ interface Chained {
 }
 type Batch = (operations?: unknown[], options?: Options) => Promise<void> | Chained;
 
-/** Calls `before` ahead of each write of any database, which fails when it throws. Gives back what ends this. */
+/** Calls `before` ahead of each write of any database; the write fails if it throws. Returns a function that undoes this. */
 export function interceptWrites(before: (options: Options) => void): () => void {
   const prototype = Level.prototype as unknown as { batch: Batch };
   const inherited = prototype.batch;
@@ -22,7 +22,7 @@ export function interceptWrites(before: (options: Options) => void): () => void 
     chained.write = (how) => attempt(() => write(how), how);
     return chained;
   };
-  // What stood there was inherited.
+  // The original method was inherited.
   return () => Reflect.deleteProperty(prototype, 'batch');
 }
 

@@ -1,6 +1,6 @@
 /**
- * A device plugin that keeps to the letter of the kubelet's API: it refuses calls for devices that it does not have or that do not work, and
- * a container's start before its devices were asked for. It can be told to hang, to fail, to lose devices and to answer nonsense.
+ * A strict device plugin for the kubelet API: it rejects calls for unknown or unhealthy devices, and a container start before its
+ * devices were allocated. It can be made to hang, fail, lose devices and return garbage.
  */
 import { join } from 'node:path';
 import { pluginCalls, pluginService, pluginVersion, registerCall, registerName } from '../../src/agent/devices/plugin-calls.ts';
@@ -12,13 +12,13 @@ import { type GrpcServer, type Served, served, serveGrpc } from '../../src/proto
 
 export interface DevicePluginOptions {
   resource: string;
-  /** The kubelet's folder for device plugins, on this machine. */
+  /** The local path of the kubelet's device plugin directory. */
   dir: string;
   /** What a container with these devices gets. */
   answer?: (ids: readonly string[]) => DeviceAnswer;
-  /** Which devices it prefers; left out: it says that it cannot tell. */
+  /** Its preferred devices. If omitted, it advertises no preference. */
   prefer?: (available: readonly string[], count: number) => string[];
-  /** It wants to hear of every start. */
+  /** Requests a call before every container start. */
   preStart?: boolean;
 }
 
@@ -54,8 +54,8 @@ export class TestDevicePlugin {
   }
 
   /**
-   * Serves and waits until the kubelet finds it: the newer way, by a socket in the folder of registrations. Resolves with what the kubelet
-   * tells it, '' when it is registered.
+   * Serves and waits to be discovered through a socket in the registration directory, the newer mechanism. Resolves with the
+   * kubelet's error, or '' once registered.
    */
   startInRegistry(registrations: string, versions = [pluginVersion]): Promise<string> {
     const { resource } = this.#options;
@@ -80,13 +80,13 @@ export class TestDevicePlugin {
     });
   }
 
-  /** Ends it like a crash: nobody is told. */
+  /** Stops like a crash, without notification. */
   async stop(): Promise<void> {
     await this.#server?.close();
     this.#server = undefined;
   }
 
-  /** Tells all of its devices again. Undefined: it is gone. */
+  /** Reports all of its devices again. Undefined removes the device. */
   set(id: string, health: 'Healthy' | 'Unhealthy' | undefined): void {
     if (health) this.#devices.set(id, health);
     else this.#devices.delete(id);

@@ -1,6 +1,6 @@
 /**
- * Node's file functions, watched: what a power failure could undo, and a process that dies at any of its steps. Only for code that uses
- * the synchronous functions; databases have their own tests.
+ * Instruments Node's file functions to find what a power failure could undo, and to kill a process at any step. Only for code
+ * that uses the synchronous functions; databases have their own tests.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -26,7 +26,7 @@ function during<T>(before: (name: Name, args: readonly unknown[], call: () => un
   }
 }
 
-/** What of `action` would not survive a power failure: a name that stands for bytes not yet on disk, a folder that was not synced. */
+/** The effects of `action` that would not survive a power failure: a name for unsynced bytes, or an unsynced directory. */
 export function notDurable(action: () => void): string[] {
   const problems: string[] = [];
   const paths = new Map<number, string>();
@@ -52,14 +52,14 @@ export function notDurable(action: () => void): string[] {
 
 const death = new Error('killed');
 
-/** Runs `action` again and again, killed before its first change of the disk, its second, and so on, and `afterwards` each time. */
+/** Runs `action` repeatedly, killed before its first disk change, its second, and so on, and calls `afterwards` each time. */
 export function killedAnywhere(prepare: () => void, action: () => void, afterwards: (step: number) => void): void {
   for (let last = 0, died = true; died; last++) {
     prepare();
     let steps = 0;
     died = false;
     const dying = (_name: Name, _args: readonly unknown[], call: () => unknown) => {
-      // The dead do not tidy up: whatever follows fails too.
+      // A dead process cannot clean up, so every later call fails too.
       if (died || steps++ === last) {
         died = true;
         throw death;

@@ -1,13 +1,13 @@
-/** Runs checks in an emulated machine, whose console has a line `ok   name` or `FAIL name` for each, and ends the process with the result. */
+/** Runs checks in an emulated VM, whose console prints `ok   name` or `FAIL name` for each, and exits with the result. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/lib/errors.ts';
 
-/** The last line of a machine that came to the end of its checks. */
+/** The last line of a VM that has completed its checks. */
 export const lastLine = 'guest ended with 0';
 
-/** `boot` gets a folder for the machine's files, and ends with the machine. */
+/** `boot` gets a directory for the VM's files, and resolves when the VM exits. */
 export async function countChecks(
   minutesMax: number,
   boot: (dir: string, signal: AbortSignal, onLine: (line: string) => void) => Promise<void>,

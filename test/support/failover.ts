@@ -1,4 +1,4 @@
-/** Watches how a pod gets to another machine when its own fails: which step is done how long after the failure. */
+/** Observes a pod's failover to another node, and times each step from the failure. */
 import { delay, systemClock } from '../../src/lib/clock.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../src/machinery/resources.ts';
 import type { Pod } from '../../src/machinery/types.ts';
@@ -6,29 +6,28 @@ import { type ReplicaRecord, replicaRecordOf } from '../../src/machinery/volumes
 import type { Lab } from './lab.ts';
 
 const lookMs = 50;
-/** Much longer than it takes. */
 const timeoutMs = 120_000;
 const answerMs = 1_000;
 const namespace = 'default';
 
 export interface Failover {
   ms: number;
-  /** The steps with their times, for people. */
+  /** The steps with their times, human-readable. */
   text: string;
 }
 
-/** A pod with a mirrored volume. Its successor has the same labels, and perhaps another name. */
+/** A pod with a mirrored volume. Its replacement has the same labels, and perhaps another name. */
 export interface LeavingPod {
   labelSelector: string;
   volume: string;
-  /** The machine that fails. */
+  /** The node that fails. */
   from: string;
 }
 
 export const volumeOf = (lab: Lab, claim: string): Promise<string> =>
   lab.ask(async (client) => (await client.get(persistentVolumeClaims, claim, { namespace })).spec?.volumeName ?? '');
 
-/** Resolves when the pod's successor is ready on another machine. `peer`: who is asked. */
+/** Resolves when the replacement pod is ready on another node. `peer`: the peer to query. */
 export async function failover(lab: Lab, { labelSelector, volume, from }: LeavingPod, peer: number): Promise<Failover> {
   const sinceMs = performance.now();
   const steps = new Map<string, number>();
@@ -57,7 +56,7 @@ export async function failover(lab: Lab, { labelSelector, volume, from }: Leavin
   };
   try {
     while (!steps.has('ready')) {
-      // Nobody may answer while another leader is elected.
+      // Requests may fail during a leader election.
       const failure = await look().catch((error: unknown) => error);
       if (performance.now() - sinceMs > timeoutMs)
         throw new Error(`${labelSelector} did not get away from ${from}: ${textOf(steps)}; last: ${failure}\n${lab.logs()}`);

@@ -1,4 +1,4 @@
-/** A cluster in memory behind the Client interface: objects, revisions, watches, patches, graceful deletion of pods. */
+/** An in-memory cluster behind the Client interface: objects, revisions, watches, patches, graceful pod deletion. */
 import type {
   Client,
   DeleteOptions,
@@ -32,14 +32,14 @@ export class FakeApi implements Client {
   #revision = 0;
   #away = false;
   #awaySignal = new AbortController();
-  /** How long the tokens live that it gives to service accounts. */
+  /** The lifetime of the service account tokens that it issues. */
   tokenMs = 3_600_000;
   /** Throws for writes that a policy or a webhook refuses. */
   guard: (write: GuardedWrite) => void = () => {};
   /** Every status written, in order. */
   readonly statusWrites: KubeObject[] = [];
 
-  /** While away every request fails and watches end. */
+  /** While unreachable, every request fails and watches end. */
   setAway(away: boolean): void {
     this.#away = away;
     if (!away) return;

@@ -12,7 +12,7 @@ export class Firewalls {
   readonly #directory: string;
   readonly #daemons: ChildProcess[] = [];
 
-  /** `parent` takes the files. The namespace may be created later. */
+  /** `parent` holds the files. The namespace may be created later. */
   constructor(netnsFile: () => string, parent: string) {
     this.#netnsFile = netnsFile;
     this.#directory = mkdtempSync(join(parent, 'firewalls-'));

@@ -1,9 +1,9 @@
-/** Ports for servers that must be told theirs, or have the same one for several protocols or addresses. All others listen at port 0. */
+/** Ports for servers that need theirs in advance, or share one across protocols or addresses. All others listen on port 0. */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-/** The ports are below 32768, where Linux gives ports to whoever asks for any: else another test could get one before it is used. */
+/** Below Linux's ephemeral range (from 32768), or another test could get a port before it is used. */
 const [least, end] = [20_000, 30_000];
 
 export async function freePort(): Promise<number> {

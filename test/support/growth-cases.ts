@@ -1,4 +1,4 @@
-/** What a cluster may have thousands of. Each case names the objects that make one more of it. */
+/** Things that a cluster may have thousands of. Each case lists the objects that make up one instance. */
 import { randomBytes } from 'node:crypto';
 import type { Client } from '../../src/machinery/client/client.ts';
 import * as r from '../../src/machinery/resources.ts';
@@ -6,11 +6,11 @@ import type { KubeObject } from '../../src/machinery/types.ts';
 import { gateways, httpRoutes } from '../../src/routing/gateway/resources.ts';
 import { testCa } from '../unit/api/certificates.ts';
 
-/** An object without a name gets that of its thing, and one without a namespace the one that all share. */
+/** An object without a name gets its instance's, and one without a namespace the shared one. */
 export type Objects = [r.Resource, object][];
 
 export interface Case {
-  /** What is there once, before the first. */
+  /** Created once, before the first instance. */
   before?: Objects;
   each(name: string): Objects | Promise<Objects>;
 }
@@ -54,7 +54,7 @@ const volumeOf = (name: string, storageClassName: string) => ({
   spec: { storageClassName, accessModes: ['ReadWriteMany'], capacity: size, nfs: { server: 'files.example', path: `/${name}` } },
 });
 
-/** 20 KB, as the definitions of a cloud's provider have. */
+/** 20 KB, like a cloud provider's CRDs. */
 function definitionOf(group: string, kind: string): object {
   const field = (number: number) => [
     `field${number}`,
@@ -68,7 +68,7 @@ function definitionOf(group: string, kind: string): object {
   return { metadata: { name: `${names.plural}.${group}` }, spec: { group, scope: 'Namespaced', names, versions } };
 }
 
-/** A Deployment with all that usually is around it. */
+/** A Deployment with its usual companion objects. */
 function application(app: string, volume: string): Objects {
   const named = { name: app };
   const containers = [{ ...container, envFrom: [{ configMapRef: named }, { secretRef: named }] }];

@@ -1,4 +1,4 @@
-/** Serves gRPC calls of storage drivers on a Unix socket. */
+/** Serves the gRPC calls of CSI drivers on a Unix socket. */
 import { type CallName, calls } from '../../src/protocols/csi/calls.ts';
 import { type GrpcServer, serveGrpc as serve } from '../../src/protocols/grpc/server.ts';
 

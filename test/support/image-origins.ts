@@ -1,4 +1,4 @@
-/** Registries that machines of a lab share images of, and where an image came from. */
+/** Registries for image sharing between a lab's nodes, and where an image came from. */
 import { busyboxImage, writeImageArchive } from '../../scripts/image-archive.ts';
 import { bridgeAddress, LabNetwork } from '../../src/cli/lab/network.ts';
 import { events } from '../../src/machinery/resources.ts';
@@ -6,7 +6,7 @@ import type { Event } from '../../src/machinery/types.ts';
 import type { Lab } from './lab.ts';
 import { type LabRegistry, startRegistry } from './registry.ts';
 
-/** Where every machine of the lab reaches a registry. The machines must know that it speaks HTTP. */
+/** A registry address that every node of the lab reaches. The nodes must be configured to use plain HTTP for it. */
 export const sharedHost = `${bridgeAddress}:5000`;
 
 export function imageOrigins(lab: Lab) {
@@ -20,7 +20,7 @@ export function imageOrigins(lab: Lab) {
       writeImageArchive(archive, busyboxImage('shared:1', { files: { name: { text: name } } }));
       await registry.push(archive, name, credentials);
     },
-    /** An event comes a moment after what it tells. */
+    /** An Event appears shortly after what it reports. */
     tellsOrigin: (pods: string, origin: RegExp): Promise<true> =>
       lab.eventually(`${origin} about ${pods}`, async () => {
         const { items } = await lab.ask((client) =>

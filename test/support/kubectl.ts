@@ -9,18 +9,18 @@ import type { ListeningApi } from '../unit/api/listening.ts';
 const runTimeoutMs = 180_000;
 
 /**
- * kubectl packs and unpacks the messages of its language at each start: a quarter of the processor time of a short command. In this one it has
- * only seven, all in the help of commands that no test asks; the rest is English.
+ * kubectl packs and unpacks its locale's messages at each start: a quarter of a short command's CPU time. This locale has only
+ * seven, all in help texts that no test reads; the rest is English.
  */
 export const fewMessages = { LC_MESSAGES: 'ko_KR.UTF-8' };
 
 /**
- * The environment for a kubectl that starts no other program, as `diff` and `edit` do: the newest would at each start read all folders of the
- * path, in search of plugins, a tenth of the processor time of a short command.
+ * The environment for a kubectl that starts no other program (`diff` and `edit` do). The newest kubectl scans PATH for plugins at
+ * each start: a tenth of a short command's CPU time.
  */
 export const withoutPrograms = { ...fewMessages, PATH: '' };
 
-/** Every kubectl of this machine that names its version, oldest first; else the one on the path. Throws when there is none. */
+/** Every kubectl on this host with a version in its name, oldest first; else the one on PATH. Throws if there is none. */
 export function kubectls(): string[] {
   const onPath = (process.env.PATH ?? '').split(delimiter).map((dir) => join(dir, 'kubectl'));
   const found = onPath.find((file) => existsSync(file));

@@ -1,4 +1,4 @@
-/** A whole machine of the local cluster: it fails with its containers and all that outlives its daemon. */
+/** A whole node of the local cluster: it fails together with its containers and everything that outlives its daemon. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { signalPeer, trySignal } from '../../src/cli/lab/peers.ts';
@@ -21,7 +21,7 @@ export class Node {
     this.#number = name.replace('peer-', '');
   }
 
-  /** Nobody hears its end. Its disk stays as it was. */
+  /** Dies silently. Its disk stays as it was. */
   async die(): Promise<void> {
     await this.cutOff();
     await this.#lab.dev('kill', this.#number);
@@ -33,8 +33,8 @@ export class Node {
   }
 
   /**
-   * But for the process with its mirrored volumes, which is cut off instead: the machines of a local cluster share a kernel, and that waits for
-   * it before it makes a loop device on any of them.
+   * Spares the replica process, which is partitioned instead: local nodes share a kernel, which would wait for that process
+   * before creating a loop device on any of them.
    */
   async freeze(): Promise<void> {
     await this.cutOff();
@@ -46,7 +46,7 @@ export class Node {
     await this.#lab.dev('heal');
   }
 
-  /** Each sync of the process with its mirrored volumes takes longer, until `heal`. */
+  /** Delays each sync of the replica process, until `heal`. */
   slow(ms: number): Promise<void> {
     return slowSyncs(this.#mirror(), this.name, ms);
   }

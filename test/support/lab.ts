@@ -1,4 +1,4 @@
-/** A local cluster for tests, driven as a person would: by `kontiki dev` and the stock kubectl. */
+/** A local cluster for tests, driven as a user would: with `kontiki dev` and stock kubectl. */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ export interface Outcome {
   stderr: string;
 }
 
-/** Much longer than anything takes: what works does not wait for it, however busy the machine is. */
+/** Generous, so that working code never reaches it, however busy the host is. */
 const timeoutMs = 240_000;
 
 /** Runs to the end, or is killed after `timeoutMs` (its exit code is then -1). */
@@ -36,7 +36,7 @@ export function execute(
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { env: { ...process.env, ...options.env }, stdio: ['pipe', 'pipe', 'pipe'] });
     let [stdout, stderr] = ['', ''];
-    // A character may be divided between two chunks.
+    // A character may be split across two chunks.
     child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
       stdout += chunk;
     });
@@ -45,7 +45,7 @@ export function execute(
     });
     const timer = setTimeout(() => {
       child.kill('SIGKILL');
-      // What it has started may live on, and keep these open.
+      // Its children may live on, and keep these open.
       child.stdout.destroy();
       child.stderr.destroy();
     }, options.timeoutMs ?? timeoutMs);
@@ -54,12 +54,12 @@ export function execute(
       clearTimeout(timer);
       resolve({ code: code ?? -1, stdout, stderr });
     });
-    child.stdin.on('error', () => undefined); // it may end without reading
+    child.stdin.on('error', () => undefined); // It may exit without reading.
     child.stdin.end(options.input ?? '');
   });
 }
 
-/** The folder that holds kubectl.1.27 to kubectl.1.33. */
+/** The directory that holds kubectl.1.27 to kubectl.1.33. */
 function kubectlDir(): string {
   const found = spawnSync('sh', ['-c', 'command -v kubectl'], { encoding: 'utf8' }).stdout.trim();
   if (!found) throw new Error('these tests need the stock kubectl on PATH');
@@ -71,12 +71,12 @@ export const kubectlVersions = ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32', 
 export class Lab {
   readonly dir = mkdtempSync(join(tmpdir(), 'ktk-'));
   #kubectlDir: string | undefined;
-  /** `kontiki` changes the cluster on a worker, too, with this environment. */
+  /** With this environment `kontiki` can change the cluster from a worker, too. */
   readonly asAdministrator = { KUBECONFIG: join(this.dir, 'kubeconfig') };
 
   /**
-   * `config` is for all machines; with `diskMiB` each has a disk that can be filled. Says itself what went wrong: the test runner is silent about
-   * a hook that fails.
+   * `config` applies to all nodes; with `diskMiB` each has a disk that can be filled. Prints its own errors, since the test
+   * runner is silent about a failing hook.
    */
   async up(peers = 3, config: { agent?: Partial<NodeConfig['agent']> } = {}, diskMiB?: number): Promise<void> {
     const file = join(this.dir, 'config.yaml');
@@ -96,7 +96,7 @@ export class Lab {
     rmSync(this.dir, { recursive: true, force: true });
   }
 
-  /** Takes it down; fails when the machine still shows something of it afterwards. What was killed may take a moment to end. */
+  /** Takes the cluster down; fails if anything of it remains on the host. Killed processes may take a moment to exit. */
   async vanish(): Promise<void> {
     const { stderr } = await this.#succeed(['dev', 'down']);
     const removals = parseLog(stderr).filter(({ code, target }) => code === 'DataRemoved' && target === this.dir);
@@ -125,7 +125,7 @@ export class Lab {
     return labClient(peer === undefined ? state : { ...state, port: peerOf(state, String(peer)).localPort });
   }
 
-  /** Asks the API as an administrator, without the start of a kubectl: for tests to which it does not matter what that prints. */
+  /** Calls the API as an administrator without starting kubectl, for tests that do not check kubectl's output. */
   async ask<T>(question: (client: ReturnType<typeof labClient>) => Promise<T>, peer?: number): Promise<T> {
     const client = this.client(peer);
     try {
@@ -143,15 +143,15 @@ export class Lab {
   async #succeed(args: string[]): Promise<Outcome> {
     const at = args.indexOf('--');
     const words = at < 0 ? [...args, '--dir', this.dir] : [...args.slice(0, at), '--dir', this.dir, ...args.slice(at)];
-    // It gives up by itself, and says why.
+    // The command times out by itself, and reports why.
     const outcome = await execute('./kontiki', words, { timeoutMs: 600_000 });
     if (outcome.code !== 0) throw new Error(`kontiki ${args.join(' ')}: ${outcome.stderr}${outcome.stdout}\n${this.logs()}`);
     return outcome;
   }
 
   /**
-   * `kontiki dev …` without the start of a process, which would take as much processor time as four kubectl. For commands that neither print
-   * what matters nor start programs.
+   * `kontiki dev …` in this process; a new one would cost as much CPU as four kubectl runs. For commands whose output does not
+   * matter and that start no programs.
    */
   async dev(...words: string[]): Promise<void> {
     try {
@@ -161,7 +161,7 @@ export class Lab {
     }
   }
 
-  /** Works like `kontiki dev start`, also without the start of a process. */
+  /** Like `kontiki dev start`, also in this process. */
   async startPeer(name: string, join: Partial<Joining> = {}, program = [resolve('kontiki')]): Promise<void> {
     const { state } = this;
     const peer = peerOf(state, name);
@@ -172,7 +172,7 @@ export class Lab {
     });
   }
 
-  /** Standard output of a program on the machine of a peer, as `kontiki dev shell` runs it; it must succeed. */
+  /** Standard output of a command on a peer's node, as `kontiki dev shell` runs it; it must succeed. */
   async on(name: string, ...command: string[]): Promise<string> {
     const { code, stdout, stderr } = await execute('nsenter', onPeer(this.state, peerOf(this.state, name), command));
     if (code !== 0) throw new Error(`${command.join(' ')} → ${code}: ${stderr}${stdout}`);
@@ -193,7 +193,7 @@ export class Lab {
     });
   }
 
-  /** A kubectl that goes on until it is ended, for what it prints meanwhile. */
+  /** A long-running kubectl, for what it prints until it is stopped. */
   start(args: string[], version = '1.33'): { until(text: string): Promise<string>; end(signal?: NodeJS.Signals): Promise<void> } {
     const env = { ...process.env, ...withoutPrograms, KUBECONFIG: `${this.dir}/kubeconfig`, HOME: this.dir };
     const child = spawn(join(this.#kubectls, `kubectl.${version}`), args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
@@ -220,13 +220,13 @@ export class Lab {
     const outcome = await this.kubectl(args, options);
     if (outcome.code === 0) return outcome.stdout;
     const object = args[0] === 'wait' ? args.find((argument) => /^[a-z]+\/\S+$/.test(argument)) : undefined;
-    // This is told because `wait` says nothing of what did not come.
+    // Added because `wait` does not report what is missing.
     const state = object ? (await this.kubectl(['describe', object])).stdout : '';
     const said = `${outcome.stderr}${outcome.stdout}${state}`;
     throw new Error(`kubectl ${options.version ?? ''} ${args.join(' ')} → ${outcome.code}: ${said}`);
   }
 
-  /** Resolves when a kubectl that must succeed prints all of this, or what fits the pattern. */
+  /** Resolves when a kubectl that must succeed prints exactly this, or a match of the pattern. */
   async prints(wanted: string | RegExp, args: string[], options: { version?: string; peer?: number } = {}): Promise<void> {
     await this.eventually(`${JSON.stringify(String(wanted))} from kubectl ${args.join(' ')}`, async () => {
       const text = await this.ok(args, options);
@@ -235,7 +235,7 @@ export class Lab {
     });
   }
 
-  /** Makes a ConfigMap as soon as the cluster takes it. One that was not acknowledged may be there all the same. */
+  /** Creates a ConfigMap as soon as the cluster accepts it. An unacknowledged create may still have succeeded. */
   async createConfigMap(name: string, peer: number): Promise<void> {
     const map = { metadata: { name }, data: { a: 'b' } };
     const create = async (client: ReturnType<typeof labClient>) => {
@@ -249,12 +249,12 @@ export class Lab {
     await this.eventually(`${name} through peer-${peer}`, () => this.ask(create, peer));
   }
 
-  /** What `kontiki dev status` shows, without the start of a process: tests ask again and again. */
+  /** What `kontiki dev status` shows, without starting a process, since tests poll it. */
   status(): Promise<PeerRow[]> {
     return peerRows(this.state);
   }
 
-  /** What `kontiki members` tells on the machine of a peer. */
+  /** What `kontiki members` prints on a peer's node. */
   members(peer: number): Promise<MemberView[]> {
     const { dataDir } = peerOf(this.state, String(peer));
     return callDaemon(pathsOf(dataDir).controlSocket, 'GET /members');
@@ -269,8 +269,8 @@ export class Lab {
   }
 
   /**
-   * The first value of `probe` that is not undefined; fails with the last error after `withinMs`. It waits twice as long as it has
-   * looked, so that a probe that starts kubectl leaves most of a processor to the cluster, and looks less often at what takes long.
+   * The first value of `probe` that is not undefined; fails with the last error after `withinMs`. It sleeps twice as long as the
+   * probe took, so that a kubectl probe leaves most of a CPU to the cluster, and polls less often as time passes.
    */
   async eventually<T>(what: string, probe: () => Promise<T | undefined>, withinMs = timeoutMs): Promise<T> {
     const timeout = AbortSignal.timeout(withinMs);
@@ -312,7 +312,7 @@ export class Lab {
   }
 }
 
-/** What of a lab the machine still shows: namespaces, cgroups, mounts, processes. */
+/** A lab's leftovers on the host: namespaces, cgroups, mounts, processes. */
 function remains(lab: { id: string; dir: string }): string[] {
   const found: string[] = [];
   const namespaces = spawnSync('ip', ['netns', 'list'], { encoding: 'utf8' }).stdout;

@@ -1,7 +1,7 @@
-/** A clock that stands still until a test moves it. Between timers it lets everything that can run, run. */
+/** A clock that advances only when a test moves it. Between timers it runs everything that can run. */
 import type { Clock } from '../../src/lib/clock.ts';
 
-/** Everything already under way (promises, immediates) goes on until it waits for something. */
+/** Runs all pending promises and immediates until they block. */
 export async function settle(): Promise<void> {
   for (let round = 0; round < 12; round++) await new Promise<void>((resolve) => setImmediate(resolve));
 }
@@ -23,7 +23,7 @@ export class ManualClock implements Clock {
   readonly startMs: number;
   readonly #settle: () => Promise<void>;
 
-  /** `settled` lets everything run that can, where that takes longer than a few rounds of the event loop. */
+  /** `settled` runs everything that can run, where that takes more than a few event loop iterations. */
   constructor(startMs = Date.UTC(2030, 0, 1), settled = settleWithFiles) {
     this.startMs = startMs;
     this.#settle = settled;
@@ -53,7 +53,7 @@ export class ManualClock implements Clock {
     return false;
   }
 
-  /** Moves time on by `ms`, stopping at every timer on the way. */
+  /** Advances time by `ms`, stopping at every timer. */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await this.#settle();

@@ -1,4 +1,4 @@
-/** Processes with mirrored volumes as on several machines, and the records that all of them share. Everything is on loopback. */
+/** Replica processes as on several nodes, and the records that they share. Everything is on loopback. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -34,7 +34,7 @@ export class MirrorNodes {
   readonly #first: string;
   readonly #records = new Map<string, ReplicaRecord>();
 
-  /** `file`: the volume that is meant where none is named. */
+  /** `file`: the default volume. */
   constructor(dir: string, file: string, first: string) {
     this.#dir = dir;
     this.#file = file;

@@ -1,4 +1,4 @@
-/** An OpenID Connect provider on this machine. Whoever comes to its sign-in is ann. */
+/** A local OIDC provider. Every login succeeds as ann. */
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -6,7 +6,7 @@ import { systemClock } from '../../src/lib/clock.ts';
 import { testCa } from '../unit/api/certificates.ts';
 
 export const rsaKeys = () => generateKeyPairSync('rsa', { modulusLength: 2048 });
-/** Made once, since that takes a tenth of a second: what each provider signs with at first, and what none has. */
+/** Generated once, since that takes 0.1 s: every provider's initial signing key, and a key that none has. */
 let known: { first: ReturnType<typeof rsaKeys>; foreign: ReturnType<typeof rsaKeys> } | undefined;
 const knownKeys = () => {
   known ??= { first: rsaKeys(), foreign: rsaKeys() };
@@ -19,7 +19,7 @@ export async function startProvider() {
   const { cert, key } = await ca.issue('CN=localhost', ['localhost']);
   const keys = new Map<string, { publicKey: KeyObject; privateKey: KeyObject }>([['first', knownKeys().first]]);
   let asked = 0;
-  /** What the provider was asked for tokens with, and what it gives. */
+  /** The token requests received, and the provider's response. */
   const exchanges: URLSearchParams[] = [];
   let tokens: object = { error: 'invalid_grant' };
   const server = https.createServer({ cert, key }, (request, response) => {
@@ -44,7 +44,7 @@ export async function startProvider() {
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const issuerUrl = `https://localhost:${(server.address() as AddressInfo).port}`;
-  /** A good token for ann, but for what is given. */
+  /** A valid token for ann, with the given overrides. */
   function token(claims: object = {}, kid = 'first', head: object = {}): string {
     const exp = systemClock.wallMs() / 1_000 + 60;
     const all = { iss: issuerUrl, aud: ['other', 'kubernetes'], exp, sub: 'ann', groups: ['dev', 'ops'], ...claims };

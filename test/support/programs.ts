@@ -1,4 +1,4 @@
-/** Other versions of the program, to be run beside this checkout's. They use its Node.js and native add-ons. */
+/** Other versions of Kontiki, to run alongside this checkout's. They use its Node.js and native add-ons. */
 import { execFileSync } from 'node:child_process';
 import {
   copyFileSync,
@@ -15,17 +15,20 @@ import { join, resolve } from 'node:path';
 
 const released = join(import.meta.dirname, '../system/released');
 const archiveOf = (release: string) => join(released, release, 'program.tar.zst');
-/** Those whose program is at hand. That of e16c4e04 has a correction without which new kernels refuse its rules for services (e0efc524). */
+/**
+ * The releases whose build is available. That of e16c4e04 includes a fix without which new kernels reject its Service rules
+ * (e0efc524).
+ */
 export const releases = readdirSync(released).filter((name) => existsSync(archiveOf(name)));
 
-/** Unpacks a release's program into the new folder `place`, and returns its launcher. */
+/** Unpacks a release into the new directory `place`, and returns its launcher. */
 export function unpackRelease(release: string, place: string): string {
   mkdirSync(join(place, 'dist'), { recursive: true });
   execFileSync('tar', ['-C', join(place, 'dist'), '--zstd', '-xf', archiveOf(release)]);
   return addLauncher(place);
 }
 
-/** Copies the built program into the new folder `place`, where it calls itself `otherVersion`, and returns its launcher. */
+/** Copies the build into the new directory `place`, where it reports `otherVersion`, and returns its launcher. */
 export function copyAsVersion(otherVersion: string, place: string): string {
   cpSync('dist', join(place, 'dist'), { recursive: true });
   const own = /(?<=name:"kontiki",version:")[^"]+/;

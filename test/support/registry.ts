@@ -10,7 +10,7 @@ import { when } from './by-request.ts';
 import { execute, type Lab } from './lab.ts';
 
 export interface LabRegistry {
-  /** Pushes an image as `name:tag` of the registry, from an archive that holds one image; with the name and password of an account. */
+  /** Pushes a single-image archive as `name:tag`, optionally with an account's name and password. */
   push(archive: string, name: string, credentials?: string): Promise<void>;
   stop(): Promise<void>;
 }
@@ -21,7 +21,7 @@ export interface RegistryPlace {
   /** address:port there. */
   host: string;
   dir: string;
-  /** Lines of an htpasswd file; without them it is open to all. */
+  /** Lines of an htpasswd file; without them no authentication is required. */
   accounts?: string;
 }
 
@@ -65,8 +65,8 @@ export async function startRegistry(lab: Lab, { netnsFile, host, dir, accounts }
 }
 
 /**
- * Changes how these peers run pods: their daemons start anew, all at the same time. Resolves when the cluster has heard of them since:
- * on a slow machine it may have taken them for dead meanwhile, and evicts the pods of such.
+ * Reconfigures these peers' agents by restarting their daemons simultaneously. Resolves when the cluster has heard from them
+ * again: on a slow host it may have declared them dead meanwhile, and would evict their pods.
  */
 export async function configureAgents(lab: Lab, numbers: number[], change: Partial<NodeConfig['agent']>): Promise<void> {
   for (const number of numbers) {

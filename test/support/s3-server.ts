@@ -1,6 +1,6 @@
 /**
- * An S3 server for tests, which keeps objects in memory and refuses every request whose signature is wrong. It computes signatures from the
- * request as it came, by the words of "Signature Calculations for the Authorization Header" in Amazon's documentation.
+ * An in-memory S3 server that rejects every request with a wrong signature. It computes signatures from the raw request,
+ * following "Signature Calculations for the Authorization Header" in Amazon's documentation.
  */
 import { createHash, createHmac } from 'node:crypto';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -8,17 +8,17 @@ import type { AddressInfo } from 'node:net';
 
 export const accessKey = { id: 'AKIDEXAMPLE', secret: 'a secret/with+signs' };
 
-/** The ways in which servers and accounts differ. */
+/** Differences between servers and accounts. */
 export interface S3Manners {
-  /** No upload goes without a checksum, as in buckets with an object lock. */
+  /** Every upload needs a checksum, as in buckets with an object lock. */
   demandsChecksum?: true;
   /** All parts of an upload but the last have one size, and the last is not larger, as with Cloudflare's R2. */
   demandsEqualParts?: true;
-  /** Uploads that have not ended: the server does not know the question and lists objects, or the account may not ask. */
+  /** Listing unfinished uploads: the server ignores the query and lists objects, or the account is denied. */
   uploadList?: 'ignored' | 'denied';
-  /** Lists have all keys that begin with the prefix, however deep. */
+  /** Lists include all keys with the prefix, however deep. */
   ignoresDelimiter?: true;
-  /** The whole object is sent whatever part of it was asked for. */
+  /** The whole object is sent, whatever range was requested. */
   ignoresRange?: true;
 }
 
@@ -27,15 +27,15 @@ export interface S3Server {
   manners: S3Manners;
   /** The objects, by `BUCKET/KEY`. */
   objects: Map<string, Buffer>;
-  /** Keys of uploads that have not ended, by id. */
+  /** Keys of unfinished uploads, by id. */
   uploads: Map<string, { key: string; parts: Map<number, Buffer> }>;
-  /** Called before each request; answers it when it returns true. */
+  /** Called before each request; returns true if it has responded. */
   disturb: (request: IncomingMessage, response: ServerResponse) => boolean;
   requests: string[];
   close(): Promise<void>;
 }
 
-/** Its only bucket is `backups`, which it also knows by the host `backups.HOST`. Lists come in pages of three. */
+/** Its only bucket is `backups`, also reachable as the host `backups.HOST`. Lists come in pages of three. */
 export async function startS3Server(manners: S3Manners = {}): Promise<S3Server> {
   const server = createServer((request, response) => void answer(request, response));
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
@@ -129,7 +129,7 @@ export async function startS3Server(manners: S3Manners = {}): Promise<S3Server> 
     const [prefix, after] = [query.get('prefix') ?? '', query.get('continuation-token') ?? ''];
     const rest = (key: string) => key.slice(prefix.length);
     const all = [...s3.objects.keys()].map((name) => name.slice('backups/'.length)).filter((key) => key.startsWith(prefix));
-    // What is deeper counts as its folder.
+    // Deeper keys are rolled up into their common prefix.
     const isDeep = (key: string) => !s3.manners.ignoresDelimiter && rest(key).includes('/');
     const keys = [...new Set(all.map((key) => (isDeep(key) ? `${prefix}${rest(key).split('/')[0]}/` : key)))]
       .sort()

@@ -69,7 +69,7 @@ export class Sites extends Lab {
   /** `kontiki dev down` removes all namespaces with this prefix. */
   readonly #prefix = `ktk-${labId(this.dir)}`;
   readonly #internet = `${this.#prefix}-br`;
-  /** They end when their standard input does. */
+  /** They exit when their standard input closes. */
   readonly #children: ChildProcess[] = [];
   #sites: readonly Site[] = [];
 
@@ -113,8 +113,8 @@ export class Sites extends Lab {
   }
 
   /**
-   * Joins a node through a member, as `kontiki member add` does. `offer` is added to the request for the token. `address` replaces the one that
-   * the member names for itself.
+   * Joins a node through a member, as `kontiki member add` does. `offer` is added to the token request. `address` overrides the
+   * member's advertised address.
    */
   async join(node: number, through: number, { offer = {}, address }: { offer?: object; address?: string } = {}): Promise<void> {
     const joining = await this.call<{ address: string; token: string }>(through, 'POST', '/members/add', {
@@ -247,7 +247,7 @@ export class Sites extends Lab {
     ]);
   }
 
-  /** Returns a port on 127.0.0.1 that leads to the node's API, also while its site is lost. */
+  /** Returns a port on 127.0.0.1 that forwards to the node's API, even while its site is lost. */
   async #forwardApi({ number, dataDir }: LabPeer): Promise<number> {
     const server = (await listenLocally(0))!;
     const port = portOf(server);

@@ -1,4 +1,4 @@
-/** One machine for tests: a daemon in a network namespace of its own, driven by its own command and the stock kubectl. */
+/** A single node for tests: a daemon in its own network namespace, driven by its CLI and stock kubectl. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { pathsOf } from '../../src/config/config.ts';
 import { delay, systemClock } from '../../src/lib/clock.ts';
 import { execute, type Outcome } from './lab.ts';
 
-/** Much longer than it takes, however busy the machine is. */
+/** Generous, for busy hosts. */
 const startMs = 240_000;
 
 const hasEnded = ({ exitCode, signalCode }: ChildProcess) => exitCode !== null || signalCode !== null;
@@ -48,22 +48,22 @@ export class SoloNode {
     inside('route add default via 10.99.0.2');
   }
 
-  /** Its kubeconfig names this. */
+  /** The server in its kubeconfig. */
   readonly server = 'https://10.99.0.1:6443';
 
-  /** `kontiki WORDS`, with the machine's configuration. */
+  /** `kontiki WORDS`, with the node's configuration. */
   kontiki(...words: string[]): Promise<Outcome> {
     return this.#run(this.#command, ...words, '--config', this.#config);
   }
 
-  /** Runs kubectl as administrator. Throws what it complains of. */
+  /** Runs kubectl as administrator. Throws its error output. */
   async kubectl(...words: string[]): Promise<string> {
     const { code, stdout, stderr } = await this.#run('kubectl', '--kubeconfig', this.#kubeconfig, ...words);
     if (code !== 0) throw new Error(stderr);
     return stdout;
   }
 
-  /** Resolves when the API answers. Throws what the daemon says when it ends instead. */
+  /** Resolves when the API responds. Throws the daemon's output if it exits instead. */
   async start(): Promise<void> {
     mkdirSync(this.dataDir, { recursive: true, mode: 0o700 });
     const log = openSync(this.#log, 'w');
@@ -84,8 +84,8 @@ export class SoloNode {
   }
 
   /**
-   * A kubeconfig as the command prints it, whose start would take much of the processor that the daemon starts on. Undefined before the daemon is
-   * up.
+   * The kubeconfig that the command would print; starting it would take CPU from the starting daemon. Undefined before the daemon
+   * is up.
    */
   #newKubeconfig(): Promise<string | undefined> {
     return callDaemon(pathsOf(this.dataDir).controlSocket, 'POST /kubeconfig', {}).then(

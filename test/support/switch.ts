@@ -1,4 +1,4 @@
-/** A switch, and network namespaces at it with the addresses 10.0.0.1, 10.0.0.2 and so on. Nothing leads out of it. */
+/** An isolated switch, with attached network namespaces at 10.0.0.1, 10.0.0.2 and so on. */
 import { execFileSync } from 'node:child_process';
 
 const ip = (...words: string[]) => execFileSync('ip', words, { stdio: ['ignore', 'ignore', 'inherit'] });

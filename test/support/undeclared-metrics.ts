@@ -1,6 +1,6 @@
 import type { Metric } from '../../src/machinery/metrics/declarations.ts';
 
-/** The series in a text for Prometheus whose name or a label is not in the table of metrics. */
+/** The series in Prometheus text whose name or label is not in the metrics table. */
 export function undeclaredSeries(text: string, metrics: Readonly<Record<string, Metric>>): string[] {
   const parts: Record<Metric['type'], string> = { counter: '', gauge: '', histogram: '(?:_bucket|_sum|_count)' };
   const names = Object.values(metrics).map(({ name, type, labelNames }) => ({

@@ -1,7 +1,7 @@
 /**
- * Lets uvu print why a set-up or clean-up failed, and go on with the next file. By itself it drops the error of a set-up, and one of a
- * clean-up ends the run and hides the rest. A text that does not match is printed, too. Preloaded by scripts/test.ts;
- * whoever runs one file by hand can do the same with --import.
+ * Makes uvu print why a setup or teardown failed, and continue with the next file. By default it drops a setup error, and a
+ * teardown error ends the run and hides the rest. Also prints the text of a failed match. Preloaded by scripts/test.ts; use
+ * --import when running one file by hand.
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { flushCompileCache, registerHooks } from 'node:module';
@@ -27,15 +27,13 @@ const changesOfAssertions = [
 
 const changes = { '/uvu/dist/index.mjs': changesOfRunner, '/uvu/assert/index.mjs': changesOfAssertions };
 
-/** Processor time of this process and of those that it has started and seen end. The kernel counts in hundredths of a second. */
+/** CPU time of this process and its reaped children. The kernel counts in hundredths of a second. */
 function cpuSeconds() {
   const fields = readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ') ?? [];
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
 }
 
-/**
- * Adds a line to the file that TEST_TIMES names for each test, and for each file with its hooks: its seconds, those of processors, and its name.
- */
+/** Appends a line to the file in TEST_TIMES for each test, and for each file with its hooks: wall seconds, CPU seconds, name. */
 Object.assign(globalThis, {
   async timed(name: string, runs: () => unknown) {
     keepCompiled();
@@ -60,7 +58,7 @@ function selectedTests(suite: string, tests: { name: string }[]): { name: string
 }
 Object.assign(globalThis, { selectedTests });
 
-// Right before the first test. By itself Node.js keeps what it has compiled when it ends, and suites that start meanwhile do it again.
+// Flushes the compile cache before the first test. Node.js does so only at exit, and suites that start meanwhile would recompile.
 let isKept = false;
 function keepCompiled(): void {
   if (!isKept) flushCompileCache();
@@ -82,7 +80,7 @@ registerHooks({
   },
 });
 
-// The runner ends a process that goes on after its last test. Programs that tests start inherit this file.
+// The runner terminates a process that lingers after its last test. Programs that tests start inherit this file.
 if (process.argv[1]?.endsWith('/uvu/bin.js')) {
   process.once('SIGTERM', () => {
     process.stdout.write(`left open: ${[...new Set(process.getActiveResourcesInfo())].join(', ')}\n`);

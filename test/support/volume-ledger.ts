@@ -1,9 +1,10 @@
 /**
- * Knows every acknowledged write of a simulated volume, and whether a disk still has it. It reads only the blocks, never what the protocol notes
- * about them. A block holds the number of its last write; a disk has a write if its block holds that one, or one that was written over it.
+ * Tracks every acknowledged write of a simulated volume, and whether a disk still has it. It reads only blocks, never the
+ * protocol's metadata. A block holds the number of its last write; a disk has a write if its block holds that write or one that
+ * overwrote it.
  */
 
-/** The protocol recognizes an outdated disk by checkpoints, which follow writes within some seconds of the writer's activity. */
+/** The protocol detects a stale disk by checkpoints, which follow writes within a few seconds of writer activity. */
 const [tickMs, ticksToProve] = [1_500, 4];
 
 export class Ledger {
@@ -40,7 +41,7 @@ export class Ledger {
     if (isGivenUp) this.#givenUp.add(write);
   }
 
-  /** A person goes on with this disk. */
+  /** An operator chooses to continue from this disk. */
   choose(disk: Uint32Array): void {
     for (const write of this.#missing([disk])) this.#givenUp.add(write);
   }
@@ -50,7 +51,7 @@ export class Ledger {
     for (const write of this.#missing(others)) this.#kept[this.#blockOf[write]!]!.delete(write);
   }
 
-  /** A disk was put back to `image`. Forgets the writes that no other disk has, or can yet prove to have. */
+  /** A disk was rolled back to `image`. Forgets the writes that no other disk has, or can yet prove to have. */
   putBack(image: Uint32Array, others: readonly Uint32Array[]): void {
     const ticks = others.map((disk) => Math.max(...Array.from(disk, (write) => this.#tickOf.get(write) ?? 0)));
     for (const write of this.#missing([image])) {
@@ -59,7 +60,7 @@ export class Ledger {
     }
   }
 
-  /** An acknowledged write that a pod would miss on this disk, although nobody gave it up. */
+  /** An acknowledged write that is missing on this disk, although it was not discarded. */
   missedOn(disk: Uint32Array): number | undefined {
     return this.#missing([disk]).find((write) => !this.#givenUp.has(write));
   }

@@ -8,7 +8,7 @@ BEGIN { $^W = 1 }
 # System call numbers, which differ between architectures: system-calls.ts.
 my ($exit_group, $setsid, $dup3, $clock_gettime, $rt_sigprocmask, $signalfd4) = map { $_ + 0 } @ARGV;
 
-# Resolved all symbols at startup (ld.so(8)), so that each fork need not. Commands must not inherit it.
+# LD_BIND_NOW has resolved all symbols at startup (ld.so(8)), so that each fork need not. Commands must not inherit it.
 delete $ENV{LD_BIND_NOW};
 
 my $output_max = 1024 * 1024;    # Bytes of standard output, and the same of standard error; the rest is let pass.

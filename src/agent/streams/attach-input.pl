@@ -1,5 +1,5 @@
-# Gives standard input to a container's main process, through conmon's socket `attach` in the working directory: the path of a socket may
-# have only 107 bytes. conmon sends output there too, which is read and dropped, or the container would wait.
+# Feeds standard input to a container's main process through conmon's socket `attach`, in the working directory because a socket path
+# is limited to 107 bytes. conmon also sends output there, which is read and discarded, or the container would block.
 use strict;
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
 
@@ -22,6 +22,6 @@ until ($is_ended && $input eq '') {
   if (defined send $conmon, $input, $at_once) { $input = '' }
   elsif ($! != $interrupted && $! != $full) { exit }    # The container has ended.
 }
-# Closing a socket with unread bytes makes its other side lose what it has not read.
+# Closing a socket with unread bytes makes the peer lose what it has not yet read.
 shutdown $conmon, 2;
 1 while sysread $conmon, $dropped, 65536;

@@ -1,4 +1,4 @@
-/** The agent goes and comes back; the API goes and comes back; containers do not notice. */
+/** Containers are unaffected by agent restarts and API server outages. */
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ const monitorOf = (uid: string) =>
     ({ command }) => command[0] === 'conmon' && command.includes(recordOf(uid).containers.main!.current!.id),
   )!.pid;
 
-/** The API lists nothing of this resource until the returned function is called. */
+/** Blocks list requests for this resource until the returned function is called. */
 function holdList(held: string): () => void {
   const list = lab.api.list.bind(lab.api);
   const answer = Promise.withResolvers<void>();
@@ -148,7 +148,7 @@ test('a pod deleted while no agent was there is taken down, but only once the AP
   await lab.deletePod('deleted');
   lab.api.setAway(true);
   const starting = lab.startAgent();
-  // The agent serves before it has heard the API.
+  // The agent serves before it has synced with the API.
   await until('the agent answers', async () => (await getText(lab.options.agentSocket, '/healthz')).code === 200);
   process.kill(pid, 0);
   lab.api.setAway(false);
@@ -227,7 +227,7 @@ test('a start that an agent did not live to finish is made again, and is no rest
   const record = recordOf(metadata.uid!);
   const run = record.containers.main!.current!;
   const before = run.pid!;
-  // As if its process were still waiting there.
+  // As if the container's process were still blocked on exec.fifo.
   const dir = lab.options.runtime === 'crun' ? 'runtime-crun' : 'runtime';
   execFileSync('mkfifo', [join(lab.dataDir, dir, run.id, 'exec.fifo')]);
   Object.assign(run, { state: 'creating', pid: undefined, pidStart: undefined });

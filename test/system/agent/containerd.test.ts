@@ -131,7 +131,7 @@ test('probes, hooks, users, limits and files are as a pod wants them', async () 
     return text.split('\n').length > 3 ? text : undefined;
   });
   assert.is(log, 'uid=101(web) gid=102(web) groups=7,8,102(web),103(log)\n67108864\nvalueyes yes\n');
-  // Its probe would start a program each second until the last test has ended.
+  // Its probe would otherwise spawn a process every second until the last test ends.
   await lab.deletePod('full');
 });
 
@@ -211,7 +211,7 @@ test('containers share processes where the pod says so, and get the signal to st
 test('a machine that leaves the cluster takes its pods from containerd, and nothing of others', async () => {
   await lab.createPod('ours', { containers: [shell('exec sleep 1000')] });
   await lab.running('ours');
-  // runc knows the containers of all containerds by these names.
+  // runc's container names are shared by all containerd instances.
   const foreign = `foreign-${process.pid}`;
   containerd.ctr('run', '--detach', image, foreign, 'sleep', '1000');
   await lab.stopAgent();

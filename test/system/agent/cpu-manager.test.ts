@@ -1,4 +1,4 @@
-/** Processors of their own for real containers. Needs two processors. */
+/** Exclusive CPUs for real containers. Needs two CPUs. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseList } from '../../../src/agent/host/cpu-topology.ts';

@@ -1,9 +1,8 @@
 /**
- * Fifty pods start while others are deleted, and the software of the machine is killed in between: the agent, the process that
- * runs its commands, monitors, and all of it with the daemon. Afterwards the machine holds what the API says, no more and no less.
- * When something is killed is counted in pods that have run; which pods and monitors, a seed says.
- *
- * By hand, as it takes minutes on a busy machine: `CRASH_SEED=1 node_modules/.bin/node test/system/agent/crash.ts`.
+ * Starts fifty pods and deletes others while killing the agent, the executor, container monitors, and the whole daemon.
+ * Afterwards the host must match the API exactly. Kills are timed by the number of pods that have run; a seed picks the pods and
+ * monitors.
+ * Run by hand, as it takes minutes on a busy host: `CRASH_SEED=1 node_modules/.bin/node test/system/agent/crash.ts`.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +23,7 @@ const lab = new Lab();
 const random = seededRandom(seed);
 const below = (count: number) => random.int(count);
 const namespace = 'default';
-/** The limit of each wait, far above what a quiet machine needs. */
+/** Far above what an idle host needs. */
 const timeoutMs = 240_000;
 
 test.before(async () => {
@@ -78,7 +77,7 @@ function childOf(pid: number | undefined, word: string): number | undefined {
   return children.find((child) => commandOf(child).some((argument) => argument.endsWith(word)));
 }
 
-/** False when there is none right now. */
+/** Returns false if there is no such process. */
 function kill(pid: number | undefined): boolean {
   if (pid === undefined) return false;
   try {
@@ -140,7 +139,7 @@ test('a machine whose software is killed again and again holds what the API says
     killMonitor,
     () => kill(childOf(agent(), 'executor.pl')),
   ];
-  // Where: between the third and the last but ninth pod that runs, each further than the one before.
+  // Kill points, in increasing order, between the third pod that runs and the tenth from last.
   const points = faults.map((_, at) => 3 + at * 5 + below(5));
 
   const names = Array.from({ length: podCount }, (_, number) => `pod-${number}`);
@@ -162,7 +161,7 @@ test('a machine whose software is killed again and again holds what the API says
       const name = victims.splice(below(victims.length), 1)[0]!;
       deleted.add(name);
       await client.delete(pods, name, { namespace });
-      // A pod that will never have run must not be waited for.
+      // Do not wait for a pod that will never run.
       hasRun.add(name);
     }
     await lab.eventually('something to kill', async () => (await fault()) !== false || undefined);
@@ -209,7 +208,7 @@ test('a machine whose software is killed again and again holds what the API says
   }
   client.close();
 
-  // Nothing may be left when they go.
+  // Deleting the pods must leave nothing behind.
   client = lab.client();
   await Promise.all(settled.map(({ metadata }) => client.delete(pods, metadata.name, { namespace, gracePeriodSeconds: 0 })));
   await lab.eventually(

@@ -1,4 +1,4 @@
-/** Containers written to the disk, with a stand-in for runc: what is told when it fails, and that the container goes on. */
+/** Container checkpoints with a fake runc: how failures are reported, and that the container keeps running. */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -27,7 +27,7 @@ test('what the kernel cannot do counts only when nothing came after it', () => {
   assert.is(criuProblem(''), '');
 });
 
-/** Its calls are written down; `onCheckpoint` is what it does then. */
+/** Records its calls, and runs `onCheckpoint` for `checkpoint`. */
 function fakeRunc(place: string, onCheckpoint: string): { runc: string[]; calls: () => string } {
   const [runc, calls] = [join(place, 'runc'), join(place, 'calls')];
   writeFileSync(runc, `#!/bin/sh\necho "$1" >> ${calls}\n[ "$1" != checkpoint ] || { ${onCheckpoint}; }\n`, { mode: 0o700 });

@@ -1,4 +1,4 @@
-/** What a CDI device brings into a real container, under both runtimes. */
+/** CDI container edits in a real container, under both runtimes. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -7,7 +7,7 @@ import { nodes } from '../../../src/machinery/resources.ts';
 import type { PodSpec } from '../../../src/machinery/types.ts';
 import { image, Lab, until } from './support/lab.ts';
 
-/** Tells its stage, and leaves a file in the container's root, which it finds as the hooks of NVIDIA do. */
+/** Records its stage and leaves a file in the container's root, which it locates as NVIDIA's hooks do. */
 const hook = `#!/bin/sh
 read -r state
 bundle=$(echo "$state" | sed 's/.*"bundle":"\\([^"]*\\)".*/\\1/')
@@ -30,7 +30,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     writeFileSync(join(dir, 'hook'), hook, { mode: 0o755 });
     writeFileSync(join(dir, 'library'), 'of the driver\n');
     const onHost = ['prestart', 'createRuntime', 'createContainer', 'poststart', 'poststop'];
-    // It reads the state, since Debian's crun breaks off when a hook ends before it has written that: containers/crun#1551.
+    // Reads the state because Debian's crun aborts if a hook exits before crun has written it: containers/crun#1551.
     const script = 'read -r state; echo inside > /dev/shm/started';
     const inside = { hookName: 'startContainer', path: '/bin/sh', args: ['sh', '-c', script] };
     const edits = {

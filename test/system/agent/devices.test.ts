@@ -1,4 +1,4 @@
-/** Devices in containers: those of a device plugin that refuses every call out of order, and a stick that the configuration names. */
+/** Devices in containers: from a device plugin that rejects out-of-order calls, and a configured USB device. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -70,7 +70,7 @@ const wants = (resource: string, count = 1) => ({
     {
       name: 'main',
       image,
-      // It ends when somebody writes into the pipe.
+      // Exits on a write to the pipe.
       command: ['sh', '-c', 'busybox mkfifo /end; read line < /end'],
       resources: { limits: { [resource]: String(count) } },
     },

@@ -1,4 +1,4 @@
-/** Containers that join a pod that runs. */
+/** Ephemeral containers in a running pod. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { configMaps, pods } from '../../../src/machinery/resources.ts';

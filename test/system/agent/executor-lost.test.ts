@@ -1,4 +1,4 @@
-/** The process that runs the agent's commands dies, or the agent in the middle of a release: nothing is lost, nothing stays. */
+/** The executor dies, or the agent dies in the middle of a release: nothing is lost or leaked. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ test('what an agent died before giving back is given back by the next one', asyn
   const root = rootOf(uid, 'first');
   await until('the root of the init container is gone', () => !existsSync(root));
   await lab.stopAgent();
-  // As it was when its end had been recorded and nothing more.
+  // The state just after its exit was recorded.
   const record = recordOf(uid);
   Object.assign(record.containers.first!.current!, { released: undefined });
   writeFileSync(fileOf(uid), JSON.stringify(record));
@@ -145,7 +145,7 @@ function commandOf(pid: number): string[] {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
   } catch {
-    return []; // It ended meanwhile.
+    return []; // The process has exited.
   }
 }
 

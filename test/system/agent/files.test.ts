@@ -232,7 +232,7 @@ test('a folder is mounted that was checked, whatever is at its path by then', as
   const real = await createExecutor({ logger: silentLogger });
   const executor = withMethods(real, {
     check(...call: Parameters<Executor['check']>) {
-      // What the kernel says of the descriptor is now the path of a link.
+      // The path that the kernel reports for the descriptor is now a symlink.
       rmSync(part, { recursive: true });
       symlinkSync(outside, `${part} (deleted)`);
       return real.check(...call);
@@ -251,7 +251,7 @@ test('the files of a volume get their group, and none outside, though a containe
   for (const file of [secret, join(volume, 'exchanged'), join(volume, 'folder', 'file')])
     writeFileSync(file, '', { mode: 0o600 });
   symlinkSync(secret, join(volume, 'link'));
-  // Who changes files by their names would find a link now.
+  // Changing files by path would now hit a symlink.
   mkdirSync(join(dir, 'bin'));
   const script = `#!/bin/sh\nln -sf ${secret} ${volume}/exchanged\nexec /bin/chmod "$@"\n`;
   writeFileSync(join(dir, 'bin', 'chmod'), script, { mode: 0o700 });

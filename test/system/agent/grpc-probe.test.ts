@@ -25,7 +25,7 @@ server.on('stream', (stream, headers) => {
       if (service === 'old') stream.sendTrailers({ 'grpc-status': '12', 'grpc-message': 'unknown%20service' });
       else stream.sendTrailers({ 'grpc-status': status === undefined ? '5' : '0', 'grpc-message': status ? '' : 'unknown' });
     });
-    // A compressed-flag byte, the length, field 1 as a number; before it a field that nobody knows.
+    // The compressed flag, the length, an unknown field, then field 1 as a number.
     if (status !== undefined) stream.write(Buffer.from([0, 0, 0, 0, 5, 0x12, 1, 7, 8, status]));
     stream.end();
   });
@@ -52,7 +52,7 @@ test('every other answer fails, and says why', async () => {
   assert.is((await check('down')).message, 'service unhealthy (responded with "NOT_SERVING")');
   assert.is((await check('none')).message, 'error: health rpc probe failed: code 5: unknown');
   assert.match((await check('old')).message, /does not implement the grpc health protocol .*: unknown service$/);
-  // Nobody can listen at the port of a client.
+  // No server can listen on a client's port.
   const client = connect(port, '127.0.0.1');
   await once(client, 'connect');
   const target = { host: '127.0.0.1', port: client.localPort!, service: '' };

@@ -1,4 +1,4 @@
-/** What policies and webhooks refuse to others does not keep a machine from being ready, nor one pod's mirror from being made. */
+/** Policies and webhooks that reject other writers do not block a node's readiness or the creation of a mirror pod. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** `kontiki image` against a running agent, with pods that use images; and what the Node says of them. */
+/** `kontiki image` against a running agent with pods that use images, and the images in the Node's status. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { dockerArchive, entry, image as imageOf, layer } from '../images/image-f
 import { image, Lab, until } from './support/lab.ts';
 
 const kontiki = fileURLToPath(new URL('../../../kontiki', import.meta.url));
-/** A disk that fills up when a test says so, and is found empty after the first removal. */
+/** A disk that the test can fill, and that reads as empty after the first removal. */
 const disk = { full: false };
 let lab: Lab;
 let dir: string;
@@ -27,7 +27,7 @@ test.before(async () => {
   lab = await Lab.open({ imageGarbage }, async () => ({ capacityBytes: 1_000, availableBytes: disk.full ? 100 : 900 }));
   dir = mkdtempSync(join(tmpdir(), 'kontiki-image-command-'));
   mkdirSync(join(dir, 'run'));
-  // The agent's socket, where the configuration says that it is.
+  // Links the agent's socket to its configured path.
   symlinkSync(lab.options.agentSocket, join(dir, 'run/agent.sock'));
   writeFileSync(join(dir, 'kontiki.yaml'), `dataDir: ${dir}\n`);
 });
@@ -38,7 +38,7 @@ test.after(async () => {
 
 const withConfig = (words: string[]) => ['image', ...words, '--config', join(dir, 'kontiki.yaml')];
 
-/** What the command prints; it runs in this process. */
+/** Runs the command in this process and returns its output. */
 async function kontikiImage(...words: string[]): Promise<string> {
   const program = new Command().exitOverride();
   addImageCommands(program);
@@ -65,7 +65,7 @@ async function refused(...words: string[]): Promise<string> {
   return (error as CliError).message;
 }
 
-/** Runs the command as a user has it: a process. */
+/** Runs the command as a separate process. */
 function asProcess(...words: string[]): Promise<{ code: number | null; complaint: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(kontiki, withConfig(words), { stdio: ['ignore', 'inherit', 'pipe'] });
@@ -102,7 +102,7 @@ test('a pod starts as soon as its image is imported', async () => {
     return containerStatuses?.[0]?.state?.waiting?.reason === 'ErrImageNeverPull';
   });
   await kontikiImage('import', archive, '--name', 'late:1');
-  // Without the news it would look again after a minute.
+  // Without the notification the pod would retry only after a minute.
   const minute = new Promise<never>((_, reject) => {
     AbortSignal.timeout(40_000).addEventListener('abort', () => reject(new Error('the pod has not heard of its image')));
   });

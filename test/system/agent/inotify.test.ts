@@ -1,4 +1,4 @@
-/** Exits and logs are followed on a machine whose inotify instances are used up, too. */
+/** Exits and logs are still watched on a host that has run out of inotify instances. */
 import { execFileSync } from 'node:child_process';
 import fs, { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -13,7 +13,7 @@ import { image, Lab } from './support/lab.ts';
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-inotify-'));
 test.after(() => rmSync(dir, { recursive: true }));
 
-/** Runs a module in a user namespace that has no instance to give, and gives what it wrote. */
+/** Runs a module in a user namespace without inotify instances, and returns its output. */
 function withoutInotify(script: string): string {
   const limit = 'echo 0 > /proc/sys/user/max_inotify_instances && exec "$@"';
   const node = [process.execPath, '--disable-warning=ExperimentalWarning', '--input-type=module', '--eval', script];

@@ -1,4 +1,4 @@
-/** Who starts when, who hears of the end when, and what is told of it, with real containers. */
+/** Start order, termination order and the reported status, with real containers. */
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { image, Lab, until } from './support/lab.ts';
 
 let lab: Lab;
 let host: string;
-/** While it is set, no grace period of the agent passes. */
+/** While set, none of the agent's grace periods elapses. */
 let stoppedAtMs: number | undefined;
 test.before(async () => {
   lab = await Lab.open();
@@ -45,7 +45,7 @@ const gone = (name: string) =>
 const there = (file: string) => until(`${file} is there`, () => existsSync(join(host, file)));
 const touch = (file: string) => writeFileSync(join(host, file), '');
 const textOf = (file: string) => readFileSync(join(host, file), 'utf8');
-/** Runs until it is told to end, and writes so at once: a wait is broken off by a signal. */
+/** Runs until SIGTERM and records it at once, since a signal interrupts `wait`. */
 const politely = (name: string) => `trap "echo ${name} >> /host/order; exit 0" TERM; touch /host/${name}.up; sleep 1000 & wait`;
 const exec = (...command: string[]) => ({ exec: { command } });
 
@@ -170,7 +170,7 @@ test('a pod past its deadline ends as a whole, and is called failed when nothing
 });
 
 test('a probe whose program is not there says nothing of the container', async () => {
-  // A try that times out would count as a failure of the container.
+  // An attempt that times out would count as a container failure.
   const livenessProbe = { ...exec('no-such-program'), periodSeconds: 1, timeoutSeconds: 60, failureThreshold: 1 };
   await lab.createPod('unprobed', { volumes: onHost(), containers: [shell('main', 'sleep 1000', { livenessProbe })] });
   const told = () => lab.events.filter(({ pod, reason }) => pod === 'unprobed' && reason === 'Unhealthy');
@@ -178,7 +178,7 @@ test('a probe whose program is not there says nothing of the container', async (
   assert.match(told()[0]!.message, /^Liveness probe errored and resulted in unknown state: .*no-such-program/);
   const pod = await lab.running('unprobed');
   assert.is(pod.status?.containerStatuses?.[0]?.restartCount, 0);
-  // Its probe would start a program each second until the last test has ended.
+  // Its probe would otherwise spawn a process every second until the last test ends.
   await lab.deletePod('unprobed');
 });
 
@@ -194,7 +194,7 @@ test('a container counts as running when its postStart is through, and is killed
   const { status } = await lab.api.get(pods, 'hooked', { namespace: 'default' });
   assert.not.ok(status?.containerStatuses?.[0]?.state?.running);
   assert.is(status?.phase, 'Pending');
-  // There as a whole or not at all: the hook reads it as soon as it sees it.
+  // Written atomically: the hook reads it as soon as it exists.
   writeFileSync(join(host, 'hook.tmp'), '3');
   renameSync(join(host, 'hook.tmp'), join(host, 'hook.go'));
   await lab.podUntil('hooked', 'failed', ({ phase }) => phase === 'Failed');
@@ -254,7 +254,7 @@ test('a pod that is deleted by force has a moment all the same: for its preStop 
   await lab.deletePod('hurried', 600);
   await there('hurried.end');
   try {
-    // On a busy machine a hook may take longer to begin than the moment lasts.
+    // On a busy host the hook may take longer to start than the grace period lasts.
     stoppedAtMs = systemClock.monotonicMs();
     for (const name of ['forced', 'hurried']) await lab.deletePod(name, 0);
     await until('the hook has begun', () => textOf('forced.end'));

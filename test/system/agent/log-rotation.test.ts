@@ -1,4 +1,4 @@
-/** How logs stay small: by the agent's rotation, also when it dies in its middle, and by the monitor's own limit. */
+/** Log size limits: the agent's rotation, also when it crashes midway, and the monitor's own limit. */
 import { execFileSync } from 'node:child_process';
 import { constants, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** The agent as a process: it starts without an API, serves, and ends when its parent goes. */
+/** The agent as a process: it starts without an API server, serves, and exits with its parent. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { daemonTree } from '../../../src/daemon/linux/process-tree.ts';
 import { getText } from './support/agent-client.ts';
 import { until } from './support/lab.ts';
 
-/** That of the build, as machines run it. */
+/** The built bundle, as nodes run it. */
 const entry = fileURLToPath(new URL('../../../dist/agent.js', import.meta.url));
 let dataDir: string;
 let cgroupRoot: string;

@@ -1,4 +1,4 @@
-/** A stick goes from one machine into another and its pod follows: with the real API, control loops and agents. */
+/** A USB device moves to another node and its pod moves with it, with the real API server, controllers and agents. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -46,10 +46,10 @@ test.before(async () => {
     mkdirSync(join(root, nodeName));
     const devices = [{ name, paths: [`${stickOf(nodeName)}:/dev/zigbee`], count: 1 }];
     const cgroupRoot = `kontiki-agent-test-${process.pid}-${nodeName}`;
-    // With a DNS server of its own, an agent starts none.
+    // An agent with a configured DNS server does not start its own.
     const lab = await Lab.open({ nodeName, devices, cgroupRoot, clusterDns: ['10.43.0.10'] });
     labs.push(lab);
-    // From the machine's own cluster into the common one.
+    // Moves the node from its own cluster to the shared one.
     await lab.stopAgent();
     lab.parts = { client: api.client() };
     await lab.startAgent();

@@ -1,4 +1,4 @@
-/** A CDI device that is a network interface, in real pods on a machine with a network of its own. */
+/** A CDI device that is a network interface, in real pods on a node with its own network namespace. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

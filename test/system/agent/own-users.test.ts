@@ -1,4 +1,4 @@
-/** Pods with user ids of their own (`hostUsers: false`): what root is there and on the machine, volumes, restarts of the agent. */
+/** Pods in user namespaces (`hostUsers: false`): root inside and on the host, volumes, agent restarts. */
 
 import { chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -85,7 +85,7 @@ test('root of such a pod is nobody on the machine, and owns its files and volume
 
     await lab.api.patch(configMaps, 'own', 'merge', { data: { a: 'changed' } }, { namespace });
     await until('the new text', async () => (await run('own', 'cat /config/a')) === 'changed');
-    // What only root of the machine may do, it may not; what root of a pod may do to the pod's own network, it may.
+    // It lacks the host root's privileges, but may administer the pod's own network.
     assert.match(await run('own', 'echo 1 > /proc/sys/vm/drop_caches'), /Permission denied|Read-only/);
     assert.is(
       await run('own', 'hostname; cat /etc/hostname; echo "# mine" >> /etc/hosts && tail -n 1 /etc/hosts'),
@@ -142,7 +142,7 @@ test('a test of the machine that breaks off refuses no pod, and the next one tak
   for (const last of ['sh', 'mount']) {
     const dies = () => Promise.reject(lost);
     const check: Executor['check'] = (command, ...rest) => (command === last ? dies() : executor.check(command, ...rest));
-    // The first time another executor follows at once.
+    // In the first round a new executor takes over at once.
     const run: Executor['run'] = last === 'sh' ? (...words) => executor.run(...words) : dies;
     const dying = new UserNamespaceCheck({ run, check, detach: dies, close: dies }, lab.dataDir);
     assert.is(await dying.refusal(pod).catch((error) => error), lost);
@@ -156,7 +156,7 @@ test('a test of the machine that breaks off refuses no pod, and the next one tak
 test('a machine that cannot do it says why, and what was tried is taken down', async () => {
   assert.is(await whyNoUserNamespaces(lab.executor, lab.dataDir), undefined);
   const { executor } = lab;
-  // The kernel says no as it does where no namespaces are allowed: to a user who may not make any.
+  // Provokes the kernel's error for disabled namespaces by running as a user who may not create any.
   const poor: Executor = {
     run: (...words) => executor.run(...words),
     check: (command, args, options) =>

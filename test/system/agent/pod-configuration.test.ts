@@ -17,7 +17,7 @@ test.after(() => lab.close());
 
 type Container = Partial<PodSpec['containers'][number]>;
 
-/** Runs a script to its end and gives what it wrote. */
+/** Runs a script to completion and returns its output. */
 async function outputOf(name: string, script: string, container: Container = {}, spec: Partial<PodSpec> = {}): Promise<string> {
   const containers = [{ name: 'main', image, command: ['sh', '-c', script], ...container }];
   await lab.createPod(name, { restartPolicy: 'Never', ...spec, containers }, { labels: { app: 'x', tier: 'y' } });
@@ -290,7 +290,7 @@ test('users and groups come from the pod or the image, and root can be forbidden
 });
 
 test('the root can be read-only, capabilities are dropped and the kernel settings are out of reach', async () => {
-  // The monitor of a container keeps the order of one stream, not of two.
+  // The container monitor preserves order within one stream, not across two.
   const script =
     'exec 2>&1; touch /x; grep CapEff /proc/self/status; echo 1 > /proc/sys/kernel/panic; ls /sys/firmware | wc -l; mount -t tmpfs t /tmp';
   const text = await outputOf('locked', script, {

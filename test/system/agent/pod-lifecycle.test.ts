@@ -1,4 +1,4 @@
-/** A pod's whole life on a real machine: namespaces, runc, conmon. */
+/** The pod lifecycle on a real host: namespaces, runc, conmon. */
 
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -194,7 +194,7 @@ test('what an administrator says that the machine has can be had by its pods, an
   const refused = await lab.podUntil('second-dongle', 'failed', ({ phase }) => phase === 'Failed');
   const why = `Node didn't have enough resource: ${dongle}, requested: 2, used: 2, capacity: 2`;
   assert.equal([refused.status?.reason, refused.status?.message], [`OutOf${dongle}`, `Pod was rejected: ${why}`]);
-  // The scheduler gives the place of a pod away as soon as it is deleted by force.
+  // The scheduler reassigns a pod's resources as soon as it is force-deleted.
   await lab.deletePod('first-dongle');
   await take('third');
   await lab.running('third-dongle');
@@ -216,7 +216,7 @@ test('a memory hog is killed and reported', async () => {
 
 test('who is killed for the limit of the pod is told so, and nobody else', async () => {
   const resources = { limits: { cpu: '1', memory: '200Mi' } };
-  // It starts no programs: while the memory of the killed one is given back, the kernel kills whoever else needs some.
+  // Spawns nothing: while the victim's memory is being freed, the kernel kills any other process that allocates.
   const quiet = { ...shell('echo set; read line'), stdin: true, resources };
   const hog = { ...shell('read line; exec dd if=/dev/zero of=/dev/null bs=100M count=1'), name: 'hog', stdin: true, resources };
   const shared = { limits: { cpu: '1', memory: '30Mi' } };
@@ -275,7 +275,7 @@ test('a failing liveness probe restarts the container, a readiness probe only ho
   );
   const left = () => lab.shell('slow', 'cat /proc/[0-9]*/cmdline | grep -o "1000[1]" | wc -l');
   await until('only the present try has processes', async () => Number(await left()) <= 2);
-  // Their probes would start programs until the last test has ended.
+  // Their probes would otherwise spawn processes until the last test ends.
   for (const name of ['probed', 'sick', 'slow']) await lab.deletePod(name);
 });
 
@@ -411,7 +411,7 @@ test('a log is rotated though its monitor hears of a new size of the terminal at
   const monitor = processes(lab.dataDir).find(({ command }) => command[0] === 'conmon' && command.includes(id))!.pid;
   process.kill(monitor, 'SIGSTOP');
   for (const columns of [100, 101, 102]) session.resize(columns, 40);
-  // The agent has taken the sizes when it answers.
+  // Once the agent responds, it has processed the sizes.
   await getText(lab.options.agentSocket, '/logs/default/resized/main');
   assert.ok(await rotateLog(paths, 'main', 0, 1));
   process.kill(monitor, 'SIGCONT');

@@ -1,4 +1,4 @@
-/** Which namespaces a pod's containers have for themselves, share with each other, or share with the machine. */
+/** Which namespaces a pod's containers have for themselves, share with each other, or share with the host. */
 
 import { readlinkSync } from 'node:fs';
 import { test } from 'uvu';
@@ -27,7 +27,7 @@ test('with shareProcessNamespace containers see each other, and nobody is left a
   assert.match(lines, /pause/);
   assert.match(lines, /sleep.1000/);
   assert.match(lines, /sleep.2000/);
-  // An orphan of an orphan is handed to the first process, which reaps it.
+  // An orphan is reparented to PID 1, which reaps it.
   await run('shared', 'one', '(sh -c "sleep 0.05" & ) ; true');
   await until('no zombie', async () => {
     const states = await run('shared', 'one', 'grep -h State /proc/[0-9]*/status 2>/dev/null');

@@ -1,4 +1,4 @@
-/** A critical pod and a full machine: who goes for it, and what is said when nobody can. */
+/** A critical pod on a full node: which pods it preempts, and what is reported when there is no victim. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { choose } from '../../../src/agent/eviction/preemption.ts';

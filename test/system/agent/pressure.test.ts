@@ -1,4 +1,4 @@
-/** Real containers on a machine that, as it is told, runs short; beyond their limits; and out of contact with the others. */
+/** Real containers under simulated node pressure, over their limits, and on a partitioned node. */
 import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -12,7 +12,7 @@ const plenty = { available: 900 * mi, capacity: 1000 * mi };
 const tight = { ...plenty, available: 50 * mi };
 let short = false;
 const leaseMs = 3_000;
-/** What the peer thread would answer; undefined: nothing. */
+/** The peer thread's simulated response; undefined for none. */
 let remainingMs: number | undefined = leaseMs;
 let lab: Lab;
 let peer: Server;
@@ -33,7 +33,7 @@ test.before(async () => {
     maxPodGraceSeconds: 0,
     pollIntervalMs: 100,
   };
-  // One pod is enough: from then on the machine has memory again.
+  // One eviction is enough to relieve the memory pressure.
   const evicted = () => lab.events.some(({ pod, reason }) => pod === 'greedy' && reason === 'Evicted');
   lab.parts = { readSignals: async () => ({ 'memory.available': short && !evicted() ? tight : plenty }) };
   await lab.startAgent();
@@ -79,7 +79,7 @@ test('without the lease a stateful pod stops at once and waits for it, and other
   await lab.createPod('db-0', sleeper({ memory: '1Mi' }, 'trap "" TERM; while true; do sleep 1; done'), { ownerReferences });
   const before = (await lab.running('db-0')).status?.containerStatuses?.[0]?.restartCount;
   remainingMs = 0;
-  // It runs out by itself: nobody says that it is over.
+  // The lease expires by itself, without any notification.
   await lab.podUntil(
     'db-0',
     'was killed',

@@ -1,4 +1,4 @@
-/** One try of an HTTP or TCP probe against real servers. */
+/** One HTTP or TCP probe attempt against real servers. */
 
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
@@ -39,7 +39,7 @@ test.after(() => {
   server.close();
 });
 
-/** Long enough for a machine that stands still for a while. */
+/** Long enough for a host that stalls. */
 const deadlineMs = 240_000;
 const container = () => ({ name: 'c', ports: [{ name: 'web', containerPort: port }] }) as Container;
 const http = (path: string, timeoutMs = deadlineMs) =>
@@ -90,7 +90,7 @@ test('no answer in time is a failure', async () => {
   await until('no connection is left', async () => (await open()) === 0);
 });
 
-/** One that answers each request with these bytes, closes, and tells what it was asked. */
+/** Probes a server that responds with these bytes and closes. Also returns the request. */
 async function probeOf(answer: string, get: object = {}): Promise<{ result: ProbeResult; asked: string }> {
   let asked = '';
   const raw = createTcpServer((socket) => {

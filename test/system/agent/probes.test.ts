@@ -1,4 +1,4 @@
-/** When probes are tried, and how many at once, with commands that a test answers. */
+/** Probe timing and concurrency, with commands whose results the test supplies. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,10 +25,10 @@ test.after(() => rmSync(bundle, { recursive: true }));
 const pod = { metadata: { name: 'p' }, spec: { containers: [] } } as unknown as Pod;
 const run = { startedAtMs: 0, attempt: 0 } as ContainerRun;
 
-/** That of a runtime which could not run the command. */
+/** The exit code of a runtime that could not run the command. */
 const notBegun = 255;
 
-/** Each command waits in `underWay` for the exit code that it is given. */
+/** Each command waits in `underWay` for its exit code. */
 function probesOf(onUnhealthy: (message: string) => void = () => {}, clock: Clock = systemClock) {
   const told: string[] = [];
   const underWay: ((exitCode: number) => void)[] = [];
@@ -67,7 +67,7 @@ test('commands of probes wait for each other when there are many, and each has i
   await until('the first ones', () => underWay.length === 8);
   for (const end of underWay.splice(0, 3)) end(0);
   await until('as many others', () => names.filter((name) => probes.ready(name)).length === 3 && underWay.length === 8);
-  // One that goes while it waits takes nobody's turn.
+  // A probe that is removed while queued does not use up a slot.
   probes.end('c19');
   await until('all are ready', () => {
     for (const end of underWay.splice(0)) end(0);
@@ -83,7 +83,7 @@ test('a probe begins after its delay, is tried each period, and counts up to its
   const timing = { exec: { command: ['x'] }, initialDelaySeconds: 5, periodSeconds: 3, failureThreshold: 2 };
   const begin = (more: Partial<Container>) =>
     probes.begin(pod, { name: 'c', ...more } as Container, { ...run, startedAtMs: clock.wallMs() }, { adopted: false });
-  /** The exit code of the try that is due after so long, and whether the container is ready then. */
+  /** Advances to the next attempt, ends it with `exitCode`, and returns whether the container is ready. */
   const tried = async (afterMs: number, exitCode: number) => {
     await clock.advance(afterMs - 1);
     assert.is(underWay.length, 0, 'too early');
@@ -153,7 +153,7 @@ test('a container of a pod that goes is not restarted for a startup probe either
   await failing('goes');
   probes.stopLiveness();
   underWay.pop()!(1);
-  // The same steps, begun later: when they are done, so are the others.
+  // The same steps, started later: once they are done, so are the earlier ones.
   await failing('stays');
   underWay.pop()!(1);
   await until('one is unhealthy', () => said.some((message) => message.includes('stays')));

@@ -1,4 +1,4 @@
-/** In-place resize with real containers: live, by restart, not now, never, and across a restart of the agent. */
+/** In-place resize with real containers: live, by restart, deferred, infeasible, and across an agent restart. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

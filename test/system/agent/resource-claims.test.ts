@@ -26,7 +26,7 @@ test.after(async () => {
   rmSync(cdi, { recursive: true });
 });
 
-/** A claim with two devices, reserved for a pod that is already on its machine, as the scheduler leaves them. */
+/** A claim with two devices, reserved for a pod that is already bound, as the scheduler leaves them. */
 async function createPair(pod: string, devices: [string, string]): Promise<void> {
   const results = devices.map((device, index) => ({ request: ['small', 'large'][index]!, driver: name, pool: 'here', device }));
   const status = { allocation: { devices: { results } } };

@@ -1,4 +1,4 @@
-/** Which containers run again after an end, with real containers. */
+/** Which containers restart after an exit, with real containers. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -51,7 +51,7 @@ test('each container follows its own policy and rules, and the pod ends with the
   assert.equal(restarts(status!), { once: 0, again: 1 });
 });
 
-/** Its containers: an init container, one that has ended well, one that runs, and one that ends when somebody writes into a pipe. */
+/** An init container, one that has succeeded, one that runs, and one that exits on a write to a pipe. */
 const together = () => ({
   terminationGracePeriodSeconds: 1,
   restartPolicy: 'Never',

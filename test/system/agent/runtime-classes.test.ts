@@ -38,7 +38,7 @@ async function run(pod: string, script: string): Promise<string> {
   await session.ended;
   return (session.stdout + session.stderr).trim();
 }
-/** Newer versions of crun keep a folder `.cache` there, too. */
+/** Newer versions of crun also keep a `.cache` directory there. */
 const madeBy = (dir: string) => readdirSync(join(lab.dataDir, dir)).filter((name) => !name.startsWith('.'));
 async function idOf(pod: string): Promise<string> {
   const { status } = await lab.api.get(pods, pod, { namespace: 'default' });
@@ -200,7 +200,7 @@ test('a handler that is not installed, and a class that is not there, are told a
     assert.equal([event.type, event.reason, event.message], ['Warning', 'FailedCreatePodSandBox', message]);
     assert.is((await lab.api.get(pods, name, { namespace: 'default' })).status?.phase, 'Pending');
   }
-  // The class comes: the pod runs, with nobody's help.
+  // Once the class exists, the pod starts by itself.
   await lab.api.create(runtimeClasses, { metadata: { name: 'missing' }, handler: 'crun' });
   await lab.running('gone');
 });

@@ -1,4 +1,4 @@
-/** System call filters: the translation of profiles, and what containers may do under them. AppArmor where it is off, or lacks its parser. */
+/** Seccomp: profile translation, and what containers may do under them. AppArmor when it is off or lacks its parser. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -142,7 +142,7 @@ test('containers run under RuntimeDefault unless they say otherwise', async () =
     containers: [
       container('default'),
       container('unconfined', profile('Unconfined')),
-      // Whether the machine has SELinux or not.
+      // With or without SELinux on the host.
       container('privileged', { privileged: true, seLinuxOptions: { level: 's0:c1,c2' } }),
       container('local', profile('Localhost', 'no-folders.json')),
       { ...container('missing', profile('Localhost', 'missing.json')) },

@@ -1,4 +1,4 @@
-/** Pods of the machine's own folder: they run without the API, are mirrored in it, and follow their files. */
+/** Static pods run without the API server, have mirror pods in it, and track their files. */
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -45,7 +45,6 @@ test('exec on a terminal has one, with the size the client says', async () => {
   assert.is((await session.ended).details?.causes?.[0]?.message, '4');
 });
 
-/** The output of a shell command in the pod. */
 async function shell(script: string): Promise<string> {
   const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdout=true'));
   await session.ended;
@@ -241,13 +240,13 @@ test('attaching to a terminal reaches the program on it', async () => {
     return session.stdout.includes('33 99');
   });
   session.input('exit 6\n');
-  // How the container ended is in its status; attaching itself went well.
+  // The container's exit is in its status; the attach itself succeeded.
   assert.is((await session.ended).status, 'Success');
 });
 
 test('a forwarded port reaches 127.0.0.1 of the pod', async () => {
   const command = ['sh', '-c', 'echo page > /tmp/index.html; exec httpd -f -p 127.0.0.1:8080 -h /tmp'];
-  // Ready when it listens, which is later than that it runs.
+  // Ready once it listens, which is later than Running.
   const listens = ['sh', '-c', 'wget -q -O /dev/null http://127.0.0.1:8080/index.html'];
   const readinessProbe = { exec: { command: listens }, periodSeconds: 1 };
   await lab.createPod('server', { containers: [{ name: 'main', image, command, readinessProbe }] });

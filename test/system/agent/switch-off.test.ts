@@ -1,4 +1,4 @@
-/** How pods end before their machine is switched off, and what becomes of them. */
+/** Graceful node shutdown: how pods terminate, and what becomes of them. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -78,7 +78,7 @@ test('hooks and signals come first, critical pods end last, and who ignores the 
       ({ containerStatuses }) => containerStatuses?.[0]?.state?.waiting?.reason === 'NodeShutdown',
     );
 
-    // The next start of the machine.
+    // Simulates the next boot.
     await lab.stopAgent();
     await lab.startAgent();
     for (const name of ['critical', 'ordinary', 'deaf', 'late']) await lab.running(name);

@@ -14,7 +14,7 @@ test.after(() => rmSync(dir, { recursive: true, force: true }));
 test('the last size wins, though the pipe was full', async () => {
   const pipe = join(dir, 'winsz');
   execFileSync('mkfifo', [pipe]);
-  // A read that waits for more would keep this process from ending.
+  // A blocking read would keep this process from exiting.
   const reader = openSync(pipe, constants.O_RDONLY | constants.O_NONBLOCK);
   const writer = openSync(pipe, constants.O_WRONLY | constants.O_NONBLOCK);
   assert.throws(() => {

@@ -1,4 +1,4 @@
-/** What a machine tells of its usage: the parts on texts of the kernel's files, and the whole with real containers. */
+/** Node usage statistics: the parsers on samples of kernel files, and the whole with real containers. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -233,7 +233,7 @@ test('the summary tells what each container, pod, volume and the machine use', a
   await lab.running('busy');
   const ask = async (query = '') => JSON.parse((await getText(agentSocket, `/stats/summary${query}`)).text) as Summary;
   await until('the files are written', async () => (await getText(agentSocket, '/logs/default/busy/app')).text.includes('said'));
-  // Folders are counted in the background, and an answer does not wait long for that.
+  // Directories are scanned in the background, and a response waits only briefly for that.
   const { node, pods, windowMs } = await until('the folders are counted', async () => {
     const summary = await ask();
     return summary.pods[0]?.volume && summary;

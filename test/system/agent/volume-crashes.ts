@@ -1,6 +1,6 @@
 /**
- * Agents are killed in the middle of everything that they do with volumes: each work is finished or undone in the end, no byte is lost, and
- * nothing is left behind. `VOLUME_SEED=S npm run test:long -- volume-crashes` does it for longer.
+ * Kills agents during every volume operation: each is eventually completed or rolled back, no data is lost, and nothing leaks.
+ * `VOLUME_SEED=S npm run test:long -- volume-crashes` runs it for longer.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -35,7 +35,7 @@ const mebibyte = 1 << 20;
 
 const writers = new Set<ChildProcess>();
 
-/** Appends numbers to a file until it is ended; resolves with the last one. */
+/** Appends numbers to a file until stopped; resolves with the last one. */
 function writer(log: string): () => Promise<number> {
   const script = 'trap "exit" TERM; i=0; while i=$((i+1)); do echo $i >> "$0"; done';
   const child = spawn('sh', ['-c', script, log], { stdio: 'ignore' });
@@ -48,14 +48,14 @@ function writer(log: string): () => Promise<number> {
   };
 }
 
-/** How many numbers are in a log. It must have all from the first to the last. */
+/** Counts the numbers in a log, which must have no gaps. */
 function countOf(log: string): number {
   const lines = log.split('\n').slice(0, -1);
   assert.ok(lines.every((line, index) => line === String(index + 1)));
   return lines.length;
 }
 
-/** Agents that are killed do not answer; whoever asks them does so again. */
+/** Killed agents do not respond, so requests are retried. */
 const again = <T>(what: string, work: () => Promise<T>): Promise<NonNullable<T>> =>
   until(what, () =>
     work().catch((error) => (/^5|hang up|ECONN|ENOENT|aborted/.test(error.message) ? undefined : Promise.reject(error))),
@@ -87,7 +87,7 @@ async function round(cluster: VolumeCluster, number: number): Promise<void> {
   await client.patch(r.persistentVolumeClaims, grower, 'merge', { spec: { resources } }, { namespace: 'default' });
   const grown = until('grown', async () => (await cluster.claimed(grower)).status?.capacity?.storage === '96Mi');
   const ended = Promise.all([copied, moved, grown]);
-  // Told of below, whenever it fails.
+  // A failure is reported below.
   ended.catch(() => undefined);
   const backup = await again('saved', () => cluster.ask('one', 'GET', `/volumes/${volume}/backup`));
   const restored = named('restored');

@@ -1,7 +1,7 @@
 /**
- * Daemons of whole machines are killed while volumes are moved, saved and restored by the commands that people use. Each command ends well or
- * can be repeated, no byte is lost, and no machine keeps a file, mount or device that nobody needs. `VOLUME_SEED=S npm run test:long -- volume-crashes`
- * runs it after volume-crashes.ts.
+ * Kills node daemons while volumes are moved, backed up and restored with the CLI. Each command succeeds or can be repeated, no
+ * data is lost, and no node leaks a file, mount or device. `VOLUME_SEED=S npm run test:long -- volume-crashes` runs it after
+ * volume-crashes.ts.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, watch } from 'node:fs';
@@ -16,13 +16,13 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
 const test = suite('volumes and machines that crash');
-/** Each takes as long as three of volume-crashes.ts. */
+/** One round takes as long as three of volume-crashes.ts. */
 const rounds = Math.ceil(Number(process.env.VOLUME_ROUNDS ?? 1) / 3);
 const seed = Number(process.env.VOLUME_SEED ?? 1);
 const random = seededRandom(seed);
 const lab = new Lab();
 const attemptsMax = 10;
-/** A command meets between one and so many changes of the disks, to the power of two, before a daemon is killed. */
+/** A daemon is killed after between 1 and 2^changesPower disk changes. */
 const changesPower = 9;
 let kills = 0;
 
@@ -35,7 +35,7 @@ test.before(async () => {
 });
 test.after(() => lab.down());
 
-/** Writes one number after the other, and goes on where it was. */
+/** Writes consecutive numbers, and resumes where it stopped. */
 const writer = 'i=$(wc -l < /data/log || echo 0); while i=$((i+1)); do echo $i >> /data/log; done';
 const database = `apiVersion: apps/v1
 kind: StatefulSet
@@ -78,7 +78,7 @@ const numbersIn = (counted: string): number => {
 const written = () =>
   lab.eventually('it writes', async () => numbersIn(await lab.ok(['exec', 'db-0', '--', 'sh', '-c', count])) || undefined);
 
-/** Kills a daemon, mostly with its agent, when the disks have changed some times; then starts it again. */
+/** Kills a daemon, usually with its agent, after some disk changes; then restarts it. */
 function strike(): () => Promise<void> {
   const victim = lab.state.peers[random.int(lab.state.peers.length)]!;
   const takesAgent = random.int(4) > 0;
@@ -88,7 +88,7 @@ function strike(): () => Promise<void> {
     watch(dirOf(peer), () => {
       if (--left > 0 || work) return;
       work = crash(victim, takesAgent);
-      // Told of at the end.
+      // A failure is reported at the end.
       work.catch(() => undefined);
     }),
   );
@@ -105,7 +105,7 @@ async function crash(peer: LabPeer, takesAgent: boolean): Promise<void> {
   await lab.kontiki('dev', 'start', String(peer.number));
 }
 
-/** Commands of the agent may have ended by themselves. */
+/** The agent's child processes may already have exited. */
 function kill(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
@@ -114,7 +114,7 @@ function kill(pid: number): void {
   }
 }
 
-/** `kontiki volume …` while a daemon is killed, and again until it succeeds. */
+/** Runs `kontiki volume …` while a daemon is killed, and retries until it succeeds. */
 async function volume(...words: string[]): Promise<void> {
   const end = strike();
   const problems: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Runs in a pod, and asks the Service `web` and the API all the time, as applications do. Answers at port 8000 with how often it has asked, and
- * what was lost. Each client waits for its answer, and asks nothing twice.
+ * Runs in a pod and continuously sends requests to the Service `web` and the API server. Serves the counts of sent and lost
+ * requests on port 8000. Each client waits for its response and never retries.
  */
 import { readFileSync } from 'node:fs';
 import { createServer, request as plainRequest } from 'node:http';
@@ -9,7 +9,7 @@ import { hostname } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 
 const pauseMs = 100;
-/** Slower is not lost. */
+/** A slow request does not count as lost. */
 const timeoutMs = 60_000;
 
 const account = (name: string) => readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${name}`, 'utf8');

@@ -1,4 +1,4 @@
-/** The files of a machine with a shell and nothing else. */
+/** A root file system with only a shell. */
 
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** A cluster of the one file on machines that need have nothing but a shell, installed as their owner would: the first by hand, the others by ssh. */
+/** A cluster installed from the single binary on hosts that need only a shell: the first by hand, the others over ssh. */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, globSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,17 +11,17 @@ import { everywhere } from './everywhere.ts';
 
 const say = (program: string, ...words: string[]) => execFileSync(program, words, { encoding: 'utf8' }).trim();
 
-/** What a person has on such machines besides: a service manager and ssh. By Debian's package. */
+/** The service manager and ssh server that such hosts also have, by Debian package. */
 const tools = { runit: ['runsvdir', 'runsv', 'sv', 'svlogd'], 'dropbear-bin': ['dropbear'], 'openssh-client': ['ssh'] };
 
 export const openRcPackages = ['openrc', 'librc1', 'libeinfo1'];
-/** Makes OpenRC the service manager of a machine with Debian that has these packages. */
+/** Makes OpenRC the service manager of a Debian host that has these packages. */
 export const startOpenRc = `dpkg --install --force-depends /opt/packages/*.deb >/dev/null 2>&1
   # It leaves alone what is mounted.
   echo 'rc_sys=lxc' >>/etc/rc.conf
   { openrc sysinit && openrc default; } >/dev/null 2>&1`;
 
-/** Makes a folder with them to lay below the files of a machine, with libraries of their own. `packages` lie there as they are. */
+/** Creates an overlay layer with these tools and their own libraries. `packages` are copied there unchanged. */
 function makeTools(dir: string, work: string, packages: readonly string[]): void {
   const { root } = debianFiles(work, [...Object.keys(tools), ...packages], 'amd64');
   for (const name of ['opt/packages', 'usr/local/bin', 'etc/sv', 'etc/service', 'etc/dropbear'])
@@ -33,7 +33,7 @@ function makeTools(dir: string, work: string, packages: readonly string[]): void
   const loader = `${libraries[0]}/ld-linux-x86-64.so.2`;
   for (const name of Object.values(tools).flat()) {
     const [program = ''] = globSync(`{usr/,}{s,}bin/${name}`, { cwd: join(dir, 'opt/tools') });
-    // Not by the loader's command line: dropbear starts itself again for each connection.
+    // Not through the loader's command line: dropbear re-executes itself for each connection.
     const places = ['--set-interpreter', loader, '--force-rpath', '--set-rpath', libraries.join(':')];
     say('patchelf', ...places, join(dir, 'opt/tools', program));
     symlinkSync(`/opt/tools/${program}`, join(dir, 'usr/local/bin', name));
@@ -47,7 +47,7 @@ export class FileCluster {
   #first: NamespaceNode | undefined;
   readonly #witnesses: string[] = [];
 
-  /** `program`: of `npm run package`. `packages`: Debian's, that the machines have in /opt/packages. */
+  /** `program`: built by `npm run package`. `packages`: Debian packages that the hosts get in /opt/packages. */
   constructor(program: string, packages: readonly string[] = []) {
     this.#program = program;
     writeImageArchive(join(this.#dir, 'image.tar'), busyboxImage('test:1'));
@@ -55,7 +55,7 @@ export class FileCluster {
     say('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(this.#dir, 'key'));
   }
 
-  /** `root` has the files of a distribution; `first` runs before anything of Kontiki is there. Resolves when the machine is Ready. */
+  /** `root` is a distribution's root file system; `first` runs before Kontiki is installed. Resolves when the node is Ready. */
   async add(name: string, root: string, first = ':'): Promise<NamespaceNode> {
     const node = await this.#prepare(name, root, first);
     if (this.#first) await this.#first.run(`kontiki member add root@${this.#room.addressOf(node)}`);
@@ -92,41 +92,41 @@ export class FileCluster {
     this.#first = node;
   }
 
-  /** Those that run pods, in order. */
+  /** The nodes that run pods, in order. */
   get names(): string[] {
     return this.all.filter((name) => !this.#witnesses.includes(name));
   }
 
-  /** The machines in order. */
+  /** All hosts, in order. */
   get all(): string[] {
     return this.#room.machines.map(({ name }) => name).sort();
   }
 
-  /** Resolves when pods with volumes, a service, an Ingress and names work on all machines. Throws what is wrong. */
+  /** Resolves when pods with volumes, a Service, an Ingress and DNS work on all nodes. Throws otherwise. */
   async runsPods(): Promise<void> {
     const { names } = this;
     await this.kubectl(`create -f - <<'YAML'\n${JSON.stringify(everywhere(names.length))}\nYAML`);
     await this.kubectl('rollout status statefulset/everywhere --timeout=240s');
     const nodes = await this.kubectl("get pods -l app=everywhere -o jsonpath='{.items[*].spec.nodeName}'");
     assert.equal(nodes.split(' ').sort(), names);
-    // Not every distribution has a program that asks.
+    // Not every distribution has a client for this request.
     for (const node of this.#room.machines.filter(({ name }) => names.includes(name)))
       await this.run(`until [ "$(wget -q -O - http://${this.#room.addressOf(node)}/ 2>/dev/null)" = well ]; do sleep 0.2; done`);
   }
 
-  /** `words` as a shell reads them. */
+  /** `words` are parsed by a shell. */
   kubectl(words: string): Promise<string> {
     return this.run(`./kubectl ${words}`);
   }
 
-  /** Gives the machine an image that the others do not have. */
+  /** Imports an image on this node only. */
   async importImage(archive: string, name: string): Promise<void> {
     const node = this.#room.machines.find((one) => one.name === name);
     node?.give(archive, 'archive.tar');
     await node?.run('kontiki image import archive.tar; rm archive.tar');
   }
 
-  /** Runs a script on the first machine. `files` are put into root's home. */
+  /** Runs a script on the first host. `files` are copied into root's home. */
   run(script: string, ...files: string[]): Promise<string> {
     if (!this.#first) throw new Error('there is no machine yet');
     for (const file of files) this.#first.give(file);

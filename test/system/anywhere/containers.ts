@@ -1,4 +1,4 @@
-/** Kontiki's image in Podman's containers, each at a switch of its own network and with its own storage. */
+/** Kontiki's image in Podman containers, each with its own storage, attached to a private switch. */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -11,26 +11,26 @@ const commandMs = 120_000;
 const pollMs = 100;
 
 export class ContainerRoom {
-  /** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
+  /** Not below /tmp, which may be in memory: overlays need a real disk. */
   readonly #dir = mkdtempSync('/var/tmp/ktk-podman-');
   readonly #switch = new Switch(basename(this.#dir));
   readonly #namespaces = new Map<string, string>();
 
-  /** Throws what Podman complains of. */
+  /** Throws with Podman's error output. */
   async podman(...words: string[]): Promise<string> {
     const storage = ['--root', join(this.#dir, 'storage'), '--runroot', join(this.#dir, 'run')];
-    // It neither has systemd nor its journal.
+    // Neither systemd nor its journal is available.
     const plain = ['--cgroup-manager', 'cgroupfs', '--events-backend', 'file'];
     const { code, stdout, stderr } = await execute('podman', [...storage, ...plain, ...words], { timeoutMs: commandMs });
     if (code !== 0) throw new Error(`podman ${words.join(' ')}: ${stdout}${stderr}`);
     return stdout;
   }
 
-  /** `words`: options of Podman, the image, and what follows. Resolves when the API answers. */
+  /** `words`: Podman options, the image and its arguments. Resolves when the API server responds. */
   async start(name: string, ...words: string[]): Promise<void> {
     const namespace = this.#switch.connect();
     this.#namespaces.set(name, namespace);
-    // Podman of Debian 12 cannot do without these where cgroups have both versions.
+    // Debian 12's Podman needs these with hybrid cgroups.
     const limits = ['--runtime', 'runc', '--ulimit', 'nofile=1024:4096', '--ulimit', 'nproc=4096:4096'];
     const own = ['--name', name, '--hostname', name, '--privileged', '--network', `ns:/run/netns/${namespace}`];
     await this.podman('run', '--detach', ...own, ...limits, ...words);
@@ -50,7 +50,7 @@ export class ContainerRoom {
     return this.podman('exec', name, ...words);
   }
 
-  /** Runs kubectl from the network of a container. */
+  /** Runs kubectl in a container's network namespace. */
   async kubectl(name: string, kubeconfig: string, ...words: string[]): Promise<string> {
     const inside = [`--net=/run/netns/${this.#namespaces.get(name)}`, 'kubectl', '--kubeconfig', kubeconfig, ...words];
     const { code, stdout, stderr } = await execute('nsenter', inside, { timeoutMs: commandMs });
@@ -60,10 +60,10 @@ export class ContainerRoom {
 
   async close(): Promise<void> {
     await this.podman('rm', '--force', '--all', '--volumes', '--time', '0');
-    // After each container's end Podman starts itself to clean up, which may be later than this, and mounts its storage again.
+    // After a container exits, Podman spawns a cleanup process that may run later than this and remounts its storage.
     const timeout = AbortSignal.timeout(commandMs);
     while (isNamedByProcess(this.#dir)) await delay(systemClock, pollMs, timeout);
-    // Its storage may have a mount of itself.
+    // Its storage may be bind-mounted on itself.
     await execute('umount', ['--recursive', '--lazy', join(this.#dir, 'storage/overlay')]);
     rmSync(this.#dir, { recursive: true });
     this.#switch.close();

@@ -1,4 +1,4 @@
-/** A pod with a volume of its own on each of the machines, ready when their service answers it; and an Ingress to them. */
+/** A pod with its own volume on each node, ready once their Service responds to it; and an Ingress to them. */
 export const everywhere = (nodes: number) => ({
   apiVersion: 'v1',
   kind: 'List',

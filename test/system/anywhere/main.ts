@@ -1,4 +1,7 @@
-/** `npm run test:long -- anywhere`, after scripts/test-anywhere.sh has brought everything. Argument: a folder with Debians by the names of their releases, and `musl`. */
+/**
+ * `npm run test:long -- anywhere`, after scripts/test-anywhere.sh has installed the prerequisites. Argument: a directory with
+ * Debian roots by release name, and `musl`.
+ */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -7,7 +10,7 @@ import { FileCluster, openRcPackages, startOpenRc } from './cluster.ts';
 import { upgrades } from './upgrades.ts';
 
 const [cache = ''] = process.argv.slice(2);
-/** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
+/** Not below /tmp, which may be in memory: overlays need a real disk. */
 const dir = mkdtempSync('/var/tmp/kontiki-anywhere-');
 const program = 'packages/amd64/kontiki';
 const cluster = new FileCluster(program, openRcPackages);
@@ -23,7 +26,7 @@ try {
   await cluster.add('read-only', join(cache, 'trixie/root'), 'mount --bind /usr /usr && mount -o remount,ro,bind /usr');
   console.log('ok   a machine whose /usr is read-only joins');
   makeBusyboxRoot(join(dir, 'busybox'));
-  // By its name, the first that changes.
+  // Its name makes it the first to be upgraded.
   await cluster.addWitness('arbiter', join(dir, 'busybox'));
   console.log('ok   a witness joins');
   await cluster.runsPods();

@@ -1,4 +1,4 @@
-/** `kontiki upgrade` on machines as a person has them, while applications ask on: a build that fails on one of them, then a good one. */
+/** `kontiki upgrade` on realistic hosts under application load: a build that fails on one node, then a good one. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -9,15 +9,15 @@ import { delay, systemClock } from '../../../src/lib/clock.ts';
 import type { UpgradeReport } from '../../../src/machinery/upgrade-report.ts';
 import type { FileCluster } from './cluster.ts';
 
-/** A busy machine needs minutes for each of them. */
+/** A busy host needs minutes for each node. */
 const endMs = 2_400_000;
 const pollMs = 1_000;
 
-/** The daemon ends at once on that machine. Others that have got it before have to go back, too. */
+/** The daemon exits at once on that node. Nodes that were upgraded earlier must roll back too. */
 const brokenOn = (name: string) =>
   `import { hostname } from 'node:os'; if (process.argv[2] === 'up' && hostname() === '${name}') process.exit(1);\n`;
 
-/** Its pods stay where a busy machine takes longer to restart the daemon than others wait for it: whether containers run on is the question here. */
+/** Its pods are not evicted if a busy host restarts the daemon slowly: the test is whether containers keep running. */
 const web = {
   apiVersion: 'apps/v1',
   kind: 'Deployment',
@@ -42,12 +42,12 @@ const web = {
   },
 };
 
-/** `tree`: what the machines run. `dir` is for the files. */
+/** `tree`: the build that the nodes run. `dir` is a scratch directory. */
 export async function upgrades(cluster: FileCluster, tree: string, dir: string): Promise<void> {
   const { names } = cluster;
-  // The second to change, unless it leads: the first must go back with it.
+  // The second to be upgraded, unless it is the leader: the first must roll back with it.
   const [first = '', , bad = ''] = names;
-  // Its pods end where a busy machine takes longer than half a minute to restart the daemon, and the upgrade would go back for them.
+  // Its pods are stopped if a busy host takes over 30 s to restart the daemon, which would roll back the upgrade.
   await cluster.kubectl('delete statefulset everywhere --timeout=120s');
   await cluster.kubectl(`create -f - <<'YAML'\n${JSON.stringify(web)}\nYAML`);
   await cluster.kubectl('expose deployment web --port=80');
@@ -69,7 +69,7 @@ export async function upgrades(cluster: FileCluster, tree: string, dir: string):
   assert.is(await pods(), before, 'no container has started again');
 }
 
-/** See asker.ts: one on each of these machines. */
+/** Starts asker.ts on each of these nodes. */
 async function startAskers(cluster: FileCluster, names: readonly string[], dir: string): Promise<void> {
   const archive = join(dir, 'asker.tar');
   const program = { 'asker.ts': { text: readFileSync('test/system/anywhere/asker.ts', 'utf8') } };
@@ -81,7 +81,7 @@ async function startAskers(cluster: FileCluster, names: readonly string[], dir: 
     const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: `asks-on-${nodeName}` }, spec: { nodeName, containers } };
     await cluster.kubectl(`create -f - <<'YAML'\n${JSON.stringify(pod)}\nYAML`);
   }
-  // Not for all pods: some may be ending, and kubectl would wait for them, too.
+  // Not all pods: some may be terminating, and kubectl would wait for those too.
   const pods = names.map((name) => `pod/asks-on-${name}`).join(' ');
   await cluster.kubectl(`wait --for=condition=Ready ${pods} --timeout=240s`);
 }
@@ -107,13 +107,13 @@ function make(tree: string, file: string, before: string): string {
   return file;
 }
 
-/** `as`: who orders it. */
+/** `as`: the user who requests the upgrade. */
 async function upgraded(cluster: FileCluster, file: string, as = ''): Promise<UpgradeReport> {
   const name = file.slice(file.lastIndexOf('/') + 1);
   await cluster.run(`${as} kontiki upgrade ${name}; rm ${name}`, file);
   const timeout = AbortSignal.timeout(endMs);
   for (;;) {
-    // The daemon may be away, or its program be in exchange.
+    // The daemon may be down, or its binary may be being replaced.
     const text = await cluster.run('kontiki upgrade status -o json 2>/dev/null || echo {}');
     const { upgrade } = JSON.parse(text) as { upgrade?: UpgradeReport };
     if (upgrade?.endedMs !== undefined) return upgrade;

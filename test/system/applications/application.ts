@@ -1,4 +1,4 @@
-/** What the tests know of an application: its images and manifests, how a client uses it, and what must be there at the end. */
+/** Describes an application under test: its images and manifests, how a client uses it, and the data expected at the end. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
@@ -8,41 +8,38 @@ import { execute, type Lab } from '../../support/lab.ts';
 import type { DebianImage } from './debian-images.ts';
 
 export interface Application {
-  /** Its namespace is called the same. */
+  /** Also the name of its namespace. */
   name: string;
   images: DebianImage[];
-  /** The manifest in the form in which people find it. */
+  /** The manifest as it is commonly published. */
   manifest: string;
-  /** Whether clients are served while any one machine is away. Others wait for the machine with their volume. */
+  /** Whether clients are served while any one node is down. Otherwise they wait for the node that has the volume. */
   outlivesMachine: boolean;
-  /** What the manifest needs and does not hold, such as passwords. */
+  /** Creates what the manifest needs but does not contain, such as passwords. */
   secrets?(site: Site): Promise<void>;
-  /** What is more than the manifest. Begins when everything in the manifest is ready, and may be left out. */
+  /** Optional setup beyond the manifest. Runs once everything in the manifest is ready. */
   prepare?(site: Site): Promise<void>;
-  /**
-   * One use by a client, again and again until the end. It remembers what the application has acknowledged. It may fail while a machine is
-   * away, but not for ever.
-   */
+  /** One client operation, repeated until the end. Records what was acknowledged. May fail while a node is down, but must recover. */
   use(site: Site): Promise<void>;
-  /** Compares the application's data with what it has acknowledged, and says in a few words what was there. Throws when something is missing. */
+  /** Compares the application's data with what it acknowledged and returns a short summary. Throws if data is missing. */
   check(site: Site): Promise<string>;
-  /** The book for tests that look again and again, and put backups in the place of lost volumes. */
+  /** For tests that verify the data repeatedly and restore lost volumes from backups. */
   allocator?: Book;
 }
 
 export interface Book {
   ledger: Ledger;
-  /** The numbers that are there now. */
+  /** The numbers currently stored. */
   numbers(site: Site): Promise<number[]>;
-  /** The claims to be saved. */
+  /** The PVCs to back up. */
   volumes: { claim: string; holdsNumbers?: true }[];
-  /** Each of these volumes holds all numbers: one that is lost begins anew, and a backup is for when all are. */
+  /** Each volume holds all numbers: a lost one starts empty, and a backup is needed only if all are lost. */
   hasReplicas?: true;
 }
 
 export const manifestOf = (name: string) => readFileSync(join(import.meta.dirname, 'manifests', `${name}.yaml`), 'utf8');
 
-/** Where an application lives: its namespace, and the home network around the machines, in which its clients are. */
+/** An application's environment: its namespace, and the LAN around the nodes where its clients run. */
 export class Site {
   readonly lab: Lab;
   readonly namespace: string;
@@ -57,12 +54,12 @@ export class Site {
     return this.lab.ok(['--namespace', this.namespace, ...args], options);
   }
 
-  /** A shell's output in a pod or workload. */
+  /** Runs a script in a pod or workload and returns its output. */
   shell(target: string, script: string, input?: string): Promise<string> {
     return this.kubectl(['exec', '-i', target, '--', 'sh', '-c', script], { input: input ?? '', timeoutMs: 60_000 });
   }
 
-  /** A ready pod with this label, on a machine that lives. */
+  /** A ready pod with this label, on a live node. */
   async readyPod(selector: string): Promise<string> {
     const options = { namespace: this.namespace, labelSelector: selector };
     const { items } = await this.lab.ask((client) => client.list(pods, options));
@@ -73,7 +70,7 @@ export class Site {
     return name;
   }
 
-  /** Runs a program of this computer in the network of the machines, but on none of them. */
+  /** Runs one of the host's programs in the nodes' LAN, but not on a node. */
   async atHome(command: string, args: string[], input?: string, timeoutMs = 60_000): Promise<string> {
     const { bridgeFile } = new LabNetwork(this.lab.state.id);
     const outcome = await execute('nsenter', [`--net=${bridgeFile}`, command, ...args], {
@@ -84,13 +81,13 @@ export class Site {
     return outcome.stdout;
   }
 
-  /** The addresses of all machines. */
+  /** The addresses of all nodes. */
   get machines(): string[] {
     const network = new LabNetwork(this.lab.state.id);
     return this.lab.state.peers.map(({ number, address }) => address ?? network.peer(number).address);
   }
 
-  /** The address of a machine that lives, another one each time. */
+  /** The address of a live node, round-robin. */
   async machine(): Promise<string> {
     const peers = await this.lab.status();
     const living = this.machines.filter((_, index) => peers[index]?.alive);
@@ -99,7 +96,7 @@ export class Site {
   #asked = 0;
 }
 
-/** Numbers that an application has acknowledged, and those whose fate is unknown. */
+/** Numbers that an application has acknowledged, and those with an unknown outcome. */
 export class Ledger {
   readonly acknowledged: number[] = [];
   #next = 1;
@@ -111,12 +108,12 @@ export class Ledger {
     this.acknowledged.push(number);
   }
 
-  /** Counts no longer on what was acknowledged after the first `count`, because it is known to be lost. Returns how many these are. */
+  /** Drops the acknowledgements after the first `count`, which are known to be lost. Returns how many were dropped. */
   giveUpAfter(count: number): number {
     return this.acknowledged.splice(count).length;
   }
 
-  /** Throws when one that was acknowledged is not among `there`. */
+  /** Throws if an acknowledged number is not in `there`. */
   compare(there: Iterable<number>, what: string): string {
     const found = new Set(there);
     const missing = this.acknowledged.filter((number) => !found.has(number));

@@ -1,6 +1,6 @@
 /**
- * Container images with Debian's packages, in layers as `docker build` makes them: a base that all share, and one with the packages of each.
- * Layers are kept in a cache of this machine, since making them takes a minute or two. Needs debootstrap for the base.
+ * Container images from Debian packages, layered as by `docker build`: a shared base, and one layer for each image. Layers are
+ * cached on the host, since building takes a minute or two. The base needs debootstrap.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -19,15 +19,15 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
 export interface DebianImage {
-  /** The names by which manifests call it. */
+  /** The names that manifests use for it. */
   names: string[];
   packages: string[];
   /**
-   * Nothing is below the packages, and their own set-up does not run: enough for programs that need no more than their files and a user, and
-   * made in a fifth of the time.
+   * No base layer and no maintainer scripts. Enough for programs that need only their files and a user, and five times as fast to
+   * build.
    */
   isUnpackedOnly?: true;
-  /** Shell commands for the image's root, after the packages are there. */
+  /** Shell commands to run in the image's root after the packages are installed. */
   setup?: string;
   /** Maps a path in the image to an executable text. */
   scripts?: Record<string, string>;
@@ -40,8 +40,8 @@ export interface DebianImage {
 const cache = '/var/cache/kontiki-applications';
 
 /**
- * The packages' own set-up must not start servers. This machine's list of packages serves unless it is too old. What a layer takes away from
- * the one below is an empty device there, and a name with this prefix in an image.
+ * Maintainer scripts must not start servers. The host's package index is used unless it is too old. A file deleted from the lower
+ * layer is an empty device in the overlay, and a name with this prefix in an image.
  */
 const makeLayer = `
 set -eu
@@ -62,7 +62,7 @@ rm -rf "$out"/root/var/lib/apt/lists/* "$out/root/usr/sbin/policy-rc.d" "$out"/r
 umount "$out/root/dev" "$out/root/proc" "$out/root/etc/apt" "$out/root"
 find "$out/up" -type c | while read -r gone; do rm "$gone"; : > "$(dirname "$gone")/.wh.$(basename "$gone")"; done
 `;
-/** Apt finds out what the packages need as on a machine that has none. What is there of users is what Debian gives to each machine. */
+/** Apt resolves dependencies as on a host without packages. The users are Debian's default ones. */
 const unpack = `
 set -euo pipefail
 mkdir -p "$out/archives/partial" "$out/up/usr"
@@ -90,7 +90,7 @@ mkdir -p "$out/up/etc/dpkg/dpkg.cfg.d"
 printf 'path-exclude=/usr/share/%s/*\\n' doc man locale > "$out/up/etc/dpkg/dpkg.cfg.d/small"
 `;
 
-/** Runs the script in mounts of its own unless its result is there, and returns the layer's folder, which holds `up` and `layer.tar`. */
+/** Runs the script in its own mount namespace unless cached. Returns the layer's directory, with `up` and `layer.tar`. */
 function layer(script: string, variables: Record<string, string>): string {
   const name = createHash('sha256')
     .update(JSON.stringify([script, variables]))
@@ -99,7 +99,7 @@ function layer(script: string, variables: Record<string, string>): string {
   const place = join(cache, name);
   if (existsSync(place)) return place;
   mkdirSync(cache, { recursive: true });
-  // Somebody else may be making the same one.
+  // Another process may be building the same layer.
   const out = mkdtempSync(join(cache, 'new-'));
   try {
     const env = { ...process.env, ...variables, out };
@@ -116,7 +116,7 @@ function layer(script: string, variables: Record<string, string>): string {
   return place;
 }
 
-/** The folders of its layers, the lowest first. */
+/** The directories of its layers, lowest first. */
 function layersOf({ packages, setup = '', isUnpackedOnly }: DebianImage): string[] {
   const own = { packages: packages.join(' '), setup };
   if (isUnpackedOnly) return [layer(unpack, own)];

@@ -1,7 +1,7 @@
 /**
- * `npm run test:long -- applications [NAME …] [--minutes 6] [--victim 2] [--at-once 4]`: real applications of Debian's packages, installed as their
- * users do it on three machines, one of which dies and comes back while they are used. Each ends with a check of its data. Two processors carry
- * the three machines and four applications; the next ones get new machines.
+ * `npm run test:long -- applications [NAME …] [--minutes 6] [--victim 2] [--at-once 4]`: real applications from Debian packages
+ * on three nodes, one of which dies and returns under load. Each ends with a data check. Two CPUs suffice for three nodes and
+ * four applications; further applications get a new cluster.
  */
 import { parseArgs } from 'node:util';
 import { Lab } from '../../support/lab.ts';

@@ -1,4 +1,7 @@
-/** Debian's Prometheus in a pod reads a machine's kubelet port. Its package cannot ask Kubernetes for targets, so they come from the Node here. */
+/**
+ * Debian's Prometheus in a pod scrapes a node's kubelet port. The package lacks Kubernetes service discovery, so the targets are
+ * taken from the Node.
+ */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,10 +15,10 @@ import { execute, type Lab } from '../../support/lab.ts';
 
 const timeoutMs = 400_000;
 
-/** Unpacked, not installed: the package would start a service on this machine. */
+/** Unpacked, not installed: the package would start a service on the host. */
 function prometheusImage(place: string): string {
   execFileSync('apt-get', ['download', '-q', '-o', 'APT::Sandbox::User=root', 'prometheus'], { cwd: place, stdio: 'ignore' });
-  // Nothing behind the program is decompressed.
+  // Stops decompressing after the binary.
   const unpack = 'dpkg-deb --fsys-tarfile "$0" 2>/dev/null | tar -x --occurrence=1 -C "$1" ./usr/bin/prometheus';
   execFileSync('sh', ['-c', unpack, globSync(join(place, '*.deb'))[0]!, place]);
   const from = join(place, 'usr/bin/prometheus');
@@ -64,7 +67,7 @@ const manifest = (node: string, target: string) => {
   return JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
 };
 
-/** The test runs on any cluster: the pod and what it reads are on its first machine. */
+/** Runs on any cluster: the pod and its targets are on the first node. */
 export function addPrometheusTest(test: Test, lab: Lab): void {
   const place = mkdtempSync(join(tmpdir(), 'kontiki-prometheus-'));
   test.after(() => rmSync(place, { recursive: true }));
@@ -94,7 +97,7 @@ export function addPrometheusTest(test: Test, lab: Lab): void {
       'pod_memory_working_set_bytes{pod="prometheus"} > 0',
     ];
     const answers = async (query: string) => (await ask(`query?query=${encodeURIComponent(query)}`)).result.length > 0;
-    // One question for all, since each is the start of a kubectl.
+    // One combined query, since each costs a kubectl start.
     const together = queries.map((query) => `count(${query})`).join(' and on () ');
     for (; !(await answers(together)); await delay(systemClock, 500)) {
       if (!timeout.aborted) continue;

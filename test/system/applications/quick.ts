@@ -1,4 +1,4 @@
-/** The three applications that are ready soonest; `npm run test:long -- applications` has more, and takes more time for each. */
+/** The three applications that start fastest. `npm run test:long -- applications` has more, and runs each for longer. */
 import type { Test } from 'uvu';
 import type { Lab } from '../../support/lab.ts';
 import { dnsmasq } from './cases/dnsmasq.ts';
@@ -6,7 +6,7 @@ import { gitServer } from './cases/git.ts';
 import { wireguard } from './cases/wireguard.ts';
 import { live, type Outcomes } from './season.ts';
 
-/** What the set-up of Debian's package would do. */
+/** What the Debian package's maintainer script would do. */
 const sshServer = 'cp /usr/share/openssh/sshd_config /etc/ssh/; useradd --system --home-dir /run/sshd --no-create-home sshd';
 const chosen = [dnsmasq, gitServer, wireguard];
 /** All packages are in one layer, so they are unpacked once and not for each application. */

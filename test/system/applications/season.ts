@@ -1,4 +1,4 @@
-/** Installs applications side by side on three machines, uses them while one machine dies and comes back, and checks their data. */
+/** Installs applications side by side on three nodes, uses them while one node dies and returns, and checks their data. */
 import type { Lab } from '../../support/lab.ts';
 import type { Application } from './application.ts';
 import { writeDebianImages } from './debian-images.ts';
@@ -6,16 +6,16 @@ import { install, type User } from './user.ts';
 
 export interface Season {
   applications: readonly Application[];
-  /** Uses of each application that must succeed before the machine dies, while it is away if the application outlives that, and afterwards. */
+  /** Successful uses required of each application before the node dies, during the outage if it tolerates one, and afterwards. */
   usesMin: number;
-  /** How long each of these three times takes at least. */
+  /** The minimum duration of each of the three phases. */
   phaseMs: number;
-  /** The machine that dies. */
+  /** The node that dies. */
   victim: number;
   say(text: string): void;
 }
 
-/** What was found of each application's data, or what went wrong, by its name. */
+/** Each application's data summary or error, by name. */
 export type Outcomes = Map<string, { found: string } | { error: unknown }>;
 
 export async function live(lab: Lab, season: Season): Promise<Outcomes> {
@@ -33,7 +33,7 @@ export async function live(lab: Lab, season: Season): Promise<Outcomes> {
       try {
         const user = await install(lab, application, { say, pauseMs: 200 });
         users.push(user);
-        // Others may take long yet.
+        // The other applications may still take a long time to install.
         user.rest();
         say(`${application.name}: installed`);
       } catch (error) {
@@ -41,7 +41,7 @@ export async function live(lab: Lab, season: Season): Promise<Outcomes> {
       }
     }),
   );
-  /** The applications are in use when it happens. Whoever has used one enough afterwards rests until the next event. */
+  /** The event happens under load. A client with enough successes afterwards pauses until the next event. */
   const after = async (event: () => Promise<void>, what: string, allServe: boolean) => {
     for (const user of users) user.goOn();
     await event();

@@ -1,13 +1,12 @@
-/** Installs an application as its manifest says, and uses it without end. */
+/** Installs an application from its manifest and uses it continuously. */
 import type { Lab } from '../../support/lab.ts';
 import { type Application, Site } from './application.ts';
 
-/** Longer than an application ever needs to come back on a busy computer. */
+/** Longer than any application needs to recover on a busy host. */
 export const timeoutMs = 600_000;
 
 export interface Habits {
   say(text: string): void;
-  /** The pause between two uses. */
   pauseMs: number;
 }
 
@@ -58,7 +57,7 @@ export class User {
         this.#failures = 0;
       } catch (error) {
         this.#lastError = error;
-        // Some are normal right after a machine's death.
+        // Some failures are normal right after a node dies.
         if (++this.#failures === 10) this.#habits.say(`${this.application.name} has failed ten times: ${error}`);
       }
       await new Promise((resolve) => setTimeout(resolve, this.#habits.pauseMs));
@@ -66,7 +65,7 @@ export class User {
     }
   }
 
-  /** Uses the application no more until `goOn`, to leave the processors to others. */
+  /** Pauses until `goOn`, to free the CPUs. */
   rest(): void {
     this.#rest ??= Promise.withResolvers();
   }
@@ -76,7 +75,7 @@ export class User {
     this.#rest = undefined;
   }
 
-  /** Resolves when `uses` more have succeeded and the time has come. What does not is told by `end`. */
+  /** Resolves after `uses` more successes, and no earlier than `untilMs`. Failures are reported by `end`. */
   async succeeds(uses: number, untilMs = 0): Promise<void> {
     const wanted = this.#successes + uses;
     const giveUpMs = performance.now() + timeoutMs;
@@ -91,7 +90,7 @@ export class User {
     return this.application.check(this.site);
   }
 
-  /** Throws when the application was of no use for long. */
+  /** Throws if the application was unavailable for too long. */
   async stop(): Promise<void> {
     const early = this.#ended;
     this.#ended = true;

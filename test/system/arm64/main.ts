@@ -1,6 +1,6 @@
 /**
- * `npm run test:long -- arm64`, after scripts/test-arm64.sh has made the packages: this machine's kernel runs programs for arm64 by qemu meanwhile. What that
- * does not translate, the kernel's packet filter and new namespaces, is left to this machine's own programs.
+ * `npm run test:long -- arm64`, after scripts/test-arm64.sh has built the packages. The host kernel runs arm64 binaries through
+ * qemu. What qemu does not translate, the packet filter and new namespaces, is left to native programs.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, globSync, mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,16 +12,16 @@ import { debianFiles } from '../../../scripts/package/debian-files.ts';
 
 const kernelDir = '/proc/sys/fs/binfmt_misc';
 const rule = 'kontiki-arm64';
-/** The head of an ELF file for arm64, as the kernel reads it; what the mask leaves out may differ. */
+/** The ELF header of an arm64 binary; the bits outside the mask may differ. */
 const [magic, mask] = [
   '\\x7fELF\\x02\\x01\\x01\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x02\\x00\\xb7\\x00',
   '\\xff\\xff\\xff\\xff\\xff\\xff\\xff\\x00\\xff\\xff\\xff\\xff\\xff\\xff\\xff\\xff\\xfe\\xff\\xff\\xff',
 ];
-/** Those that depend on the processor: native code, files and their bytes, threads. Tests of the network measure time, which emulation stretches. */
+/** The architecture-dependent suites: native code, file formats, threads. Network tests measure time, which emulation stretches. */
 const suites = ['lib', 'store'];
 const minute = 60_000;
 const ownPrograms = ['nft', 'ip', 'ss', 'bridge', 'conntrack', 'conmon', 'crun'];
-/** The filter of system calls is one for arm64, and qemu makes those of this machine. */
+/** The seccomp filter is for arm64, but qemu makes the host's system calls. */
 const pod = {
   apiVersion: 'v1',
   kind: 'Pod',
@@ -44,7 +44,7 @@ function emulate(): () => void {
   return () => writeFileSync(file, '-1');
 }
 
-/** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
+/** Not below /tmp, which may be in memory: overlays need a real disk. */
 const dir = mkdtempSync('/var/tmp/kontiki-arm64-');
 const stop = emulate();
 let failed = 0;

@@ -8,12 +8,12 @@ import { image, type Lab, until } from '../agent/support/lab.ts';
 
 const confined = 'kontiki-default (enforce)';
 const port = 8080;
-/** A server and the shell that began it, which ends it on SIGTERM. */
+/** A server and its parent shell, which stops it on SIGTERM. */
 const server = `trap 'kill $! && exit 7' TERM; echo page > /tmp/index.html; httpd -f -p 127.0.0.1:${port} -h /tmp & wait`;
 
 const idle = "trap 'exit 0' TERM; sleep 1000 & wait";
 
-/** A container with an added capability, and a folder that can be written to where the machine's settings are. */
+/** A container with an added capability, and a writable directory at the path of the host's settings. */
 const container = (name: string, script: string, securityContext: Container['securityContext'] = {}): Container => ({
   name,
   image,
@@ -40,7 +40,7 @@ export async function confinesContainers(lab: Lab): Promise<void> {
     },
     readinessProbe: { httpGet: { host: '127.0.0.1', port }, periodSeconds: 1 },
   };
-  // As tools of AppArmor do with profiles that they do not know. The agent loads it again.
+  // As AppArmor's tools do with unknown profiles. The agent reloads it.
   execFileSync('apparmor_parser', ['--quiet', '--remove'], { input: profileText });
   await lab.createPod('confined', {
     hostNetwork: true,

@@ -1,6 +1,6 @@
 /**
- * Runs inside the emulated machine: real containers where only version 2 of cgroups is, and only what differs there. One line for
- * each check, `ok   name` or `FAIL name` with the reason below; main.ts counts them.
+ * Runs inside the VM: real containers on cgroup v2 only, and only what differs there. Prints one line per check, `ok   name` or
+ * `FAIL name` followed by the reason; main.ts counts them.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -17,7 +17,7 @@ import { getText, Session } from '../agent/support/agent-client.ts';
 import { image, Lab, until } from '../agent/support/lab.ts';
 import { confinesContainers } from './apparmor.ts';
 
-// Machines say at their start how many there are.
+// Nodes report their huge pages at startup.
 writeFileSync('/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages', '8');
 const lab = await Lab.open();
 const root = join('/sys/fs/cgroup', lab.options.cgroupRoot);
@@ -47,10 +47,10 @@ async function exec(pod: string, script: string): Promise<string> {
 
 const checkpoint = () => getText(lab.options.agentSocket, '/checkpoint/default/written/main', 'POST');
 
-/** The count by the container of the pod `written`. */
+/** The counter that the container of pod `written` keeps. */
 const counted = (pod: Pod) => Number(text(lab.images.writableLayer(idOf(pod)), 'count'));
 
-/** The same container counts on, reaches others, and nothing of a checkpoint is beside it. */
+/** Checks that the same container keeps counting, reaches others, and has no checkpoint leftovers. */
 async function goesOn(pod: Pod): Promise<void> {
   const before = counted(pod);
   await until('it counts on', () => counted(pod) > before);
@@ -60,10 +60,10 @@ async function goesOn(pod: Pod): Promise<void> {
   assert.not(readdirSync(bundle).some((name) => name.startsWith('checkpoint-')));
 }
 
-/** One process that takes all memory, and another that would go on without it. */
+/** One process that takes all memory, and another that would survive it. */
 const hungry = "sh -c 'x=aaaaaaaaaaaaaaaa; while true; do x=$x$x; done'; exec sleep 1000";
 
-/** Waits until the pod's container was killed for memory at least once. */
+/** Waits until the pod's container was OOM-killed at least once. */
 async function killedForMemory(name: string): Promise<void> {
   const pod = await lab.podUntil(name, 'was killed', ({ containerStatuses }) => {
     const [status] = containerStatuses ?? [];
@@ -144,7 +144,7 @@ const checks: Record<string, () => Promise<void>> = {
     const container = stats.containers[0]!;
     assert.ok(container.cpu!.usageCoreNanoSeconds > 0);
     assert.is(container.memory!.availableBytes, 64 * mi - container.memory!.workingSetBytes);
-    // Not compared with the container's, which is read earlier: memory of ended processes is given back in between.
+    // Not compared with the container's usage, which is read earlier: exited processes free memory in between.
     assert.ok(stats.memory!.usageBytes >= 22 * mi, `the pod uses ${stats.memory!.usageBytes}`);
     assert.ok(stats.process_stats!.process_count >= 1);
     const { text: metrics } = await getText(lab.options.agentSocket, '/metrics/cadvisor');
@@ -241,7 +241,7 @@ const checks: Record<string, () => Promise<void>> = {
     assert.is(await exec('runc', 'cat /sys/fs/cgroup/memory.max'), `${64 * mi}\n`);
     await resize('runc', amounts('300m', '96Mi'));
     await until('it has more', () => limits().join() === [96 * mi, '30000 100000', 1].join());
-    // Room for runc itself, which begins within the limit.
+    // Headroom for runc itself, which starts within the limit.
     await lab.createPod('runc-family', { ...spec, containers: [shell(hungry, { limits: { memory: '32Mi' } })] });
     await killedForMemory('runc-family');
     for (const name of ['runc', 'runc-family']) await lab.deletePod(name);
@@ -249,7 +249,7 @@ const checks: Record<string, () => Promise<void>> = {
   },
 
   'a container is written into an archive while it goes on, and goes on from there where it is restored': async () => {
-    // What it counts is in its memory alone. The large file is for the next case.
+    // The counter is only in its memory. The large file is for the next case.
     const holding = 'if [ -e /large ]; then exec 8< /large; rm /large; fi';
     const script = `exec 9> /lock; flock 9; n=0; while true; do n=$((n + 1)); echo $n > /count; ${holding}; sleep 0.1; done`;
     await lab.createPod('written', { runtimeClassName: 'plain', containers: [shell(script)] });
@@ -273,7 +273,7 @@ const checks: Record<string, () => Promise<void>> = {
     spec.root.path = root;
     spec.linux.cgroupsPath = `${lab.options.cgroupRoot}/restored`;
     writeFileSync(join(dir, 'config.json'), JSON.stringify(spec));
-    // What it starts keeps the outputs open.
+    // The processes that it starts would keep stdout and stderr open.
     const quiet = '"$@" < /dev/null > said 2>&1 || { cat said >&2; exit 1; }';
     const restore =
       'runc --root state restore --detach --image-path checkpoint --tcp-established --ext-unix-sk --file-locks again';

@@ -1,6 +1,6 @@
 /**
- * A machine whose kernel has version 2 of cgroups and nothing else: Debian's cloud kernel under qemu, without a disk or a network.
- * Its only file system comes in memory: the agent bundled into one file, Node.js, runc, conmon and what they call.
+ * A VM with cgroup v2 only: Debian's cloud kernel under qemu, without a disk or network. Its only file system is an initramfs
+ * with the bundled agent, Node.js, runc, conmon and their dependencies.
  */
 
 import { execFileSync, spawn } from 'node:child_process';
@@ -21,7 +21,7 @@ import { build } from 'esbuild';
 import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { copyModule } from '../../support/kernel-modules.ts';
 
-/** The kernel's package unpacked, by scripts/test-cgroup2.sh. */
+/** The kernel package, unpacked by scripts/test-cgroup2.sh. */
 const kernelDir = '/var/cache/kontiki-emulator/kernel';
 
 const perlModules = '/usr/lib/x86_64-linux-gnu/perl-base';
@@ -31,7 +31,7 @@ const programs = [
   ...['mount', 'umount', 'unshare', 'nsenter', 'perl', 'nft', 'apparmor_parser'],
 ];
 
-/** Modules of the kernel, each after those that it needs. All but the first are CRIU's, which asks for sockets and stops the network. */
+/** Kernel modules in dependency order. All but the first are for CRIU, which inspects sockets and locks the network. */
 const modules = [
   ...['fs/overlayfs/overlay', 'net/unix/unix_diag', 'net/ipv4/inet_diag', 'net/ipv4/tcp_diag', 'net/ipv4/udp_diag'],
   ...['net/packet/af_packet_diag', 'net/netlink/netlink_diag', 'lib/libcrc32c', 'net/netfilter/nfnetlink'],
@@ -39,10 +39,7 @@ const modules = [
   ...['net/netfilter/nf_conntrack', 'net/netfilter/nf_conntrack_netlink'],
 ];
 
-/**
- * The first process: containers need a root that is a mount of its own, which the kernel's first file system is not. What is in
- * memory already is not copied: a bind mount of it becomes the root.
- */
+/** PID 1. Containers need a root that is its own mount, which the initramfs is not, so a bind mount of it becomes the root. */
 const firstInit = `#!/bin/busybox sh
 /bin/busybox mount --bind /machine /machine
 cd /machine
@@ -79,8 +76,8 @@ function kernelFiles(): { image: string; modules: string[] } | undefined {
 }
 
 /**
- * Boots a machine made in `dir`, runs the bundle of `entry` in it, and gives each line of its console to `onLine`. Ends with the
- * machine; rejects when it could not be started, or was killed by the signal.
+ * Boots a VM built in `dir`, runs the bundle of `entry` in it, and passes each console line to `onLine`. Resolves when the VM
+ * exits; rejects if it cannot start or is killed by the signal.
  */
 export async function runInNode(entry: string, dir: string, signal: AbortSignal, onLine: (line: string) => void): Promise<void> {
   const kernel = kernelFiles();
@@ -91,7 +88,7 @@ export async function runInNode(entry: string, dir: string, signal: AbortSignal,
   furnish(root, kernel.modules);
   const image = join(dir, 'initramfs.cpio');
   pack(dirname(root), image);
-  // An old processor: what newer ones can do besides is slow where it is emulated, and programs would use it.
+  // An old CPU model: programs would use newer instructions, which are slow under emulation.
   const nodeOptions = '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 1536 -display none -serial stdio -no-reboot';
   const options = [...nodeOptions.split(' '), '-nic', 'none'];
   const boot = [

@@ -1,7 +1,7 @@
 /**
- * A cluster under moderate load whose network or disk is bad and not broken: nothing acknowledged may be lost, and the rest is measured for
- * people: how often the leader changed, which machines counted as dead, which pods ended, and what the alerts say. What was written is checked
- * every few minutes, as the check takes longer the more there is.
+ * A cluster under moderate load with a degraded network or disk. No acknowledged write may be lost. The rest is only reported:
+ * leader changes, nodes declared dead, terminated pods and alerts. Writes are checked every few minutes, since the check slows
+ * down as they accumulate.
  */
 import { statusOf } from '../../../src/cli/lab/peers.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
@@ -22,10 +22,10 @@ import { Ordinals } from './ordinals.ts';
 
 export interface BadRunOptions {
   conditions: readonly ConditionName[];
-  /** How long each lasts. */
+  /** The duration of each condition. */
   minutes: number;
   seed: number;
-  /** The pause between two calls of a client, on average. */
+  /** The mean pause between a client's calls. */
   pauseMs: number | undefined;
   say: (line: string) => void;
 }
@@ -34,16 +34,16 @@ const peersCount = 3;
 const groups = 2;
 const replicas = 6;
 const timeoutMs = 180_000;
-/** The pause between two conditions, so that one does not answer for the other. */
+/** The pause between two conditions, so that one is not blamed for the other's effects. */
 const restMs = 15_000;
 const sliceMs = 5 * 60_000;
 const stallLookMs = 100;
-/** Elections begin after that. */
+/** A stall of this length triggers elections. */
 const stallMs = 400;
-/** More changes of the leader than one in so long are needless. */
+/** More than one leader change in this time is excessive. */
 const leaderMs = 60_000;
 
-/** Gives the problems. */
+/** Returns the problems found. */
 export async function runBadNetworks(options: BadRunOptions): Promise<string[]> {
   const lab = new Lab();
   try {
@@ -108,7 +108,7 @@ function historyProblems(calls: readonly Call[]): string[] {
   return [...realTimeOrder(calls), ...ofGroups.flatMap(registersAreLinearizable)];
 }
 
-/** When this process, which does little, got no processor: then the fault is neither the cluster's nor that of its network. */
+/** Periods in which this mostly idle process got no CPU. Failures then are due to neither the cluster nor its network. */
 class Stalls {
   readonly #timer: NodeJS.Timeout;
   #found: string[] = [];
@@ -118,7 +118,7 @@ class Stalls {
     this.#timer = setInterval(() => this.#check(), stallLookMs);
   }
 
-  /** Those since the last call. */
+  /** The stalls since the last call. */
   take(): string[] {
     return this.#found.splice(0);
   }
@@ -152,7 +152,7 @@ async function startPods(lab: Lab): Promise<void> {
   await lab.eventually(`${replicas} pods that are ready`, areReady, timeoutMs);
 }
 
-/** Clients that read and write through every machine. */
+/** Clients that read and write through every node. */
 class Load {
   readonly #lab: Lab;
   readonly #random;
@@ -168,7 +168,7 @@ class Load {
     this.#apis = lab.state.peers.map(({ localPort }) => new ApiClient(localPort, identity));
   }
 
-  /** What was called in so long, of keys that nobody has used before. */
+  /** Runs on fresh keys for `forMs` and returns the calls. */
   async run(forMs: number): Promise<Call[]> {
     const recorder = new Recorder();
     const stop = new AbortController();
@@ -192,7 +192,7 @@ class Load {
     for (const api of this.#apis) api.close();
   }
 
-  /** The network may be bad, so one that was not acknowledged may be there. */
+  /** On a degraded network an unacknowledged create may have succeeded. */
   async #makeNamespace(name: string): Promise<void> {
     const isThere = async () => {
       const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name } };
@@ -205,7 +205,7 @@ class Load {
   }
 }
 
-/** How often the containers of each pod have started anew. */
+/** The restart count of each pod's containers. */
 async function lifeOf(lab: Lab): Promise<Map<string, number>> {
   const list = async () => (await lab.ask((client) => client.list(pods, { namespace: 'default' }))).items;
   const items = await lab.eventually('a list of the pods', list, timeoutMs);
@@ -217,10 +217,10 @@ async function lifeOf(lab: Lab): Promise<Map<string, number>> {
   );
 }
 
-/** What the daemons say of leaders, dead machines and leases, from one time to another. */
+/** The daemons' log entries about leaders, dead nodes and leases in a time range. */
 function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; dead: string[]; fenced: string[] } {
   const [leaders, fenced]: [string[], string[]] = [[], []];
-  /** The deaths, by who said it. */
+  /** Declared deaths, by reporting node. */
   const deaths = new Map<string, number>();
   for (const { name, logFile } of lab.state.peers) {
     for (const { time = 0, code, to, peer, term } of readLog(logFile)) {
@@ -239,7 +239,7 @@ function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; d
   return { leaders, dead, fenced };
 }
 
-/** Alerts, and troubles that have not lasted long enough for one. */
+/** Firing and pending alerts. */
 async function alertsOf(lab: Lab): Promise<string[]> {
   const ask = async () => (await statusOf(lab.state.peers[0]!, 10_000)) as { alerts?: AlertRecord } | undefined;
   const { alerts } = await lab.eventually('the status of a machine', ask, timeoutMs);

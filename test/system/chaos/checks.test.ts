@@ -1,4 +1,4 @@
-/** The checks of a history must find what is wrong with it: each test takes a history that is right and breaks one thing. */
+/** The history checks must detect violations: each test breaks one thing in a valid history. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checkHistory } from './checks.ts';
@@ -71,7 +71,7 @@ test('a history that is right is accepted, also with writes whose fate is unknow
   );
 });
 
-/** The watch ends with 'c', whose deletion it did not live to tell; then a create finds nothing there. */
+/** The watch ends at 'c', before it delivers the deletion; then a create finds the key absent. */
 function unseenDeletion({ calls, notices }: Broken): void {
   calls.push(answers({ kind: 'create', client: 5, value: 'd', found: found('d', 18), calledAt: 18, answeredAt: 19 }));
   notices.pop();

@@ -1,4 +1,4 @@
-/** What must be true of a run's history, whatever was broken meanwhile. Each check gives the contradictions it found. Pure. */
+/** Invariants of a run's history under any fault. Each check returns the violations that it found. Pure. */
 import { contradiction, type RegisterOperation } from '../../unit/simulation/linearizability.ts';
 import type { Call, WatchSession } from './history.ts';
 import { Revisions, textOf } from './revisions.ts';
@@ -10,7 +10,7 @@ export interface History {
   sessions: readonly WatchSession[];
 }
 
-/** Empty: nothing contradicts anything. At most `problemsMax`. */
+/** Returns at most `problemsMax` violations. */
 export function checkHistory({ calls, sessions }: History): string[] {
   const problems: string[] = realTimeOrder(calls);
   const groups = new Set(calls.map(({ group }) => group));
@@ -33,7 +33,7 @@ export function checkHistory({ calls, sessions }: History): string[] {
 const whoOf = ({ kind, key, client, peer, calledMs, answeredMs, answer }: Call) =>
   `${kind} ${key} of client ${client} through peer-${peer} (${calledMs} to ${answeredMs} ms: ${answer})`;
 
-/** Revisions grow along real time, over all keys: what was answered before another call began is not newer than that. */
+/** Revisions grow with real time across all keys: a call never sees a revision older than a response that preceded it. */
 export function realTimeOrder(calls: readonly Call[]): string[] {
   const problems: string[] = [];
   const told = calls.flatMap((call) => {
@@ -56,7 +56,7 @@ export function realTimeOrder(calls: readonly Call[]): string[] {
   return problems;
 }
 
-/** Every change was asked for, took effect once, on what it demanded; and no acknowledged one is missing between two others. */
+/** Every change was requested and applied once, with its precondition met; no acknowledged change is missing between two others. */
 export function changesWereAsked(calls: readonly Call[], revisions: Revisions): string[] {
   const problems: string[] = [];
   const writes = new Map(calls.flatMap((call) => (call.value === undefined ? [] : [[call.value, call]])));
@@ -92,7 +92,8 @@ export function changesWereAsked(calls: readonly Call[], revisions: Revisions): 
 }
 
 /**
- * A watch must tell every change once, in order, as what it was, from where it began to the last thing that it told; bookmarks must not be ahead.
+ * A watch must deliver every change once, in order and with the right type, from its start to its last event. Bookmarks must not
+ * be ahead.
  */
 export function watchIsComplete(session: WatchSession, revisions: Revisions): string[] {
   const problems: string[] = [];
@@ -125,7 +126,7 @@ export function watchIsComplete(session: WatchSession, revisions: Revisions): st
   return problems;
 }
 
-/** What came before the end of the initial events, and what after; `from` is undefined when that end did not come. */
+/** Splits at the end of the initial events; `from` is undefined if that end never came. */
 function split({ after, notices }: WatchSession) {
   if (after !== undefined) return { initial: [], rest: notices, from: after };
   const end = notices.findIndex(({ type }) => type === 'INITIAL_END');
@@ -144,7 +145,7 @@ export function listsAreOfOneRevision(calls: readonly Call[], revisions: Revisio
   });
 }
 
-/** Each key by itself, without any regard for revisions. */
+/** Checks each key separately, ignoring revisions. */
 export function registersAreLinearizable(calls: readonly Call[]): string[] {
   const keys = new Set(calls.map(({ key }) => key).filter(Boolean));
   return [...keys].flatMap((key) => {
@@ -154,7 +155,7 @@ export function registersAreLinearizable(calls: readonly Call[]): string[] {
   });
 }
 
-/** Undefined for what says nothing about the key. */
+/** Undefined for a call that reveals nothing about the key. */
 function operationOf(call: Call, key: string): RegisterOperation | undefined {
   const { kind, client, calledAt, answeredAt, expected, value, outcome } = call;
   if (call.key !== key && kind !== 'list') return undefined;

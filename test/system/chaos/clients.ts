@@ -6,10 +6,9 @@ import { isOwnKey } from './history.ts';
 import { type Answer, type ApiClient, ConnectionLost } from './http.ts';
 
 export const keysPerGroup = 2;
-/** What a peer that is cut off or paused does not answer in this time counts as not answered. */
+/** The timeout for a peer that is partitioned or paused. */
 const answerTimeoutMs = 4_000;
 const usualThinkMs = 60;
-/** The pause after a call that failed. */
 const failurePauseMs = 250;
 
 export const namespaceOf = (group: number) => `chaos-${group}`;
@@ -21,7 +20,6 @@ interface ConfigMap {
   data?: { value?: string };
 }
 
-/** What an object of the API says. */
 export function foundOf(object: unknown): { key: string } & Found {
   const { metadata, data } = object as ConfigMap;
   return { key: metadata.name, value: data?.value ?? '', revision: Number(metadata.resourceVersion) };
@@ -46,7 +44,7 @@ export class Caller {
     this.#client = recorder.newClient();
   }
 
-  /** A value that comes only once in the whole run. */
+  /** A value that is unique in the run. */
   newValue(): string {
     return `${this.#client}-${++this.#writes}`;
   }
@@ -101,7 +99,7 @@ function requestOf(call: Call): { method: string; path: string; body?: unknown }
   }
 }
 
-/** Throws for an answer that no client should ever get. */
+/** Throws for a response that no client should ever get. */
 function judge(call: Call, { code, body }: Answer): void {
   if (code === 200 || code === 201) {
     call.outcome = 'done';
@@ -126,11 +124,11 @@ export interface ClientOptions {
   caller: Caller;
   random: Random;
   stop: AbortSignal;
-  /** The pause between calls, on average. */
+  /** The mean pause between calls. */
   thinkMs?: number;
 }
 
-/** Calls until it is stopped. After a call without an answer it reads until it gets one, so that few fates stay unknown. */
+/** Calls until stopped. After an unanswered call it reads until it gets a response, so that few outcomes stay unknown. */
 export async function runClient({ caller, random, stop, thinkMs = usualThinkMs }: ClientOptions): Promise<void> {
   const known = new Map<string, Found>();
   let failed = false;

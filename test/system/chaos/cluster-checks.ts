@@ -1,4 +1,4 @@
-/** What the peers themselves must agree on: one leader a term, one state, nobody dead that nobody killed. */
+/** Cluster invariants: one leader per term, one state, and no peer dead that was not killed. */
 import { statusOf } from '../../../src/cli/lab/peers.ts';
 import { isAlive } from '../../../src/cli/lab-state/state.ts';
 import type { Lab } from '../../support/lab.ts';
@@ -7,7 +7,7 @@ import { readLog } from '../../support/log-lines.ts';
 /** Codes of the log lines for what must never happen. */
 const forbidden = ['StateSplit', 'StateDiverged', 'ConsensusStopped'];
 
-/** Tells who said in each term that it leads, and what nobody may say. `full`: peers whose disk was filled, who may stop for that. */
+/** Returns who claimed leadership in each term, and forbidden log lines. `full`: peers whose disk was filled, which may stop. */
 export function checkLogs(lab: Lab, full: ReadonlySet<number>): { problems: string[]; terms: number } {
   const problems: string[] = [];
   const leaders = new Map<number, string>();
@@ -24,7 +24,6 @@ export function checkLogs(lab: Lab, full: ReadonlySet<number>): { problems: stri
   return { problems, terms: leaders.size };
 }
 
-/** Those that should run, and do not. */
 export function unexpectedlyDead(lab: Lab): string[] {
   return lab.state.peers.filter((peer) => !isAlive(peer)).map(({ name }) => `${name} has died by itself`);
 }
@@ -35,7 +34,7 @@ interface PeerState {
   hash: string;
 }
 
-/** Resolves when all peers have applied the same entries; gives what differs then. Throws when they do not get there. */
+/** Waits until all peers have applied the same entries and returns the differences. Throws on timeout. */
 export async function statesDiffer(lab: Lab, timeoutMs: number): Promise<string[]> {
   const byIndex = new Map<number, PeerState>();
   return lab.eventually(

@@ -1,4 +1,4 @@
-/** Networks and disks of a local cluster that are bad and not broken, each until it is ended. */
+/** Degraded network and disk conditions for a local cluster. Each lasts until it is stopped. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
@@ -10,18 +10,18 @@ export const conditionNames = ['none', 'loss', 'delay', 'one-way loss', 'one-way
 export type ConditionName = (typeof conditionNames)[number];
 
 const lossPercent = 5;
-/** What one machine sends gets lost so often that its connections suffer, and stand. */
+/** One node's outgoing packet loss: enough to degrade its connections without breaking them. */
 const oneWayLossPercent = 20;
 export const delayMs = 100;
 const flapEveryMs = 20_000;
 const flapMs = 3_000;
-/** What a disk takes for a sync while the machine swaps. Leaders hand over above 250 ms. */
+/** The sync latency of a swapping host. Leaders transfer leadership above 250 ms. */
 const syncMs = 400;
-/** How long its daemon and agent then wait for a page of their memory, now and then. */
+/** How long its daemon and agent occasionally stall on a page fault. */
 const pageMs = 600;
 const pageEveryMs = 20_000;
 
-/** Begins it, aimed at the machine `victim` unless it is everywhere; resolves with what ends it. */
+/** Starts the condition on node `victim`, unless it is cluster-wide. Resolves with a function that stops it. */
 export async function begin(lab: Lab, name: ConditionName, victim: number): Promise<() => Promise<void>> {
   const { id, peers } = lab.state;
   const network = new LabNetwork(id);
@@ -63,7 +63,7 @@ export async function begin(lab: Lab, name: ConditionName, victim: number): Prom
 
 const inBridge = (network: LabNetwork) => ['netns', 'exec', network.bridgeFile.replace(/.*\//, '')];
 
-/** The kernel ends each absence: on a busy computer a command would come late. */
+/** The kernel times out each outage: on a busy host a command would come late. */
 async function flapping(network: LabNetwork, victim: number): Promise<() => Promise<void>> {
   const nft = (text: string) => run('ip', [...inBridge(network), 'nft', '-f', '-'], text);
   await nft(`table bridge flapping {
@@ -96,7 +96,7 @@ async function loss(network: LabNetwork, of: string, percent: number): Promise<(
   return async () => void (await nft('delete table bridge loss\n'));
 }
 
-/** Resolves with what ends it. */
+/** Resolves with a function that removes the delays. */
 export async function delays(network: LabNetwork, peers: readonly number[]): Promise<() => Promise<void>> {
   const script = new URL('slow-port.pl', import.meta.url).pathname;
   const ports: ReturnType<typeof spawn>[] = [];
@@ -115,7 +115,7 @@ export async function delays(network: LabNetwork, peers: readonly number[]): Pro
   };
 }
 
-/** Does it once in so long from now on. Resolves with what ends it after the time that is under way. */
+/** Runs `once` periodically. Resolves with a function that stops it after the current run. */
 async function repeated(everyMs: number, once: () => Promise<void>): Promise<() => Promise<void>> {
   const stop = new AbortController();
   const run = async () => {

@@ -1,4 +1,4 @@
-/** Breaks what the plan says and mends it again, on a real local cluster, with `kontiki dev`. */
+/** Injects and repairs the planned faults on a real local cluster, with `kontiki dev`. */
 
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { type Joining, statusOf } from '../../../src/cli/lab/peers.ts';
@@ -8,15 +8,12 @@ import { execute, type Lab } from '../../support/lab.ts';
 import { type PlannedFault, partitionOf } from './plan.ts';
 
 const flapMs = 700;
-/** Times below and above what makes a leader hand over. */
+/** Sync latencies below and above the threshold for a leadership transfer. */
 const slowSyncMs = { little: 100, much: 700 };
-/** The time for steps of mending that may have to be repeated; much longer than they take. */
+/** The timeout for repair steps that may need retries; far longer than they take. */
 const mendTimeoutMs = 180_000;
 
-/**
- * Resolves when it is mended, with the peer that was hurt. Throws when something that has to work does not: a daemon that does not
- * start, a member that cannot be replaced.
- */
+/** Resolves with the affected peer once the fault is repaired. Throws if a daemon does not start or a member cannot be replaced. */
 export async function carryOut(lab: Lab, fault: PlannedFault, say: (line: string) => void): Promise<number> {
   const victim = (fault.aimed ? await leaderNow(lab) : undefined) ?? fault.peer;
   await hurtAndMend(lab, fault, victim, say);
@@ -75,7 +72,7 @@ async function hurtAndMend(lab: Lab, fault: PlannedFault, victim: number, say: (
   }
 }
 
-/** A daemon whose disk is full may end or go on; either way it is started anew once there is room. */
+/** A daemon with a full disk may exit or keep running; either way it is restarted once there is free space. */
 async function fullDisk(lab: Lab, peer: LabPeer, hold: () => Promise<void>): Promise<void> {
   await lab.dev('fill', String(peer.number));
   try {
@@ -88,8 +85,8 @@ async function fullDisk(lab: Lab, peer: LabPeer, hold: () => Promise<void>): Pro
 }
 
 /**
- * Once more while the last threads of the process that was killed hold the data folder, and with more patience than the command has
- * while the daemon lives; any other failure counts.
+ * Retries while the killed process's last threads hold the data directory, and waits longer than the command does while the
+ * daemon is alive. Any other failure counts.
  */
 async function start(lab: Lab, number: number): Promise<void> {
   const peer = lab.state.peers[number - 1]!;
@@ -106,7 +103,7 @@ async function start(lab: Lab, number: number): Promise<void> {
   if (failure) throw new Error(failure);
 }
 
-/** It may die by itself meanwhile. */
+/** The daemon may exit by itself meanwhile. */
 async function end(lab: Lab, peer: LabPeer): Promise<void> {
   await lab.eventually(`the end of ${peer.name}`, async () => {
     if (isAlive(peer)) await lab.dev('kill', String(peer.number));
@@ -114,7 +111,7 @@ async function end(lab: Lab, peer: LabPeer): Promise<void> {
   });
 }
 
-/** The machine is lost with its disk; a new one takes its name and place, admitted by `by`. */
+/** The node is lost with its disk; a new one replaces it under the same name, admitted by `by`. */
 async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> {
   const on = async (peer: number, ...args: string[]) => {
     const outcome = await execute('./kontiki', [...args, '--config', lab.state.peers[peer - 1]!.configFile], {

@@ -1,6 +1,6 @@
-/** What clients did and were told, in the order of one process: that order is the real time which the checks go by. */
+/** The clients' calls and responses, in one process's order. The checks treat that order as real time. */
 
-/** What a key holds. Every write has a value of its own; the empty text: the key does not exist. */
+/** A key's value, unique for each write. Empty if the key does not exist. */
 export type Value = string;
 
 export interface Found {
@@ -12,35 +12,35 @@ export interface Found {
 export interface Call {
   kind: 'get' | 'list' | 'create' | 'update' | 'delete';
   group: number;
-  /** Does one thing at a time; has another number after a call whose outcome it does not know. */
+  /** A sequential client. It gets a new number after a call with an unknown outcome. */
   client: number;
   peer: number;
   /** Empty for a list. */
   key: string;
-  /** What an update or delete demands to find. */
+  /** The precondition of an update or delete. */
   expected?: Found;
-  /** What a create or update leaves. */
+  /** The value that a create or update writes. */
   value?: Value;
-  /** Place in the order of the process; all differ. Infinity: no answer came. */
+  /** The unique position in the process's order. Infinity: no response came. */
   calledAt: number;
   answeredAt: number;
-  /** Milliseconds since the begin of the run, for people. */
+  /** Milliseconds since the start of the run, for display. */
   calledMs: number;
   answeredMs: number;
   /**
-   * done: it took effect, or was read. refused: it had no effect, since the object was not as demanded. unknown: a write that may
-   * take effect at any time from the call on, or never; a read that told nothing.
+   * done: applied or read. refused: no effect, since the precondition failed. unknown: a write that may take effect at any time
+   * after the call, or never; or a read without a result.
    */
   outcome: 'done' | 'refused' | 'unknown';
-  /** HTTP status, or what broke. */
+  /** The HTTP status or the error. */
   answer: string;
-  /** A get's object and a list's objects by key; also what a create or update left. */
+  /** The objects that a get, list, create or update returned, by key. */
   found?: Map<string, Found>;
   /** A list's resourceVersion. */
   revision?: number;
 }
 
-/** INITIAL_END: the bookmark behind what was there at the begin. */
+/** INITIAL_END: the bookmark that ends the initial events. */
 export type NoticeType = 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK' | 'INITIAL_END';
 
 export interface Notice {
@@ -51,17 +51,17 @@ export interface Notice {
   revision: number;
 }
 
-/** One request of a watch and all that came. */
+/** One watch request and its events. */
 export interface WatchSession {
   group: number;
   watcher: string;
   peer: number;
-  /** The resourceVersion asked for; undefined: it began with everything there is. */
+  /** The requested resourceVersion; undefined if it started with initial events. */
   after: number | undefined;
   notices: Notice[];
   openedMs: number;
   endedMs: number;
-  /** Why it was over. */
+  /** Why it ended. */
   end: string;
 }
 
@@ -75,7 +75,7 @@ export class Recorder {
   #moment = 0;
   #clients = 0;
 
-  /** The next place in the order. */
+  /** The next position in the order. */
   tick(): number {
     return ++this.#moment;
   }

@@ -1,4 +1,4 @@
-/** A plain HTTP/1.1 client of one peer's API: TLS, connections kept alive, and nothing that is tried again behind one's back. */
+/** A plain HTTP/1.1 client for one peer's API: TLS, keep-alive, and no implicit retries. */
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
@@ -11,7 +11,7 @@ export interface Answer {
   body: unknown;
 }
 
-/** No answer, or not all of it: what was asked may have happened or not. */
+/** The response is missing or incomplete, so the outcome is unknown. */
 export class ConnectionLost extends Error {}
 
 export interface Identity {
@@ -20,7 +20,7 @@ export interface Identity {
   key: string;
 }
 
-/** An administrator's, from the kubeconfig of the cluster. */
+/** The administrator's identity from the cluster's kubeconfig. */
 export const identityOf = (state: LabState): Identity => identityIn(readFileSync(kubeconfigOf(state), 'utf8'));
 
 export function identityIn(text: string): Identity {
@@ -35,10 +35,10 @@ export class ApiClient {
   readonly #agent: Agent;
   readonly #port: number;
 
-  /** `port` on 127.0.0.1 leads to the peer. */
+  /** `port` on 127.0.0.1 is forwarded to the peer. */
   constructor(port: number, identity: Identity) {
     this.#port = port;
-    // Made once: to make it anew takes longer than all else that a connection does.
+    // Created once: the secure context costs more than the rest of a connection.
     this.#agent = new Agent({ secureContext: createSecureContext(identity), keepAlive: true });
   }
 
@@ -63,7 +63,7 @@ export class ApiClient {
     }
   }
 
-  /** The lines of an answer that goes on, as they come. Throws ConnectionLost when it breaks off or `signal` ends it. */
+  /** Streams the lines of a response. Throws ConnectionLost if it breaks off or `signal` aborts it. */
   async lines(path: string, signal: AbortSignal): Promise<{ code: number; lines: AsyncGenerator<string> }> {
     const response = await this.#ask('GET', path, undefined, signal).catch((error: unknown) => {
       throw lost(error);

@@ -1,7 +1,7 @@
 /**
- * Command line of the chaos run: `node test/system/chaos/main.ts --minutes M --seed S [--peers 3|5] [--runs COUNT]`, as root. Exit code 1 for
- * a run that failed, 2 for one that did too little. With `--bad all`, or a name from conditions.ts, networks and disks are bad and not broken,
- * each for `--minutes`.
+ * The chaos run: `node test/system/chaos/main.ts --minutes M --seed S [--peers 3|5] [--runs COUNT]`, as root. Exits with 1 if a
+ * run failed, 2 if it did too little. `--bad all`, or a name from conditions.ts, degrades networks and disks instead, each for
+ * `--minutes`.
  */
 import { parseArgs } from 'node:util';
 import { runBadNetworks } from './bad-run.ts';
@@ -49,7 +49,7 @@ if (values.bad !== undefined) {
   console.log(problems.length > 0 ? 'FAILED' : 'PASSED');
   process.exit(problems.length > 0 ? 1 : 0);
 }
-/** Far more than a run needs to mean anything: the longer ones look for what is rare. */
+/** Far more than a valid run needs: longer runs search for rare bugs. */
 const groups = 8;
 const codes = { passed: 0, failed: 1, invalid: 2 };
 for (let seed = first; seed < first + runs; seed++) {

@@ -1,6 +1,6 @@
 /**
- * Pods of a StatefulSet that must never live twice. The machines of a local cluster share a kernel, so each container takes a lock for its
- * ordinal that lasts as long as its processes do: whoever finds it taken is the second one.
+ * StatefulSet pods that must never run twice. The nodes of a local cluster share a kernel, so each container holds a lock for its
+ * ordinal while its processes live. A container that finds it taken is a duplicate.
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { busyboxImage, programFiles, writeImageArchive } from '../../../scripts/image-archive.ts';
@@ -27,7 +27,7 @@ export class Ordinals {
     this.#dir = `${lab.dir}/lives`;
   }
 
-  /** `staysAwhile`: they leave a machine that is away as late as those of people do, and not as soon as they may. */
+  /** `staysAwhile`: pods leave an unreachable node after the default toleration, not immediately. */
   async start(timeoutMs: number, staysAwhile = false): Promise<void> {
     mkdirSync(this.#dir);
     const file = `${this.#lab.dir}/ordinals.tar`;
@@ -39,7 +39,7 @@ export class Ordinals {
     const containers = [{ name: 'life', image, command: ['sh', '-c', life], env, volumeMounts }];
     const volumes = [{ name: 'lives', hostPath: { path: this.#dir, type: 'Directory' } }];
     const atOnce = { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 0 };
-    // Nothing but the fencing makes the others wait.
+    // Only fencing delays the replacement.
     const tolerations = staysAwhile ? [] : [atOnce];
     const template = { metadata: { labels }, spec: { containers, volumes, tolerations, terminationGracePeriodSeconds: 0 } };
     const spec = {
@@ -55,7 +55,7 @@ export class Ordinals {
     this.#firstLives = this.#lines('all').length;
   }
 
-  /** Machines that have joined anew have none. */
+  /** Newly joined nodes lack the image. */
   async bringImage(): Promise<void> {
     await this.#lab.dev('image', 'import', `${this.#lab.dir}/ordinals.tar`);
   }
@@ -68,7 +68,7 @@ export class Ordinals {
     await this.#lab.eventually(`${replicas} ordinals that live`, areReady, timeoutMs);
   }
 
-  /** Those that replaced others. */
+  /** The number of replacement containers. */
   get lives(): number {
     return this.#lines('all').length - this.#firstLives;
   }

@@ -1,4 +1,4 @@
-/** What is broken when, decided from the seed alone. Pure. */
+/** The fault schedule, derived from the seed alone. Pure. */
 import { seededRandom } from '../../../src/lib/random.ts';
 
 export const faultKinds = [
@@ -18,27 +18,27 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface PlannedFault {
-  /** The time since the begin of the run; no sooner than this, and not before the one before is over. */
+  /** The earliest start, relative to the start of the run. The previous fault must also be over. */
   atMs: number;
   kind: FaultKind;
-  /** Who is hurt; in the leader's stead when `aimed` and there is a leader. */
+  /** The victim; the leader is used instead if `aimed` is set and there is one. */
   peer: number;
   aimed: boolean;
-  /** How long it stays broken. */
+  /** How long the fault lasts. */
   holdMs: number;
-  /** The choice where a kind has two ways: one-way deafness or muteness, the order of the halves. */
+  /** Selects between a kind's two variants: the direction of a one-way partition, or the order of the halves. */
   mirrored: boolean;
 }
 
 const intervalMs = { least: 5_000, spread: 10_000 };
 const holdMs = { least: 1_000, spread: 6_000 };
-/** The first and some others last so much longer, until the pods of who is hurt live elsewhere. */
+/** The first fault and some others last this much longer, until the victim's pods run elsewhere. */
 const longerMs = 10_000;
-/** One of these comes first: each takes a machine's pods away. */
+/** One of these comes first: each evicts a node's pods. */
 const first: readonly FaultKind[] = ['kill', 'pause', 'cut one'];
 const longShare = 4;
 
-/** Every kind comes once before one comes again, in an order of the seed's. Ends so that the last one has time for its hold. */
+/** Every kind occurs once, in seeded order, before any repeats. The last fault has time for its full duration. */
 export function planFaults(seed: number, peers: number, durationMs: number): PlannedFault[] {
   const random = seededRandom(seed);
   const faults: PlannedFault[] = [];
@@ -63,9 +63,9 @@ export function planFaults(seed: number, peers: number, durationMs: number): Pla
   }
 }
 
-/** Who cannot talk with whom. Peers are numbered from 1. */
+/** A network partition. Peers are numbered from 1. */
 export interface Partition {
-  /** Both ways unless `oneWay`: then the second does not hear the first. */
+  /** Both directions unless `oneWay`: then the second receives nothing from the first. */
   pairs: [number, number][];
   oneWay: boolean;
 }
@@ -88,7 +88,7 @@ export function partitionOf(fault: PlannedFault, victim: number, peers: number):
       return { pairs: between(smaller, greater), oneWay: false };
     }
     case 'bridge':
-      // Only the victim hears everybody.
+      // Only the victim reaches all peers.
       return { pairs: between(others.slice(0, half), others.slice(half)), oneWay: false };
     default:
       return undefined;

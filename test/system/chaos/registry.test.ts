@@ -1,4 +1,7 @@
-/** A registry that dies while five machines take a new image from it, and before one worker of a large cluster wants what only another one has. */
+/**
+ * A registry dies while five nodes pull a new image, and before a worker of a large cluster needs an image that only another
+ * worker has.
+ */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { suite } from 'uvu';
@@ -65,7 +68,7 @@ test('a registry that dies during a roll-out stops no pod', async () => {
   }
 });
 
-/** Leaves the last two machines as workers, and adds members that are off, so that these two have no link to each other. */
+/** Leaves the last two nodes as workers, and adds offline members so that these two have no direct link. */
 async function makeLarge(workers: readonly string[]): Promise<void> {
   const { configFile } = peerOf(lab.state, '1');
   const kontiki = (...args: string[]) => lab.on('1', resolve('kontiki'), ...args, '--config', configFile);
@@ -100,7 +103,7 @@ test('in a large cluster a worker takes from another one what no registry gives'
     await push(registry, 'team/far:1');
     await create(lab, pod('near', first, `${sharedHost}/team/far:1`));
     await podsReady(lab, 'near');
-    // The registry has told the leader that the worker has the right image. Otherwise one worker alone would not be believed.
+    // The leader has the tag's digest from the registry. Otherwise a single worker would not be trusted.
     await lab.prints(/sha256:/, ['get', '--raw', `/kontiki/tag-digest?image=${sharedHost}/team/far:1`]);
   } finally {
     await registry.stop();

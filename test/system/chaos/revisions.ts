@@ -1,4 +1,4 @@
-/** The order of changes of one group as its revisions tell it, put together from everything that anybody was told. */
+/** The order of one group's changes by revision, reconstructed from all responses and events. */
 import type { Call, Found, Notice, Value, WatchSession } from './history.ts';
 
 export interface Change {
@@ -20,18 +20,18 @@ export class Revisions {
     this.#sorted = undefined;
   }
 
-  /** All, oldest first. */
+  /** Oldest first. */
   get all(): readonly Change[] {
     this.#sorted ??= [...this.#byRevision.values()].sort((a, b) => a.revision - b.revision);
     return this.#sorted;
   }
 
-  /** Those with from < revision <= to. */
+  /** The changes with from < revision <= to. */
   between(from: number, to: number): readonly Change[] {
     return this.all.slice(this.#place(from), this.#place(to));
   }
 
-  /** What there was at a revision. */
+  /** The state at a revision. */
   at(revision: number): Map<string, Found> {
     const state = new Map<string, Found>();
     for (const { key, value, revision: changed } of this.all.slice(0, this.#place(revision))) {
@@ -41,7 +41,7 @@ export class Revisions {
     return state;
   }
 
-  /** How many changes have a revision of at most this. */
+  /** The number of changes up to and including this revision. */
   #place(revision: number): number {
     let [low, high] = [0, this.all.length];
     while (low < high) {
@@ -62,9 +62,8 @@ export class Revisions {
 }
 
 /**
- * Deletions whose event nobody was there to see (an answer names no revision, and there may have been none): what came later shows that
- * they took effect, and when at the earliest and latest. Of the revisions in between each gets one (a half: which one it was is not known) at which no watch was
- * looking, where there is one.
+ * Deletions that no watch observed (a response has no revision, and may be missing). Later observations prove that they happened,
+ * and bound when. Each gets a half revision in that range, since the exact one is unknown, preferably one that no watch covered.
  */
 function unseenDeletions(known: readonly Change[], calls: readonly Call[], sessions: readonly WatchSession[]): Change[] {
   const states = [...listed(calls), ...sessions.flatMap(initialState)];
@@ -113,7 +112,7 @@ function initialState({ after, notices }: WatchSession): KnownState[] {
   ];
 }
 
-/** Whether a change at that revision would have been told by the watch. */
+/** Whether the watch would have delivered a change at that revision. */
 function looksAt({ after, notices }: WatchSession, revision: number): boolean {
   const from = after ?? notices.find(({ type }) => type === 'INITIAL_END')?.revision;
   const last = notices.at(-1)?.revision;

@@ -5,7 +5,7 @@ import { runChaos } from './run.ts';
 
 const seed = Number(process.env.CHAOS_SEED ?? 1);
 const options = { seed, minutes: 1, peers: 3, groups: 8, say: () => undefined };
-/** A machine that has hardly any time for this may make a run invalid, which says nothing about the cluster. */
+/** An overloaded host may make a run invalid, which proves nothing about the cluster. */
 const attemptsMax = 3;
 
 test('a minute of faults: every history is linearizable, watches are complete, nothing acknowledged is lost, states are equal', async () => {

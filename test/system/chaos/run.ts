@@ -20,28 +20,28 @@ export interface RunOptions {
   seed: number;
   minutes: number;
   peers: number;
-  /** How many groups of keys there are. Each has a client and a watcher for each peer. */
+  /** The number of key groups. Each has a client and a watcher for each peer. */
   groups: number;
   say: (line: string) => void;
 }
 
 export interface Summary {
-  /** invalid: too little was done for the rest to mean anything. */
+  /** invalid: too few operations for a meaningful result. */
   verdict: 'passed' | 'failed' | 'invalid';
   problems: string[];
   counts: Record<string, number>;
   faults: string[];
-  /** Where history and logs of a run that did not pass are. */
+  /** The directory with the history and logs of a run that did not pass. */
   dir: string | undefined;
 }
 
 const diskMiB = 256;
-/** The time until everything works again. Much longer than it takes: a machine under load must not decide about a cluster. */
+/** The recovery timeout. Far longer than needed, so that host load does not decide the verdict. */
 const restTimeoutMs = 180_000;
-/** What a run has to do at least, for each of its minutes. A machine under heavy load does several times as much. */
+/** The minimum work per minute of a run. Even a heavily loaded host does several times as much. */
 export const floorPerMinute = { writes: 100, reads: 100, events: 300, faults: 1, 'lives of ordinals': 1 };
 
-/** A leftover cluster is taken down whatever happens. */
+/** Always tears down the cluster. */
 export async function runChaos(options: RunOptions): Promise<Summary> {
   const lab = new Lab();
   const run = new Run(lab, options);
@@ -144,7 +144,7 @@ class Run {
     this.problems.push(...unexpectedlyDead(this.#lab));
   }
 
-  /** Everything works again: a last write of each group reaches every watcher, every peer reads the same, and has the same state. */
+  /** Waits for recovery: each group's last write reaches every watcher, and all peers have the same reads and state. */
   async #comeToRest(watchers: { group: number; watcher: Watcher }[]): Promise<void> {
     const lab = this.#lab;
     const { peers } = lab.state;
@@ -208,7 +208,7 @@ class Run {
     return { verdict, problems, counts, faults: this.#faults, dir: undefined };
   }
 
-  /** Copies what is needed to understand the run; gives the folder. */
+  /** Copies the files needed to debug the run and returns their directory. */
   keep(): string {
     const dir = mkdtempSync(join(tmpdir(), `kontiki-chaos-${this.#options.seed}-`));
     const lines = (items: readonly unknown[]) => `${items.map((item) => JSON.stringify(item, mapsAsObjects)).join('\n')}\n`;
@@ -217,7 +217,7 @@ class Run {
     writeFileSync(join(dir, 'faults.txt'), `${[...this.#faults, ...this.problems].join('\n')}\n`);
     for (const { name, logFile } of this.#lab.state.peers) {
       mkdirSync(join(dir, name));
-      // There is none of a peer that was never started.
+      // A peer that was never started has no log.
       if (existsSync(logFile)) cpSync(logFile, join(dir, name, 'log'));
     }
     return dir;
@@ -227,7 +227,7 @@ class Run {
     return seededRandom(this.#random.int(2 ** 32));
   }
 
-  /** What a client throws is a finding, and ends nothing else. */
+  /** A client's exception is recorded as a finding and stops nothing else. */
   async #guard(work: Promise<void>): Promise<void> {
     try {
       await work;
@@ -237,11 +237,11 @@ class Run {
   }
 }
 
-/** The revision of an object that this group makes last; undefined: not yet. */
+/** The revision of this group's final object; undefined if it is not written yet. */
 async function lastWrite(caller: Caller): Promise<number | undefined> {
   const { found } = await caller.call({ kind: 'create', key: 'end', value: caller.newValue() });
   if (found) return found.get('end')?.revision;
-  // The key may be there from an attempt that was not answered.
+  // An unanswered attempt may have created the key.
   const read = await caller.call({ kind: 'get', key: 'end' });
   return read.found?.get('end')?.revision;
 }

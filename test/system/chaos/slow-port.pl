@@ -1,6 +1,6 @@
 #!/usr/bin/perl
-# Delays what one machine of a local cluster sends. Runs in the namespace of the cluster's bridge, between the bridge and the machine's end of
-# the cable, until its standard input ends. The kernel's own way (netem) is missing from many kernels.
+# Delays the outgoing packets of one node of a local cluster. Runs in the bridge's namespace, between the bridge and the node's veth,
+# until stdin closes. Many kernels lack netem.
 # Usage: slow-port.pl PORT MILLISECONDS
 use strict;
 use warnings;
@@ -12,9 +12,9 @@ die "usage: slow-port.pl PORT MILLISECONDS\n" unless ($port // '') =~ /^p\d+$/ &
 # From the kernel's headers: if_tun.h, if_packet.h, if_ether.h.
 my ($tun_set_iff, $tap, $no_info, $with_offload) = (0x400454ca, 0x0002, 0x1000, 0x4000);
 my ($af_packet, $sock_raw, $all_protocols, $sol_packet, $packet_vnet_hdr) = (17, 3, 3, 263, 15);
-# Of one frame with its offload header.
+# The maximum size of a frame with its offload header.
 my $frame_bytes_max = 70_000;
-# More than this waits for nobody: the cable is full.
+# The queue limit; further frames are dropped.
 my $waiting_max = 20_000;
 
 sub ip { system('ip', 'link', @_) == 0 or die "ip link @_ failed\n" }
@@ -31,12 +31,12 @@ open(my $bridge, '+<', '/dev/net/tun') or die "/dev/net/tun: $!\n";
 my $wish = pack('a16 S x22', $slow, $tap | $no_info | $with_offload);
 ioctl($bridge, $tun_set_iff, $wish) or die "$slow: $!\n";
 
-# Both sides tell what the sender left to its network card, checksums for example, in the same header.
+# Both sides describe offloaded work, such as checksums, in the same header.
 socket(my $machine, $af_packet, $sock_raw, unpack('S', pack('n', $all_protocols))) or die "packet socket: $!\n";
 setsockopt($machine, $sol_packet, $packet_vnet_hdr, pack('i', 1)) or die "offload header: $!\n";
 bind($machine, pack('S n i S C C a8', $af_packet, $all_protocols, about($port, 'ifindex'), 0, 0, 0, '')) or die "$port: $!\n";
 
-# A bridge has the address of one of its ports, unless it was given one: the machines would not find it any more.
+# A bridge without a fixed address uses that of a port, so the nodes would no longer find it.
 ip('set', 'br0', 'address', about('br0', 'address'));
 
 # Without `arp off` this namespace would answer for the bridge's address here, too.

@@ -1,11 +1,11 @@
-/** Clients that follow a group's keys: list, watch, resume where they were on any peer, list again when they are told to. */
+/** Clients that watch a group's keys: list, watch, resume on any peer, and relist when the server requires it. */
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { type Caller, foundOf, pathOf } from './clients.ts';
 import { isOwnKey, type Notice, type Recorder, type WatchSession } from './history.ts';
 import { type ApiClient, ConnectionLost } from './http.ts';
 
-/** A session is over after this many seconds at most, as asked of the server; a silent one is given up somewhat later. */
+/** The session timeout requested from the server. A silent session is abandoned somewhat later. */
 const sessionSeconds = { least: 2, spread: 12 };
 const silenceTimeoutMs = 4_000;
 const failurePauseMs = 250;
@@ -15,14 +15,14 @@ export interface WatcherOptions {
   group: number;
   recorder: Recorder;
   random: Random;
-  /** The peers, beginning with 0, and who lists through each. */
+  /** The peers, indexed from 0, and the caller that lists through each. */
   peers: { api: ApiClient; caller: Caller }[];
   stop: AbortSignal;
 }
 
 export class Watcher {
   readonly #options: WatcherOptions;
-  /** Everything up to here has been told to this watcher; undefined: it must list. */
+  /** The revision up to which events were delivered; undefined if it must list. */
   #position: number | undefined;
 
   constructor(options: WatcherOptions) {
@@ -33,13 +33,13 @@ export class Watcher {
     return this.#position ?? 0;
   }
 
-  /** Follows until it is stopped. */
+  /** Watches until stopped. */
   async run(): Promise<void> {
     const { random, peers, stop } = this.#options;
     while (!stop.aborted) {
       const peer = random.int(peers.length);
       const how = this.#position === undefined ? random.int(3) : 1 + random.int(60);
-      // A new beginning, by a list or by what a watch sends first; else from where it was.
+      // Starts over with a list or with initial events; otherwise resumes.
       const streamed = how === 0;
       if (this.#position === undefined && !streamed) await this.#list(peer);
       else if (how === 60) this.#position = undefined;
@@ -80,12 +80,12 @@ export class Watcher {
     if (session.end !== 'closed') await this.#pause();
   }
 
-  /** Takes what comes; gives why it ended. */
+  /** Consumes the events and returns why the watch ended. */
   async #read(api: ApiClient, path: string, session: WatchSession, signal: AbortSignal): Promise<string> {
     const { code, lines } = await api.lines(path, signal);
     const seenOf = (notice: Notice) => {
       session.notices.push(notice);
-      // Initial events come in the order of names: until their end they are no position to go on from.
+      // Initial events come in name order, so the watch cannot resume from them until they are complete.
       if (session.after !== undefined || this.#position !== undefined || notice.type === 'INITIAL_END') {
         this.#position = notice.revision;
       }
@@ -109,7 +109,7 @@ export class Watcher {
     return 'closed';
   }
 
-  /** 410: list again. 5xx: the peer cannot now, perhaps since it is behind. Throws for what no watcher should ever get. */
+  /** 410: relist. 5xx: the peer is unavailable, perhaps lagging. Throws for a code that no watcher should ever get. */
   #refused(code: number): string {
     if (code === 410) this.#position = undefined;
     else if (code < 500 && code !== 429) throw new Error(`a watch was answered with ${code}`);

@@ -1,4 +1,4 @@
-/** An API that can go away and come back over the same store, behind an address that stays, and the official client's configuration for it. */
+/** A restartable API server over one store, at a stable address, and the official client's configuration for it. */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { KubeConfig } from '@kubernetes/client-node';
 import type { AgentConnector } from '../../../src/api/streams/agent-link.ts';
@@ -41,14 +41,14 @@ export async function startCluster(options: { agents?: AgentConnector; windowRev
     authority: ca,
     admin,
     port,
-    /** No answers from now on; connections end. */
+    /** Stops responding and closes all connections. */
     async stop() {
       const closing = running;
       running = undefined;
       await closing?.close();
       for (const socket of sockets) socket.destroy();
     },
-    /** A new server over the same store. `before` runs when it is there, but not yet reachable. */
+    /** Starts a new server over the same store. `before` runs before it becomes reachable. */
     async start(before: (api: Awaited<ReturnType<typeof open>>['api']) => Promise<void> = async () => {}) {
       const next = await open();
       await before(next.api);

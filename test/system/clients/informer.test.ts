@@ -1,4 +1,4 @@
-/** An informer of the official JavaScript client, whose server goes away, comes back, and forgets what it has missed. */
+/** An informer of the official JavaScript client, whose server stops, restarts, and compacts the events that it missed. */
 import { CoreV1Api, ListWatch, makeInformer, type V1ConfigMap } from '@kubernetes/client-node';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -14,9 +14,9 @@ test.before.each(async (context) => {
 });
 test.after.each(async ({ cluster }) => cluster.close());
 
-/** What an informer has told, checked as it comes: no event twice, none out of order. */
+/** Checks an informer's events as they arrive: none twice, none out of order. */
 class Ledger {
-  /** The version of what is there, by name. */
+  /** The resourceVersion of each object, by name. */
   readonly known = new Map<string, string>();
   readonly wrong: string[] = [];
   readonly told: string[] = [];
@@ -56,7 +56,7 @@ function follow(cluster: TestCluster) {
   informer.on('delete', (object) => ledger.deleted(object));
   let stopped = false;
   let errors = 0;
-  // As its documentation says: whoever uses it starts it again.
+  // As documented, the caller must restart it.
   informer.on('error', () => {
     errors++;
     if (!stopped) setTimeout(() => void informer.start(), 50);

@@ -1,4 +1,4 @@
-/** An operator over a cluster of three peers whose leader is killed while shelves come, change and go. */
+/** An operator on a three-node cluster whose leader is killed while shelves are created, updated and deleted. */
 import { ApiException, ApiextensionsV1Api, CoreV1Api, KubeConfig } from '@kubernetes/client-node';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -20,7 +20,7 @@ test.after(async () => {
   await lab.down();
 });
 
-/** An answer that is lost says nothing: the same again, until there is one. A creation may have been done, a deletion too. */
+/** Retries until there is a response. A create or delete whose response was lost may have succeeded. */
 async function insist<T>(what: string, ask: () => Promise<T>, done: number[] = []): Promise<T | undefined> {
   return (
     await lab.eventually(what, async () => {
@@ -46,7 +46,7 @@ test('a leader that dies in the middle costs it no event, and everything ends as
   const running = new Operator(config);
   operator = running;
   await running.start();
-  /** The versions that were acknowledged, and of which the operator must have heard. */
+  /** The acknowledged versions, which the operator must have observed. */
   const written: string[] = [];
   const note = (version: string | undefined) => {
     if (version !== undefined) written.push(version);
@@ -63,7 +63,7 @@ test('a leader that dies in the middle costs it no event, and everything ends as
   await killed;
   for (const name of ['e', 'f'])
     note(await insist(`shelf ${name}`, () => shelves.create(name, { books: 2, color: 'blue' }), [409]));
-  // Else it may be gone before the operator has seen it, and there is nothing to note.
+  // Otherwise it may be gone before the operator sees it, and there is nothing to note.
   await lab.eventually('the finalizer of e', async () => {
     const { items } = await shelves.list();
     return items.find(({ metadata }) => metadata.name === 'e')?.metadata.finalizers?.length ? true : undefined;

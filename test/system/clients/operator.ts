@@ -1,6 +1,6 @@
 /**
- * A small operator as people write them, with nothing but the official JavaScript client: an informer, server-side apply of what a shelf owns,
- * the status subresource, and a finalizer that leaves a note when a shelf goes. Everything that fails is tried again.
+ * A typical small operator that uses only the official JavaScript client: an informer, server-side apply of owned objects, the
+ * status subresource, and a finalizer that leaves a note when a shelf is deleted. Every failure is retried.
  */
 import {
   ApiException,
@@ -63,7 +63,7 @@ export const definition = {
 const merge = setHeaderOptions('Content-Type', PatchStrategy.MergePatch);
 const codeOf = (error: unknown) => (error instanceof ApiException ? error.code : undefined);
 
-/** What users of shelves do. The resourceVersion that was written comes back. */
+/** User operations on shelves. They return the written resourceVersion. */
 export class Shelves {
   readonly #api: CustomObjectsApi;
 
@@ -93,7 +93,7 @@ export class Shelves {
 
 const versionOf = (object: Shelf) => object.metadata.resourceVersion ?? '';
 
-/** What the informer has told, as it came. */
+/** An informer event, as received. */
 export interface Told {
   type: 'add' | 'update' | 'delete';
   name: string;
@@ -102,7 +102,6 @@ export interface Told {
 
 export class Operator {
   readonly told: Told[] = [];
-  /** How often the informer had to be started again. */
   restarts = 0;
   readonly #core: CoreV1Api;
   readonly #custom: CustomObjectsApi;
@@ -209,7 +208,7 @@ export class Operator {
     await ignore(409, this.#core.createNamespacedConfigMap({ namespace, body: { metadata: { name: `gone-${name}` } } }));
   }
 
-  /** Writes on the version that was seen: somebody else may have finalizers of their own. */
+  /** Uses a resourceVersion precondition: other controllers may have finalizers too. */
   async #setFinalizers({ metadata: { name, resourceVersion } }: Shelf, finalizers: string[]): Promise<void> {
     const body = { metadata: { resourceVersion, finalizers } };
     await ignore(404, this.#custom.patchNamespacedCustomObject({ group, version, namespace, plural, name, body }, merge));

@@ -1,4 +1,4 @@
-/** A real browser signs in to the web page at an OpenID Connect provider. */
+/** A real browser signs in to the dashboard through an OIDC provider. */
 import { chromium } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -11,7 +11,7 @@ test('somebody signs in with the account of their organization, and out again', 
   const { issuerUrl, ca } = provider;
   const settings = { clientId: 'kubernetes', usernameClaim: 'sub', groupsPrefix: '', requiredClaims: {} };
   const api = await listeningApi({ openId: { issuerUrl, ca: () => ca, ...settings } });
-  // It stands in the machine's own network, and finds nothing there but these two servers.
+  // The browser is in the host's network, and can resolve only these two servers.
   const args = [...alone, '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1'];
   const browser = await chromium.launch({ executablePath: '/usr/bin/chromium-headless-shell', args });
   try {

@@ -24,7 +24,7 @@ test('objects, errors, apply, watches, pages and streams', async () => {
     for (const [name, text] of Object.entries(files)) await writeFile(join(dir, name), text, { mode: 0o600 });
     const paths = ['ca', 'cert', 'key'].map((name) => join(dir, name));
     const script = new URL('verbs.py', import.meta.url).pathname;
-    // Debian's own interpreter, for which its packages are.
+    // Debian's packages are installed for this interpreter.
     const args = ['-B', script, `https://127.0.0.1:${cluster.port}`, ...paths];
     const { stdout } = await promisify(execFile)('/usr/bin/python3', args, { timeout: 120_000 });
     assert.equal(stdout.trim().split('\n'), [

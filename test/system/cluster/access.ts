@@ -1,4 +1,4 @@
-/** Service accounts and people on a real cluster: what a pod finds in its folder, what somebody may do, and when that ends. */
+/** Service accounts and users on a real cluster: what is mounted in a pod, what a user may do, and when access ends. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { secrets } from '../../../src/machinery/resources.ts';
@@ -8,7 +8,6 @@ import { ApiClient, ConnectionLost, identityIn, identityOf } from '../chaos/http
 import type { AddTest } from './lanes.ts';
 import { runPod } from './pods.ts';
 
-/** Far more than an answer takes. */
 const timeoutMs = 240_000;
 const dir = '/var/run/secrets/kubernetes.io/serviceaccount';
 

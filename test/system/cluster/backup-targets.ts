@@ -1,4 +1,4 @@
-/** Backups while their place fills up, can only be read, or hangs. */
+/** Backups while the backup target is full, read-only or hung. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -14,7 +14,7 @@ export function addBackupPlaceTests(test: AddTest, lab: Lab): void {
     const place = join(mounted, 'kontiki');
     const { configFile } = lab.state.peers[(await lab.leader()) - 1]!;
     const save = () => execute(resolve('kontiki'), ['backup', 'create', '--config', configFile], { env: process.env });
-    /** The daemon hears of another place a moment later, and its own backup may be under way. */
+    /** The daemon sees the new target a moment later, and its own backup may be in progress. */
     const saves = () => lab.eventually('a backup', async () => ((await save()).code === 0 ? true : undefined));
     const isRefused = (why: string) =>
       lab.eventually(`"${why}"`, async () => ((await save()).stderr.includes(why) ? true : undefined));

@@ -1,4 +1,4 @@
-/** The first version's promise, on a real cluster of three peers with real containers and the stock kubectl. */
+/** Core features on a real three-node cluster, with real containers and the stock kubectl. */
 
 import { spawnSync } from 'node:child_process';
 import { request } from 'node:https';
@@ -90,13 +90,13 @@ async function examine(): Promise<Finding[]> {
 }
 
 test('kontiki doctor finds nothing wrong on a peer, nor on its ways to the others, and hints at what could be safer', async () => {
-  // Through the peer that is examined, which tells what it has.
+  // Writes through the examined peer, since it reports from its own state.
   const peer = 1;
   await lab.ok(['create', 'namespace', 'shared'], { peer });
   await lab.ok(['create', 'rolebinding', 'ada', '--clusterrole=edit', '--user=ada', '--namespace=shared'], { peer });
   const findings = await lab.eventually('a healthy peer', async () => {
     const found = await examine();
-    // How fast the disk is depends on what else this machine does, and how soon the others answer, too.
+    // Disk speed and peer latency depend on the host's load.
     const wrong = found.filter(({ about, state }) => about !== 'disk' && state !== 'good' && state !== 'hint');
     if (wrong.length > 0) throw new Error(JSON.stringify(wrong));
     return found;
@@ -161,7 +161,7 @@ addLanes(
   test,
   (add) => addWorkloadTests(add, lab),
   (add) => {
-    // Both look at what volumes leave on the disks.
+    // Both check what volumes leave on the disks.
     addStorageTests(add, lab);
     addHistoryTests(add, lab);
   },

@@ -1,4 +1,4 @@
-/** ConfigMaps and Secrets as environment and as files that follow their source. */
+/** ConfigMaps and Secrets as environment variables and as files that track their source. */
 import * as assert from 'uvu/assert';
 import { endPods, podsReady } from '../../support/by-request.ts';
 import type { Lab } from '../../support/lab.ts';

@@ -1,4 +1,4 @@
-/** `kubectl drain` of one machine after the other: no workload ever has fewer pods than its PodDisruptionBudget says. */
+/** `kubectl drain` of each node in turn: no workload ever drops below its PodDisruptionBudget. */
 import * as assert from 'uvu/assert';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -56,7 +56,7 @@ export function addDrainTests(test: AddTest, lab: Lab): void {
 
     const refused = await lab.kubectl(['drain', 'peer-1']);
     assert.match(refused.stderr, 'cannot delete DaemonSet-managed Pods (use --ignore-daemonsets to ignore)');
-    // Where the first one's pods went, there are several of a kind afterwards: they leave one at a time.
+    // The node that took the first one's pods has several of one workload, which must leave one at a time.
     for (const node of ['peer-1', 'peer-2']) {
       await lab.ok(['drain', node, '--ignore-daemonsets', '--delete-emptydir-data', '--force', '--timeout=180s']);
       await lab.eventually('only what belongs to a DaemonSet', async () => {

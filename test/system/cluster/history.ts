@@ -1,4 +1,4 @@
-/** Yesterday's cluster on every peer, by the stock kubectl, and what was deleted and comes back. */
+/** Point-in-time reads on every peer with the stock kubectl, and restoring deleted objects. */
 import * as assert from 'uvu/assert';
 import type { ObjectHistory } from '../../../src/history/client/responses.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources.ts';
@@ -87,7 +87,7 @@ export function addHistoryTests(test: AddTest, lab: Lab): void {
     const reclaim = (persistentVolumeReclaimPolicy: string) =>
       lab.ask((client) => client.patch(persistentVolumes, volume, 'merge', { spec: { persistentVolumeReclaimPolicy } }));
     const then = (await reclaim('Retain')).metadata.resourceVersion ?? '';
-    // The claim goes with its set.
+    // The PVC is deleted with its StatefulSet.
     await lab.ok(['delete', 'statefulset', 'ledger']);
     await when(lab, persistentVolumes, volume, (found) => found?.status?.phase === 'Released');
     await restore('statefulset/ledger', then);

@@ -1,4 +1,4 @@
-/** The oldest and the newest stock kubectl on pods that run: what test/system/conformance can only play. */
+/** The oldest and newest stock kubectl on running pods, which test/system/conformance can only simulate. */
 import * as assert from 'uvu/assert';
 import { podMetrics } from '../../../src/machinery/resources.ts';
 import { kubectlVersions, type Lab } from '../../support/lab.ts';
@@ -31,13 +31,13 @@ export function addKubectlTests(test: AddTest, lab: Lab): void {
         await ok(['get', 'pods', '-l', `app=${name}`, '-o', 'wide']),
         /Running\s+0\s+\S+\s+10\.77\.\d+\.\d+\s+peer-\d/,
       );
-      // Events are told after what they are about has happened.
+      // Events are recorded after the fact.
       await lab.eventually('the story of both pods', async () => {
         const told = await ok(['describe', 'pod', '-l', `app=${name}`]);
         return told.match(/Successfully assigned default\/[\s\S]*?Started container main/g)?.length === 2 || undefined;
       });
       assert.match(await ok(['describe', 'node', 'peer-1']), /Allocated resources/);
-      // What has just begun was not there when the machines last looked; one of them began anew a moment ago.
+      // New pods were missing from the nodes' last sample, and one node restarted a moment ago.
       const selection = { namespace: 'default', labelSelector: `app=${name}` };
       await lab.ask((client) =>
         lab.eventually('the use of both pods', async () =>

@@ -1,6 +1,6 @@
 /**
- * Tests that do not disturb each other share the cluster at the same time: while one waits for a pod, another has the processors, and the
- * machines live for a shorter time. Each test then tells of itself.
+ * Independent tests share the cluster concurrently: while one waits for a pod, another uses the CPUs, which shortens the run.
+ * Each test then reports its own result.
  */
 import { type Deferred, deferred } from '../../../src/lib/deferred.ts';
 
@@ -12,7 +12,7 @@ interface Step {
   outcome: Deferred<void>;
 }
 
-/** What one lane adds runs in its order, beside the other lanes. Tests that are added later begin when all of these have ended. */
+/** A lane's tests run in order, concurrently with the other lanes. Tests added later start once all of these have finished. */
 export function addLanes(test: AddTest, ...lanes: ((test: AddTest) => void)[]): void {
   const stepsOf = lanes.map((add) => {
     const steps: Step[] = [];
@@ -35,7 +35,7 @@ export function addLanes(test: AddTest, ...lanes: ((test: AddTest) => void)[]): 
 
 async function follow(steps: readonly Step[]): Promise<void> {
   for (const { run, outcome } of steps) {
-    outcome.promise.catch(() => undefined); // its test tells
+    outcome.promise.catch(() => undefined); // Its test reports the failure.
     await run().then(outcome.resolve, outcome.reject);
   }
 }

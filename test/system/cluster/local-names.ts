@@ -1,4 +1,4 @@
-/** The host of an Ingress that ends in .local, as a desktop in the network of the machines finds it. */
+/** An Ingress host under .local, as a desktop in the nodes' network resolves it. */
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
@@ -30,7 +30,7 @@ export function addLocalNameTests(test: AddTest, lab: Lab): void {
     const dir = `${lab.dir}/avahi`;
     unpackAvahi(dir);
     const desktop = new AvahiNode({ name: 'desktop', netnsFile: new LabNetwork(lab.state.id).bridgeFile }, dir);
-    /** The number of the machine to which the name leads. */
+    /** The number of the node to which the name resolves. */
     const nodeAt = (name: string, except?: string) =>
       lab.eventually(`${name} at a machine`, async () => {
         const found = /\t10\.77\.0\.(\d)$/m.exec(await desktop.run(`avahi-resolve -4 -n ${name}`))?.[1];
@@ -46,7 +46,7 @@ export function addLocalNameTests(test: AddTest, lab: Lab): void {
       for (const name of ['films.local', 'music.local']) await nodeAt(name);
       const first = await nodeAt(host);
       const ask = `require('node:http').get('http://10.77.0.${first}/', { headers: { host: '${host}' } }, ({ statusCode }) => { console.log(String(statusCode)); process.exit(); })`;
-      // There is no such service, which only the server of the Ingress can know.
+      // The Service does not exist, which only the Ingress server can know.
       await lab.eventually('an answer of the Ingress', async () =>
         (await desktop.run(`${process.execPath} -e "${ask}"`)) === '503' ? true : undefined,
       );

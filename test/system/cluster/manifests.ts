@@ -1,4 +1,4 @@
-/** Manifests that the cluster follows: a folder on one machine and a git repository, whoever leads. */
+/** GitOps sync from a directory on one node and from a Git repository, whichever node is the leader. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -22,7 +22,7 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
   };
 
   test('a folder and a repository are followed, whoever leads, and are pruned after a confirmation', async () => {
-    // Earlier tests leave one dead.
+    // Earlier tests leave one peer dead.
     for (const peer of lab.state.peers) if (!isAlive(peer)) await lab.startPeer(peer.name);
     const first = await lab.leader();
     const [holder = 0] = [1, 2, 3].filter((number) => number !== first);

@@ -1,4 +1,4 @@
-/** What a machine does by its own labels, it does as soon as they change. */
+/** A node reacts to changes of its own labels at once. */
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

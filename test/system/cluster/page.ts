@@ -1,4 +1,4 @@
-/** The web page in a real browser. */
+/** The dashboard in a real browser. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
@@ -9,11 +9,11 @@ import { rolledOut } from '../../support/by-request.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
-/** Far more than a quiet machine needs. */
+/** Far more than an idle host needs. */
 const timeoutMs = 240_000;
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
-/** Other tests drain the other machines meanwhile. */
+/** Other tests drain the other nodes meanwhile. */
 const undrained = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['peer-3'] }] };
 const workload = (name: string, script: string) => ({
   ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name } },
@@ -71,7 +71,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
   };
 
   test('kontiki ui signs a browser in, and the first page says what is broken, why, and what its log ends with', async () => {
-    // By a program of people: the page tells of what they change.
+    // Uses kubectl, since the dashboard lists changes made by users.
     await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }) });
     await lab.ok(['create', 'namespace', 'page-changes']);
     await lab.ok(['create', 'configmap', 'page-note', '--namespace=page-changes']);
@@ -112,7 +112,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await nodes.getByText('upgrade to 0.3.0: 1 of 3 nodes upgraded; in progress on peer-2').waitFor();
     await page.unroute(`**${upgradePath}`);
     await isAccessible('the first page');
-    // It follows the cluster without being loaded again.
+    // The dashboard updates without a reload.
     await page.evaluate('document.body.dataset.since = "start"');
     await lab.ok(['scale', 'deployment', 'page-broken', '--replicas=0']);
     await card.waitFor({ state: 'detached' });
@@ -155,7 +155,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await see('+   replicas: 2');
     await isAccessible('an edited object');
     assert.is(await lab.ok(['get', 'deployment', 'page-talks', '-o', 'jsonpath={.spec.replicas}']), '1');
-    // Somebody else is faster.
+    // A concurrent change wins.
     await lab.ok(['annotate', 'deployment', 'page-talks', 'note=theirs']);
     await page.getByRole('button', { name: 'Save' }).click();
     await page.getByRole('button', { name: 'Merge latest version' }).click();
@@ -186,7 +186,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await see('Done: 1 pod is ready.');
     await page.getByRole('button', { name: 'Delete' }).click();
     await dialog.getByText('Its pods are terminated.').waitFor();
-    // This is no, whatever the answer to the question before was.
+    // Escape cancels, whatever the answer to the previous dialog was.
     await page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'hidden' });
     await lab.ok(['get', 'deployment', 'page-talks']);
@@ -228,7 +228,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     const kubeconfig = `${lab.dir}/${file.suggestedFilename()}`;
     await file.saveAs(kubeconfig);
     assert.match(readFileSync(kubeconfig, 'utf8'), `server: ${new URL(page.url()).origin}\n`);
-    // The browser is in the network of the machines, kubectl is not.
+    // The browser is in the nodes' network, kubectl is not.
     const read = () => lab.kubectl([`--kubeconfig=${kubeconfig}`, 'get', 'configmaps'], { peer: 1 });
     assert.is((await read()).code, 0);
     const row = page.locator('li', { hasText: 'visitor' });
@@ -272,7 +272,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await other.getByRole('heading', { name: 'Node' }).waitFor();
     assert.is(await other.getByRole('button', { name: /Add node|Download backup/ }).count(), 0);
     await other.goBack();
-    // Whoever was signed out elsewhere signs in again, and sees the same view.
+    // A user who was signed out elsewhere signs in again, and sees the same view.
     await other.evaluate(`fetch('/ui/session?all', { method: 'DELETE', headers: { 'kontiki-page': '1' } })`);
     await other.reload();
     await other.getByLabel(/paste a token/).fill(token);
@@ -285,10 +285,10 @@ export function addPageTests(test: AddTest, lab: Lab): void {
   });
 }
 
-/** Kills the machine that leads. */
+/** Kills the leader. */
 export function addLaterPageTests(test: AddTest, lab: Lab): void {
   test('the page goes on with another machine when its own one dies', async () => {
-    // By the one that leads, so that later tests need not kill another.
+    // Uses the leader, so that later tests need not kill another node.
     const leader = await lab.leader();
     await page.goto(await signInLink(lab, leader));
     await page.getByRole('link', { name: 'Nodes', exact: true }).waitFor();

@@ -1,4 +1,4 @@
-/** What one pod's processes see and how they live: streams, restarts, limits, termination, adoption after a restart. */
+/** One pod's processes: streams, restarts, limits, termination, and adoption after a restart. */
 import { spawn } from 'node:child_process';
 import * as assert from 'uvu/assert';
 import { pods } from '../../../src/machinery/resources.ts';
@@ -54,7 +54,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
       const status = pod?.status?.containerStatuses?.[0];
       return status?.state?.waiting?.reason === 'CrashLoopBackOff' && status.lastState?.terminated?.exitCode === 7;
     });
-    // For a moment it runs again.
+    // It runs briefly between restarts.
     await lab.prints(/CrashLoopBackOff|Error/, ['get', 'pod', 'crasher']);
     await lab.eventually('the event', async () =>
       /Back-off restarting failed container/.test(await lab.ok(['describe', 'pod', 'crasher'])) ? true : undefined,
@@ -150,7 +150,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
   test('port-forward brings a whole answer and its end to every kubectl', async () => {
     await runPod(lab, 'served', {
       command: 'mkdir /www; echo page > /www/index.html; exec httpd -f -p 8080 -h /www',
-      // kubectl ends when nobody listens yet.
+      // kubectl exits if nothing listens yet.
       container: { readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1, timeoutSeconds: 30 } },
     });
     await podsReady(lab, 'served');
@@ -158,7 +158,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
       const forward = lab.start(['port-forward', 'pod/served', ':8080'], version);
       const announced = await forward.until('-> 8080');
       const port = /127\.0\.0\.1:(\d+) ->/.exec(announced)?.[1];
-      // Ends only when the server's end of the connection has come through.
+      // Finishes only once the server's close has been forwarded.
       const answer = await execute('busybox', ['wget', '-q', '-O', '-', `http://127.0.0.1:${port}/`], { timeoutMs: 20_000 });
       assert.is(answer.stdout, 'page\n', version);
       await forward.end();
@@ -199,7 +199,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
     await podsReady(lab, 'bounded');
     const [name, ...processes] = (await lab.ok(['exec', 'bounded', '--', 'sh', '-c', 'hostname; ps'])).trim().split('\n');
     assert.is(name, 'bounded');
-    // The title, the container's own, the shell and what it runs.
+    // The header line, the container's process, the shell and `ps`.
     assert.ok(processes.length <= 4, processes.join('\n'));
     const eaten = await lab.kubectl(['exec', 'bounded', '--', 'sh', '-c', 'x=a; while true; do x=$x$x; done']);
     assert.is.not(eaten.code, 0);

@@ -1,4 +1,4 @@
-/** A pod takes the place of another with a lower priority, for a resource that only one machine has. */
+/** A pod preempts one of lower priority, for a resource that only one node has. */
 import * as assert from 'uvu/assert';
 import { nodes, pods } from '../../../src/machinery/resources.ts';
 import { create, endPods, isReady, podsReady, when } from '../../support/by-request.ts';

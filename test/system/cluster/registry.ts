@@ -1,4 +1,4 @@
-/** A machine gets another configuration, and then pulls an image from a real registry (Debian's docker-registry). */
+/** A node is reconfigured, and then pulls an image from a real registry (Debian's docker-registry). */
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
@@ -13,7 +13,7 @@ import { sharedHosts } from './shared-images.ts';
 
 /** The registry is on loopback in the peer's own network namespace. */
 const host = '127.0.0.1:5000';
-/** Likewise. */
+/** Also on the peer's loopback. */
 const followedHost = '127.0.0.1:5001';
 
 export function addRestartTests(test: AddTest, lab: Lab): void {

@@ -1,4 +1,4 @@
-/** The settings of the cluster: changed by kubectl while everything runs, and whatever the file of the next leader says. */
+/** Cluster settings: changed with kubectl at runtime, and independent of the next leader's configuration file. */
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -7,11 +7,11 @@ import type { ShownSetting } from '../../../src/cluster/settings/report.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
-/** Addresses that nobody has in the network of the machines. */
+/** Unused addresses in the nodes' subnet. */
 const [ofCluster, ofFile] = ['10.77.0.230', '10.77.0.240'];
 
 export function addSettingsTests(test: AddTest, lab: Lab): void {
-  /** Makes the service through this peer, as another one may be down. */
+  /** Creates the Service through this peer, as another one may be down. */
   const serve = (name: string, peer: number) => lab.ok(['create', 'service', 'loadbalancer', name, '--tcp=80'], { peer });
   const hasAddress = (name: string, wanted: string, peer: number) =>
     lab.prints(wanted, ['get', 'service', name, '-o', 'jsonpath={.status.loadBalancer.ingress[*].ip}'], { peer });
@@ -59,7 +59,7 @@ export function addSettingsTests(test: AddTest, lab: Lab): void {
       return JSON.parse(await lab.on('2', resolve('kontiki'), 'backup', ...words, '--config', configFile, '-o', 'json'));
     };
     await change({ to, every: '1d', onRootDisk: true });
-    // Another machine may be making the first one.
+    // Another node may be taking the first backup.
     const saved = await lab.eventually<{ name: string; to: string }>('a backup', () => backup('create'));
     assert.is(saved.to, to);
     const origin = (await shown(2)).find(({ key }) => key === 'backup.to');

@@ -1,4 +1,4 @@
-/** The address that the machines share for the API, while whoever has it is killed, cut off and paused. */
+/** The API server's virtual IP (VIP), while its holder is killed, partitioned and paused. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -10,14 +10,14 @@ import { pathsOf } from '../../../src/config/config.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
-/** Nobody has it in the network of the machines. */
+/** Unused in the nodes' subnet. */
 const address = '10.77.0.200';
-/** Far more than the three seconds of an idle computer: this one has much else to do. */
+/** Far more than the three seconds of an idle host: this one is busy. */
 const movedMsMax = 60_000;
 
 /**
- * Writes through the address, each time by a new connection, from the bridge to which all machines are connected. A line for each write that was
- * acknowledged: when it began and ended, and whose certificate was shown. One that gets no answer does not keep the next one waiting.
+ * Writes through the VIP from the nodes' bridge, on a new connection each time. Prints a line per acknowledged write: start, end,
+ * and whose certificate was presented. An unanswered write does not block the next.
  */
 const writing = `const { request } = require('node:https');
 const { ca, cert, key } = JSON.parse(process.argv[1]);
@@ -42,7 +42,7 @@ interface Write {
   machine: string;
 }
 
-/** When a machine had the address, by what its kernel told. */
+/** A period in which a node held the VIP, according to its kernel. */
 interface Span {
   machine: string;
   from: number;

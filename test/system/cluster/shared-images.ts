@@ -1,4 +1,4 @@
-/** Machines take images from each other, so that a registry may go. */
+/** Nodes pull images from each other, so they tolerate a registry outage. */
 import { bridgeAddress } from '../../../src/cli/lab/network.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';

@@ -1,4 +1,4 @@
-/** Volumes of a storage driver without side-cars, from the class to the end: they follow their pods from machine to machine. */
+/** Volumes of a CSI driver without sidecars, from StorageClass to deletion: they move between nodes with their pods. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Volumes that outlive pods, out of the box: a StatefulSet with a claim that names no class. */
+/** Persistent volumes out of the box: a StatefulSet with a PVC that names no StorageClass. */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -84,7 +84,7 @@ const rawUser = (name: string, claimName: string, script: string) => ({
 });
 
 export function addStorageTests(test: AddTest, lab: Lab): void {
-  /** The files of local volumes on all machines. A machine that never had one has no folder for them. */
+  /** The files of local volumes on all nodes. A node that never had one lacks the directory. */
   const files = () =>
     lab.state.peers
       .map(({ dataDir }) => join(dataDir, 'agent', 'volumes'))
@@ -118,7 +118,7 @@ export function addStorageTests(test: AddTest, lab: Lab): void {
     const second = await running(first);
     assert.is(await inPod('cat /data/file'), 'kept\n');
 
-    // Somebody writes all the time while the volume goes to another machine.
+    // A writer runs continuously while the volume moves to another node.
     await inPod('(i=0; while i=$((i+1)); do echo $i >> /data/log; done) > /dev/null 2>&1 &');
     const other = second.spec?.nodeName === 'peer-1' ? 'peer-2' : 'peer-1';
     assert.match(await volumes('move', 'data-db-0', '--to', other), new RegExp(`the volume of data-db-0 is on ${other}\n$`));

@@ -1,4 +1,4 @@
-/** What people do with the streams of a pod through the stock kubectl: copies, many at once, going away in the middle. */
+/** Pod streams through the stock kubectl: file copies, concurrent streams, and disconnects. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 import { getPod, runPod } from './pods.ts';
 
-/** The port of the pod's server; no other process of the machine names it. */
+/** The port of the pod's server; no other process on the host mentions it. */
 const port = 48_099;
 const command = `echo one; echo two; mkdir /www; echo page > /www/index.html; exec httpd -f -p ${port} -h /www`;
 

@@ -155,7 +155,7 @@ export function addSupportBundleTests(test: AddTest, lab: Lab): void {
     });
   }
 
-  /** The daemon does not log these. The lines stand for a bug that makes it do so. */
+  /** The daemon does not log these. The lines simulate a bug that would. */
   async function plantInLog(): Promise<void> {
     const { controlSocket, kubeconfig } = pathsOf(node().dataDir);
     const { token } = await callDaemon(controlSocket, 'POST /tokens', {});

@@ -1,4 +1,4 @@
-/** `kontiki why` on what users ask most about, and on another peer after the leader has died. */
+/** `kontiki why` for the most common questions, and on another peer after the leader has died. */
 import * as assert from 'uvu/assert';
 import { isAlive } from '../../../src/cli/lab-state/state.ts';
 import type { Answer } from '../../../src/why/index.ts';
@@ -26,7 +26,7 @@ const objects = [
   },
 ];
 
-/** What `kontiki why` prints, without the time that the command takes. */
+/** The output of `kontiki why`, without the time that the command takes. */
 async function text(lab: Lab, of: string, peer = 1): Promise<string> {
   const api = new ApiClient(lab.state.peers[peer - 1]!.localPort, identityOf(lab.state));
   try {
@@ -64,7 +64,7 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
     await told(lab, /CrashLoopBackOff\n.*exit code 3[\s\S]*Decisions:[\s\S]*scheduled on peer-\d[\s\S]*\(restart 1\)/, () =>
       text(lab, 'po/crashing'),
     );
-    // On a busy computer the deadline is over before the machine has tried the image.
+    // On a busy host the deadline passes before the node has tried to pull the image.
     const rollout = await told(
       lab,
       /rollout stuck, 2 of 2 available[\s\S]*the image 127.0.0.1:1\/nothing:1 of container c is not available[\s\S]*the rollout of revision 2 is stuck/,
@@ -80,7 +80,7 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
   });
 }
 
-/** Tests for after the death of the machine that led. */
+/** Tests for after the leader has died. */
 export function addLaterWhyTests(test: AddTest, lab: Lab): void {
   test('the other peers still know why after the leader has died', async () => {
     const alive = lab.state.peers.filter(isAlive);

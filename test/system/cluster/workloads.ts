@@ -41,7 +41,7 @@ spec:
   - port: 80
 `;
 
-/** Ends when it is asked to: else whoever waits for that would wait for half a minute of grace. */
+/** Exits on SIGTERM, to avoid the 30 s grace period. */
 const obedient = ['sh', '-c', 'trap exit TERM; sleep 1000 & wait'];
 
 async function podsOf(lab: Lab, labelSelector: string): Promise<Pod[]> {
@@ -49,11 +49,10 @@ async function podsOf(lab: Lab, labelSelector: string): Promise<Pod[]> {
 }
 
 const rollout = (lab: Lab) => rolledOut(lab, 'nginx-deployment');
-/** How many templates it has had. */
 const revisions = async (lab: Lab) =>
   (await lab.ask((client) => client.list(replicaSets, { namespace: 'default', labelSelector: 'app=nginx' }))).items.length;
 
-/** What the pods answer, asked from the machine of another pod. */
+/** The pods' responses, requested from another pod's node. */
 async function answers(lab: Lab): Promise<string[]> {
   const live = (await podsOf(lab, 'app=nginx')).filter((pod) => !pod.metadata.deletionTimestamp);
   return Promise.all(
@@ -61,7 +60,7 @@ async function answers(lab: Lab): Promise<string[]> {
       const asker = lab.state.peers.find((peer) => peer.name !== pod.spec?.nodeName);
       const url = `http://${pod.status?.podIP}/`;
       const ask = () => lab.on(String(asker?.number), 'busybox', 'wget', '-q', '-O', '-', url);
-      // A program listens a moment after it has started.
+      // The server listens a moment after it has started.
       return (await lab.eventually(`an answer of ${pod.metadata.name}`, ask)).trim();
     }),
   );
@@ -179,7 +178,7 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
   });
 }
 
-/** While these run, few machines take pods. */
+/** While these run, few nodes accept pods. */
 export function addTaintTests(test: AddTest, lab: Lab): void {
   test('a tainted node gets no pod, a cordoned one neither', async () => {
     await lab.ok(['taint', 'node', 'peer-1', 'dedicated=db:NoSchedule']);

@@ -70,7 +70,7 @@ test('without a restart policy a container runs once for each up, and a server w
 });
 
 test('up fails when a container has failed for good, after the restarts of on-failure', async () => {
-  // Without a health check it would count as ready for the moment in which it runs.
+  // Without a health check it would count as ready while it briefly runs.
   const job = { command: "sh -c 'echo broken; exit 3'", restart: 'on-failure:1', healthcheck: { test: 'exit 1' } };
   const { run, ok } = await project('failing', { job });
   assert.is((await run('up')).code, 1);

@@ -1,4 +1,7 @@
-/** Generated projects must mean what the real Docker Compose reads in them. COMPOSE_SEED=S and COMPOSE_SEEDS=N choose other seeds. */
+/**
+ * Generated projects must convert to what the real Docker Compose reads in them. COMPOSE_SEED=S and COMPOSE_SEEDS=N choose other
+ * seeds.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +15,7 @@ import { randomProject } from './random-projects.ts';
 const first = Number(process.env.COMPOSE_SEED ?? 1);
 const count = Number(process.env.COMPOSE_SEEDS ?? 150);
 
-/** A note is no excuse for these: they can always be carried over. */
+/** These can always be converted, so a note does not excuse a difference. */
 const exact = /^(name|services|unset variables)$|\.(environment|image|user|restart|sysctls)$/;
 
 test('no generated project differs silently from docker-compose config', async () => {

@@ -33,7 +33,7 @@ export type Comparison =
   | { outcome: 'refused'; why: string }
   | { outcome: 'read'; differences: Difference[]; converted: Converted };
 
-/** `invalid`: Compose refuses the project. `refused`: only we do. */
+/** `invalid`: Compose rejects the project. `refused`: only Kontiki does. */
 export function compare(program: string, directory: string, files: string[], environment: Record<string, string>): Comparison {
   const args = [...files.flatMap((file) => ['-f', file]), 'config', '--format', 'json'];
   const real = spawnSync(program, args, { cwd: directory, env: environment, encoding: 'utf8', maxBuffer: 1 << 26 });
@@ -83,7 +83,7 @@ export function compare(program: string, directory: string, files: string[], env
 type Setting = [key: string, docker: unknown, ours: unknown, alsoNotedAs?: string[]];
 
 const sorted = (items: unknown[] = []) => [...new Set(items.map((item) => JSON.stringify(item)))].sort();
-/** What the agent makes of a word of the spec. A reference that it would replace shows up as such. */
+/** A spec string after the agent's variable expansion. A reference that would be replaced is marked. */
 const received = (text = '') => expandVariables(text, { get: (name: string) => `<${name}>` } as ReadonlyMap<string, string>);
 const seconds = (text: string | undefined) => text && Math.max(1, Math.ceil(durationMs(text) / 1_000));
 

@@ -1,4 +1,4 @@
-/** `kontiki compose` on a real node: which data outlives what. */
+/** `kontiki compose` on a real node: which data survives which operation. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

@@ -1,6 +1,6 @@
 /**
- * A cluster for the tables: the real API, controllers and scheduler in this process, and one machine whose agent is played. Node and
- * pods get the status that the real agent computes; a container's command is a process of this machine, in a folder of its own.
+ * The cluster for the tables: the real API server, controllers and scheduler in this process, and one node with a fake agent. The
+ * Node and pods get the status that the real agent computes; a container's command is a host process in its own directory.
  */
 
 import { spawn } from 'node:child_process';
@@ -32,7 +32,7 @@ import { type AgentSession, exited, startWorld } from '../../unit/api/streams/su
 import { TestHealth } from '../../unit/api/widgets.ts';
 import { until } from '../clients/cluster.ts';
 
-/** The one machine that the played agents serve. */
+/** The only node, served by the fake agent. */
 const nodeName = 'n1';
 const namespace = 'default';
 const nodeIp = '10.0.0.1';
@@ -61,7 +61,7 @@ async function addNode(client: Client): Promise<void> {
   await client.patch(r.nodes, nodeName, 'merge', { status }, { subresource: 'status' });
 }
 
-/** What the agent says of a pod whose containers have all just started. */
+/** The agent's status for a pod whose containers have all just started. */
 function runningStatus(pod: Pod, ip: string) {
   const nowMs = Date.now();
   const started = ({ name, image = '' }: { name: string; image?: string }): [string, ContainerRecord] => {
@@ -74,7 +74,7 @@ function runningStatus(pod: Pod, ip: string) {
   return computePodStatus({ pod, record, hostIps: [nodeIp], nowMs, sandboxReady: true, waiting: {}, ...probes });
 }
 
-/** What the agent tells of its pods: the same of each container. */
+/** The agent's usage report: the same values for each container. */
 function usage(pods: readonly Pod[]): string {
   const used = { cpu: { time: timestamp(Date.now()), usageNanoCores: 20_000_000 }, memory: { workingSetBytes: 32 * 2 ** 20 } };
   const ofPod = ({ metadata, spec }: Pod) => ({
@@ -84,7 +84,7 @@ function usage(pods: readonly Pod[]): string {
   return JSON.stringify({ node: used, pods: pods.map(ofPod), windowMs: 15_000 });
 }
 
-/** Runs what exec asks for; the pod's files are those of `dir`. */
+/** Runs an exec command, with `dir` as the pod's files. */
 async function runInPod(session: AgentSession, dir: string): Promise<void> {
   const { pathname, searchParams } = new URL(session.url, 'http://agent');
   if (!pathname.startsWith('/exec/')) {
@@ -97,7 +97,7 @@ async function runInPod(session: AgentSession, dir: string): Promise<void> {
   child.stdout.on('data', (chunk) => session.write(channels.stdout, chunk));
   child.stderr.on('data', (chunk) => session.write(channels.stderr, chunk));
   child.on('close', (code) => session.end(code === 0 ? undefined : exited(code ?? 137)));
-  child.stdin.on('error', () => undefined); // it may end without reading
+  child.stdin.on('error', () => undefined); // The command may exit without reading.
   for (let open = searchParams.get('stdin') === 'true'; open; ) {
     const { channel, payload } = await session.next();
     if (channel === channels.stdin) child.stdin.write(payload);
@@ -109,7 +109,7 @@ async function runInPod(session: AgentSession, dir: string): Promise<void> {
 type AgentWorld = Awaited<ReturnType<typeof startWorld>>;
 type Ca = Awaited<ReturnType<typeof testCa>>;
 
-/** The real API with all control loops. `store` is what another one has left. */
+/** Starts the real API server with all controllers. `store` is the state of an earlier one. */
 async function startApi(agents: AgentWorld, ca: Ca, store?: MemoryCluster) {
   const nodeHealth = new TestHealth();
   nodeHealth.views.push({ nodeName, verdict: 'alive', agentReady: true, lastHeartbeatMs: Date.now() });
@@ -120,8 +120,8 @@ async function startApi(agents: AgentWorld, ca: Ca, store?: MemoryCluster) {
 }
 
 /**
- * What each cluster begins with: the kinds and objects that every cluster brings, and the machine. To make them takes as much processor time
- * as several commands, so it is done once, and clusters get copies.
+ * The initial state of each cluster: built-in kinds, default objects and the node. Building it costs as much CPU as several
+ * commands, so it is built once and copied.
  */
 async function furnish() {
   const agents = await startWorld();
@@ -130,7 +130,7 @@ async function furnish() {
   const client = it.api.client();
   await addNode(client);
   await furnished(client);
-  // Each cluster's control loops tell of the machine anew.
+  // Each cluster's controllers record the node's Events again.
   for (const { metadata } of (await client.list(r.events, { namespace })).items) {
     await client.delete(r.events, metadata.name, { namespace });
   }
@@ -138,7 +138,7 @@ async function furnish() {
   await agents.close();
   return { authority: ca, store: it.store };
 }
-/** Made by the first cluster. */
+/** Built by the first cluster. */
 let beginning: ReturnType<typeof furnish> | undefined;
 
 async function furnished(client: Client): Promise<void> {

@@ -1,8 +1,8 @@
 /**
- * The stock kubectl through the tables: what each command prints, and how it ends. Tables run side by side, each with each of its versions in a
- * cluster of its own; every test then tells of one. Two thirds of the time is what it takes to start kubectl, so a table runs with the oldest
- * version, the newest, and one of each group in between that prints something else; rows that only look, and look the same with every
- * version, are for the oldest and the newest. With KUBECTL=all each row runs with each version.
+ * Runs the stock kubectl through the tables and compares output and exit codes. Tables run concurrently, with one cluster per
+ * table and version; each test reports one table. Starting kubectl takes two thirds of the time, so a table runs with the oldest
+ * version, the newest, and one of each group in between whose output differs. Read-only rows with the same output for all
+ * versions run only with the oldest and the newest. KUBECTL=all runs every row with every version.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -22,7 +22,7 @@ const runs = tableNames.flatMap((name) => {
 
 test.before(() => {
   void spread(runs, atOnce, async ({ rows, version, texts }) => {
-    texts.promise.catch(() => undefined); // its test tells
+    texts.promise.catch(() => undefined); // Its test reports the failure.
     const isWanted = isWhole || version === programs[0] || version === programs.at(-1);
     await runTable(rows, version, (row) => isWanted || !onlyLooks(row)).then(texts.resolve, texts.reject);
   });

@@ -1,6 +1,6 @@
 /**
- * Every kind through its life, as Kubernetes' conformance tests lead it: found in discovery, made, read, listed by label, watched, patched,
- * replaced, its status likewise, deleted, and deleted with others.
+ * The lifecycle of every kind, as in the Kubernetes conformance tests: discovery, create, get, list by label, watch, patch,
+ * update, the same for status, delete, and deletecollection.
  */
 import { createInterface } from 'node:readline';
 import { test } from 'uvu';
@@ -17,7 +17,7 @@ type Loose = KubeObject & { status?: Record<string, unknown> };
 
 const moment = '2026-01-02T03:04:05Z';
 const conditions = [{ type: 'Tested', status: 'True', reason: 'Test', message: 'by hand', lastTransitionTime: moment }];
-/** What a client reports of kinds whose status has no conditions, or only certain ones. */
+/** The status to write for kinds whose status has no conditions, or only certain ones. */
 const reports: Record<string, Record<string, unknown>> = {
   CertificateSigningRequest: { certificate: issuedCertificate },
   CronJob: { lastScheduleTime: moment },
@@ -29,7 +29,7 @@ const reports: Record<string, Record<string, unknown>> = {
   VolumeAttachment: { attached: true },
 };
 
-/** The second time of a condition, which is served as null when it is not set. */
+/** A condition's second timestamp, which is served as null when unset. */
 const unsetTimes: Record<string, string> = {
   Deployment: 'lastUpdateTime',
   Job: 'lastProbeTime',
@@ -71,7 +71,7 @@ async function patch(path: string, object: Loose, part: 'metadata/labels' | 'sta
   }
 }
 
-/** An object that waits for somebody who is not here goes at once. */
+/** Deletes an object and removes its finalizers, since no controller runs here. */
 async function remove(path: string): Promise<void> {
   const left = await ask('DELETE', path);
   if (left.metadata?.finalizers) await merge(path, { metadata: { finalizers: null } });
@@ -129,9 +129,9 @@ async function live(kind: KindDefinition): Promise<void> {
   assert.ok(later.length >= 3 && later.slice(0, -1).every((type) => type === 'MODIFIED'), later.join());
   watch.destroy();
 
-  if (kind.verbs) return; // a namespace goes alone
+  if (kind.verbs) return; // Namespaces have no deletecollection.
   await ask('POST', place, { ...fields, metadata: { name, labels } });
-  // Where names are free, one without the label stays.
+  // Where any name is allowed, an object without the label must survive.
   const other = examples[kind.kind]!.name ? undefined : `${place}/other`;
   if (other) await ask('POST', place, { ...fields, metadata: { name: 'other' } });
   await ask('DELETE', `${place}${selection}`);

@@ -1,12 +1,12 @@
 /**
- * Writes into the tables what kubectl prints now, for rows whose expectation differs from it. What it writes is a proposal:
- * an expectation is what Kubernetes answers. Arguments: names of tables.
+ * Updates the tables with kubectl's current output where it differs. The result is only a proposal: the expectation is what
+ * Kubernetes responds. Arguments: table names.
  */
 import { writeFileSync } from 'node:fs';
 import { programs, readTable, runTable, spread, tableFile } from './run.ts';
 import { type Expectation, expectedOf, matches, parseTable, type Row } from './transcript.ts';
 
-/** Names what varies, as far as it shows by its form. */
+/** Replaces variable parts with placeholders, as far as their format reveals them. */
 function general(text: string): string {
   const named = text
     .replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '<uid>')
@@ -24,7 +24,7 @@ function general(text: string): string {
   return named.replace(/^(?:(?: {2})?[A-Z][^a-z\n]+\n)(?: {2}\S.*\n)+/gm, aligned);
 }
 
-/** A table whose cells have other widths than before. */
+/** Realigns a table whose cell widths have changed. */
 function aligned(table: string): string {
   const rows = table
     .trimEnd()
@@ -51,7 +51,7 @@ function recorded(row: Row, texts: Map<string, string>): Expectation[] {
   const groups = Map.groupBy(ran, (version) => general(texts.get(version) as string));
   const sorted = [...groups].sort(([, a], [, b]) => b.length - a.length);
   const only = row.expected.every(({ versions }) => versions.length > 0);
-  // Nothing would not stand out from a row that is for some versions only.
+  // An empty default output would be indistinguishable from a row for some versions only.
   const forAll = !only && (sorted.length === 1 || sorted[0]?.[0] !== '');
   return sorted.map(([text, of], index) => ({ text, versions: index === 0 && forAll ? [] : of }));
 }

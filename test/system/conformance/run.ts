@@ -13,17 +13,17 @@ const rowSecondsMax = 60;
 const here = new URL('.', import.meta.url).pathname;
 
 const files = new Map(kubectls().map((file) => [basename(file).replace('kubectl.', ''), file]));
-/** The versions of kubectl on this machine, for example `1.27`. */
+/** The kubectl versions on this host, for example `1.27`. */
 export const programs = [...files.keys()];
 
 export const tableNames = readdirSync(join(here, 'tables')).map((file) => basename(file, '.txt'));
 export const tableFile = (name: string) => join(here, 'tables', `${name}.txt`);
 export const readTable = (name: string) => readFileSync(tableFile(name), 'utf8');
 
-/** What each row shows, in the form of the tables; undefined for rows that are not for this version, or not `wanted`. */
+/** Each row's output in table format; undefined for rows that are not for this version, or not `wanted`. */
 export async function runTable(rows: Row[], version: string, wanted = (_row: Row) => true): Promise<(string | undefined)[]> {
   const dir = await mkdtemp(join(tmpdir(), 'kontiki-conformance-'));
-  // Managers of fields and user agents go by the program's name.
+  // Field managers and user agents derive from the binary's name.
   mkdirSync(join(dir, 'bin'));
   symlinkSync(files.get(version) as string, join(dir, 'bin', 'kubectl'));
   cpSync(join(here, 'manifests'), join(dir, 'files'), { recursive: true });
@@ -41,7 +41,7 @@ export async function runTable(rows: Row[], version: string, wanted = (_row: Row
   }
 }
 
-/** One after the other, all from one shell: to start a process takes this one, with its clusters, as long as kubectl takes to answer. */
+/** Runs the rows in order from one shell: a spawn from this large process takes as long as kubectl itself. */
 async function runRows(rows: readonly Row[], dir: string, env: NodeJS.ProcessEnv): Promise<void> {
   mkdirSync(join(dir, 'rows'));
   const steps = rows.map(({ line, command }) => {
@@ -58,7 +58,7 @@ function outcomeOf(file: string): Outcome {
   return { code: Number(read('code')), out: read('out'), err: read('err') };
 }
 
-/** Calls `work` with each item, some at a time, in order. */
+/** Calls `work` for each item in order, with limited concurrency. */
 export async function spread<T>(items: readonly T[], atOnce: number, work: (item: T) => Promise<void>): Promise<void> {
   const waiting = items.values();
   const take = async () => {

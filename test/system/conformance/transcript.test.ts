@@ -1,4 +1,4 @@
-/** The form of the tables: what is read from them, and what counts as the same. */
+/** The table format: parsing and matching. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { expectedOf, matches, onlyLooks, parseTable, shown, tellingVersions } from './transcript.ts';

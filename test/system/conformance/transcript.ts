@@ -1,6 +1,4 @@
-/**
- * The form of the tables: commands as people type them, each with what a terminal shows. README.md here explains it. Pure.
- */
+/** The table format: commands, each with its terminal output. See README.md in this directory. Pure. */
 
 export interface Outcome {
   code: number;
@@ -11,10 +9,10 @@ export interface Outcome {
 export interface Row {
   /** The line of the command, from 1. */
   line: number;
-  /** Comments and empty lines before the command, as they stand in the file. */
+  /** Comments and empty lines before the command, verbatim. */
   lead: string[];
   command: string;
-  /** What the versions of kubectl print; without versions: all that no other names. */
+  /** The output by kubectl version. An entry without versions covers all the others. */
   expected: Expectation[];
 }
 
@@ -23,7 +21,7 @@ export interface Expectation {
   text: string;
 }
 
-/** What varies from run to run, by its name in the tables. */
+/** Patterns for what varies between runs, by placeholder name. */
 const varying: Record<string, string> = {
   age: '(?:\\d+[smh]){1,2}',
   uid: '[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}',
@@ -33,10 +31,10 @@ const varying: Record<string, string> = {
   ip: '10\\.4[23]\\.\\d+\\.\\d+',
   number: '\\d+',
 };
-/** Alone in a line it stands for any number of lines, within one for any text. */
+/** Matches any number of lines when alone on a line, and any text within a line. */
 const anything = '…';
 
-/** Throws with the line when the text is not of this form. */
+/** Throws with the line on a syntax error. */
 export function parseTable(text: string): Row[] {
   const rows: Row[] = [];
   let lead: string[] = [];
@@ -60,7 +58,7 @@ export function parseTable(text: string): Row[] {
   return rows;
 }
 
-/** An outcome in the form of the tables; empty when nothing was printed and all went well. */
+/** An outcome in table format; empty for a success without output. */
 export function shown({ code, out, err }: Outcome): string {
   const marked = (text: string, mark: string) => {
     const lines = text === '' ? [] : text.split('\n');
@@ -69,15 +67,15 @@ export function shown({ code, out, err }: Outcome): string {
   return `${marked(out.trimEnd(), '  ')}${marked(err.trimEnd(), '! ')}${code === 0 ? '' : `= ${code}\n`}`;
 }
 
-/** What a version shall print; undefined when the row is not for it. */
+/** A version's expected output; undefined if the row is not for it. */
 export function expectedOf({ expected }: Row, version: string): string | undefined {
   return (expected.find(({ versions }) => versions.includes(version)) ?? expected.find(({ versions }) => versions.length === 0))
     ?.text;
 }
 
 /**
- * The versions to compare, oldest first: the first, the last, and the latest of each further group for which all rows expect the same. What a
- * version prints differently from others is so always looked at.
+ * The versions to test, oldest first: the first, the last, and the latest of each other group with identical expectations. So
+ * every version-specific output is covered.
  */
 export function tellingVersions(rows: readonly Row[], versions: readonly string[]): string[] {
   const ends = new Set([versions[0], versions.at(-1)]);
@@ -95,7 +93,7 @@ export function onlyLooks({ command, expected }: Row): boolean {
   return looking.test(command) && expected.length === 1;
 }
 
-/** Columns may be wider or narrower: their width goes by the longest value, which may vary. */
+/** Ignores column widths, which depend on the longest value and may vary. */
 export function matches(expected: string, text: string): boolean {
   const pattern = expected.replace(/^ *…\n|…|<([a-z]+)>| {2,}|[^\w\s]/gm, (part, name: string | undefined, at: number) => {
     if (part === anything) return '.*';

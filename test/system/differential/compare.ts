@@ -1,4 +1,4 @@
-/** Compares two answers to the same request. Pure. */
+/** Compares two responses to the same request. Pure. */
 import { isObject } from '../../../src/lib/json.ts';
 import { pathsOf } from '../../../src/machinery/patches/apply/field-set.ts';
 import type { Answer, Json } from './servers.ts';
@@ -58,14 +58,15 @@ const withoutIndexes = (text: string) => neutralText(text).replace(/\[\d+\]/g, '
 
 function reasonsOf({ body }: Answer): string[] {
   const causes: Json[] = body.details?.causes ?? [{ message: body.message }];
-  // This one only follows from the others.
+  // This cause only follows from the others.
   const own = causes.filter(({ message }) => !String(message).includes('some validation rules were not checked'));
   return own.map(({ field, message }) => withoutIndexes(field ? `${field}: ${message}` : String(message)).slice(0, 400));
 }
 
 /**
- * One line for each difference, from Kontiki's point of view. Two refusals agree if their code and reason do, and their conflicts. The fields
- * and messages of validation errors are not compared: test/unit/api/kinds and test/unit/api/bad-input do that for chosen cases.
+ * One line for each difference, from Kontiki's point of view. Two rejections agree if their code, reason and conflicts do. The
+ * fields and messages of validation errors are not compared: test/unit/api/kinds and test/unit/api/bad-input do that for chosen
+ * cases.
  */
 export function differences(ours: Answer, theirs: Answer): string[] {
   if (ours.code !== theirs.code || (ours.code >= 300 && ours.body.reason !== theirs.body.reason)) {

@@ -13,14 +13,14 @@ export interface Finding {
   line: string;
   /** The requests of the story to Kubernetes. */
   story: Request[];
-  /** The answers of Kontiki and of Kubernetes to the last request. */
+  /** The responses of Kontiki and Kubernetes to the last request. */
   answers: [Answer, Answer];
 }
 
 type Condition = (finding: Finding) => boolean;
 type Entry = [why: string, pattern: RegExp, onlyIf?: Condition];
 
-/** Every value that a request sends, with the names of the fields that lead to it. */
+/** Every value that a request sends, with its field path. */
 function* valuesOf({ body, type }: Request): Iterable<[names: string[], value: Json]> {
   function* walk(value: Json, names: string[]): Iterable<[string[], Json]> {
     if (names.at(-1) === 'managedFields') return;
@@ -86,7 +86,7 @@ function reordersRepeatedFinalizers(finding: Finding): boolean {
   );
 }
 
-/** The objects stay comparable after these, so the story goes on. */
+/** The objects stay comparable after these, so the story continues. */
 const harmless: Entry[] = [
   ['version skew: externalIPs are deprecated', /^Service .*extra warning .*spec.externalIPs is deprecated/],
   ['version skew: CSIDrivers have a generation', /^CSIDriver .*object .metadata.generation/],

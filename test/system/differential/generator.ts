@@ -105,7 +105,7 @@ export class ChangeGenerator {
     return { ...this.#components[name], ...(schema.enum && { enum: schema.enum }), title: name.split('.').at(-1) };
   }
 
-  /** All values below `value`, and the places where one could be added. */
+  /** All values below `value`, and the positions where one could be added. */
   *#places(value: Json, unresolved: Json, path: Path): Iterable<Place> {
     const { properties, items, additionalProperties: member } = this.#resolved(unresolved);
     const below: [string | number, Json][] = [];

@@ -17,7 +17,7 @@ const servers = await Promise.all([startKontiki(), startKubernetes()]);
 try {
   const onKind = (findings: Finding[]) => {
     for (const line of new Set(findings.filter((each) => !isExplained(each)).map(({ line }) => line))) console.log(line);
-    // One line of JSON for each, with the requests that led to it and both answers.
+    // One JSON line per finding, with the requests that led to it and both responses.
     if (values.findings) appendFileSync(values.findings, findings.map((each) => `${JSON.stringify(each)}\n`).join(''));
   };
   const options = { onKind, seed: Number(values.seed), stories: Number(values.stories), only: new RegExp(values.kinds) };

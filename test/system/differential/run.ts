@@ -1,6 +1,6 @@
 /**
- * Sends the same generated writes to both servers. A story creates an object and changes it a few times, until the answers differ. Objects
- * that both servers accept are the start of later stories, so they grow.
+ * Sends the same generated writes to both servers. A story creates an object and changes it a few times, until the responses
+ * differ. Objects that both servers accept seed later stories, so they grow.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -179,7 +179,7 @@ class Stories {
     return Promise.all([this.#servers[0].ask(requestFor(0)), this.#servers[1].ask(requestFor(1))]);
   }
 
-  /** Undefined when the answers differ so that the story cannot go on. */
+  /** Undefined if the responses differ so much that the story cannot continue. */
   async #compare(verb: string, requestFor: (side: number) => Request): Promise<Pair<Answer> | undefined> {
     const { isCustom, apiVersion, kind, dryRun } = this.#subject;
     const plain = requestFor(1);
@@ -213,7 +213,7 @@ function withOwnNames(change: Change, object: Json): Change {
   return own ? JSON.parse(JSON.stringify(change).replace(pattern, own)) : change;
 }
 
-/** A name beside the stored example's. The names of some kinds follow from their spec. */
+/** A name other than the stored example's. Some kinds derive their name from their spec. */
 function otherName(object: Json): Json {
   const text = JSON.stringify(object);
   if (object.kind === 'APIService') return renamed(JSON.parse(text.replaceAll('g.example', 'h.example')), 'v1.h.example.com');
@@ -230,7 +230,7 @@ function withoutControllers(answer: Answer): Answer {
   return { ...answer, body: { ...body, metadata: { ...body.metadata, managedFields } } };
 }
 
-/** Tells `stories` stories for each kind whose name matches `only`. Each has up to five requests. */
+/** Runs `stories` stories for each kind whose name matches `only`. Each has up to five requests. */
 export async function compareServers(servers: Pair<Server>, { seed, stories, only = /./, onKind }: Options): Promise<Result> {
   const result: Result = { codes: {}, findings: [], skipped: [] };
   const subjects = [...customSubjects];

@@ -44,7 +44,7 @@ const noAnswer = 599;
 const serviceCidr = '10.43.0.0/16';
 const startTimeoutMs = 5 * 60_000;
 
-/** Off in 1.34, and on in the release that Kontiki follows. */
+/** Off in 1.34, and on in the release that Kontiki targets. */
 const laterFeatures =
   `ClusterTrustBundle ClusterTrustBundleProjection ContainerRestartRules DeploymentReplicaSetTerminatingReplicas
   DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices EnvFiles HostnameOverride

@@ -1,4 +1,4 @@
-/** The kinds that are compared, and the object from which the changes of each begin. */
+/** The kinds that are compared, and the initial object of each. */
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { groupOf } from '../../../src/machinery/kind.ts';
 import { examples } from '../../unit/api/kinds/examples.ts';
@@ -11,7 +11,7 @@ export interface Subject {
   namespaced: boolean;
   hasStatus: boolean;
   isCustom: boolean;
-  /** Its objects would affect other requests, or its names are not free. So only the example is stored, and changes are dry runs. */
+  /** Its objects would affect other requests, or its names are constrained. So only the example is stored, and changes are dry runs. */
   dryRun: boolean;
   example: Json;
 }

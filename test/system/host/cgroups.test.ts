@@ -17,7 +17,7 @@ const root = `kontiki-test-${process.pid}/peer-1`;
 const hierarchies = parseHierarchies(await readFile('/proc/self/mountinfo', 'utf8'));
 const limits = { cpuShares: 512, cpuQuotaMicros: 50_000, memoryLimitBytes: 64 * 1024 * 1024, pidsLimit: 100 };
 
-/** The folder of one controller below which the tree hangs. */
+/** The directory of one controller under which the tree is rooted. */
 function dir(controller: string): string {
   return `${hierarchyOf(controller).mountpoint}/${root}`;
 }
@@ -29,7 +29,7 @@ function hierarchyOf(controller: string): Hierarchy {
 
 const read = async (controller: string, path: string) => (await readFile(`${dir(controller)}/${path}`, 'utf8')).trim();
 
-/** Chooses by version, as the files differ. */
+/** Picks the file name for the cgroup version. */
 const file = (v1: string, v2: string) => (hierarchies.version === 1 ? v1 : v2);
 
 let cgroups: Cgroups;

@@ -31,13 +31,13 @@ async function failure(promise: Promise<unknown>): Promise<AgentError> {
   throw new Error('expected a failure');
 }
 
-/** True once no process has this id, or it is a zombie of somebody else. */
+/** True once the process is gone, or is another parent's zombie. */
 async function ended(pid: number): Promise<boolean> {
   const state = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
   return state === undefined || /\) Z /.test(state);
 }
 
-/** Waits for a fact about the outside world that has no event of its own. */
+/** Polls for an external condition that has no event. */
 async function until(fact: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + 120_000;
   while (!(await fact())) {
@@ -85,7 +85,7 @@ test('a time-out ends the whole process group, also one that ignores SIGTERM', a
   try {
     const script = `trap '' TERM; sleep 1000 & echo $! > ${dir}/pid; wait; sleep 1000`;
     let pid = 0;
-    // On a busy machine the command may not even have begun by then.
+    // On a busy host the command may not even have started by then.
     for (let timeoutMs = 300; pid === 0; timeoutMs *= 2) {
       const error = await failure(executor.run('sh', ['-c', script], { timeoutMs }));
       assert.is(error.code, 'CommandFailed');
@@ -213,7 +213,7 @@ test('when the executor process dies, its commands fail typed and are gone, and 
     const dir = await mkdtemp(join(tmpdir(), 'kontiki-executor-'));
     const running = failure(own.run('sh', ['-c', `echo $$ > ${dir}/pid; exec sleep 1000`]));
     await until(async () => (await readFile(`${dir}/pid`, 'utf8').catch(() => '')) !== '');
-    // Answered after the message that the first command has begun, without which nobody knows its process.
+    // This reply comes after the first command's start message, which carries its pid.
     await own.run('true', []);
     process.kill(own.pid as number, 'SIGKILL');
     assert.is((await running).code, 'ExecutorLost');
@@ -234,7 +234,7 @@ test('an executor that no longer answers is told of with what it ran, and replac
   try {
     await watched.run('true', []);
     const underWay = failure(watched.run('sleep', ['1000']));
-    // Only when this one has ended has the other begun.
+    // Once this command has finished, the other one has started.
     await watched.run('true', []);
     const { pid } = watched;
     process.kill(pid!, 'SIGSTOP');

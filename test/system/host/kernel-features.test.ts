@@ -1,4 +1,4 @@
-/** The test of the kernel's features. A wrapper around the real nft refuses what an older or smaller kernel would. */
+/** The kernel feature check. A wrapper around the real nft rejects what an older or smaller kernel would. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

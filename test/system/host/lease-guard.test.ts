@@ -1,4 +1,4 @@
-/** What stops pods that must not run twice when no agent is there to do it. */
+/** The lease guard fences at-most-once pods when no agent is running. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -28,7 +28,7 @@ test.after.each(async () => {
     try {
       if (pid) process.kill(pid, 'SIGKILL');
     } catch {
-      // It has ended, as it should.
+      // It has exited, as expected.
     }
   }
   server?.close();
@@ -37,7 +37,7 @@ test.after.each(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** Answers as the peer thread does, as long as `remainingMs` gives a number. */
+/** Responds as the peer thread does, as long as `remainingMs` returns a number. */
 async function serveLease(remainingMs: () => number): Promise<{ asked: () => Promise<void>; connections: () => number }> {
   let connections = 0;
   server = createServer({ keepAliveTimeout: 0 }, (_, response) => {
@@ -49,7 +49,7 @@ async function serveLease(remainingMs: () => number): Promise<{ asked: () => Pro
   return { asked: async () => void (await once(server as Server, 'request')), connections: () => connections };
 }
 
-/** A process in a folder that looks like a pod's cgroup with one container. */
+/** A process in a directory that mimics a pod's cgroup with one container. */
 function podProcess(name: string): { child: ChildProcess; cgroup: string } {
   const child = spawn('sleep', ['1000']);
   processes.push(child);
@@ -81,7 +81,7 @@ async function guardOf(aloneFile?: string): Promise<LeaseGuard> {
 const ended = ({ exitCode, signalCode }: ChildProcess) => exitCode !== null || signalCode !== null;
 
 test('a pod that must not run twice is stopped with the lease, others go on', async () => {
-  // As long as this process may be held up; the guard asks each second.
+  // Covers stalls of this process; the guard polls every second.
   const lease = await serveLease(() => 3_000);
   const [guarded, free, released] = ['guarded', 'free', 'released'].map(podProcess);
   const guard = await guardOf();
@@ -142,7 +142,7 @@ test('a daemon that is back is no longer expected to be silent', async () => {
   guard.guard('pod', pod.cgroup);
   await lease.asked();
   server?.close();
-  // The guard finds nobody meanwhile. In pieces, since a machine that stands still gives it no time either.
+  // The guard gets no response meanwhile. Waits in small steps, since a stalled host gives the guard no time either.
   for (let piece = 0; piece < 15; piece++) await delay(systemClock, 100);
   assert.not.ok(ended(pod.child));
   const again = await serveLease(() => 300);
@@ -157,7 +157,7 @@ test('a daemon that is back is no longer expected to be silent', async () => {
 });
 
 test('a machine that stands still before the first answer keeps its pods no longer than a lease lasts', async () => {
-  // As a frozen daemon: it takes the question, and never answers.
+  // Like a frozen daemon: accepts the request and never responds.
   server = createServer(() => undefined);
   server.listen(join(dir, 'lease.sock'));
   await once(server, 'listening');
@@ -170,7 +170,7 @@ test('a machine that stands still before the first answer keeps its pods no long
   await exited;
   server.closeAllConnections();
   assert.is(pod.child.signalCode, 'SIGKILL');
-  // It asks once a second.
+  // It polls once a second.
   assert.ok(asked <= 6, `stopped after ${asked} questions`);
 });
 

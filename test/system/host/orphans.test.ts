@@ -1,4 +1,4 @@
-/** What an executor left behind: commands end, monitors live on, and the successor takes its place. */
+/** Cleanup after a dead executor: commands are killed, monitors survive, and the successor takes over. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
@@ -36,7 +36,7 @@ test('commands of the one before are ended; monitors, and all of a session that 
     assert.equal(await argumentsOf(command.pid!), []);
   } finally {
     for (const child of started) child.kill('SIGKILL');
-    // What the spared shell runs, if the test has failed: the cgroup could not be removed, which would hide why.
+    // Kills the spared shell's children. After a test failure they would block the cgroup's removal, which would hide the cause.
     await endProcesses(() => cgroups.monitors());
     await cgroups.removeAll();
     rmSync(dir, { recursive: true });

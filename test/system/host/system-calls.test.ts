@@ -1,4 +1,4 @@
-/** What the executor process does itself, in place of a command. */
+/** System calls that the executor makes itself instead of running a command. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -35,7 +35,7 @@ const namespacesOfCommands = () =>
     ['net', 'ipc', 'uts'].map((kind) => `/proc/self/ns/${kind}`),
   );
 
-/** Why it failed; empty if it did not. */
+/** The error message; empty on success. */
 const refusal = (done: Promise<void>) =>
   done.then(
     () => '',
@@ -168,7 +168,7 @@ test('what waits at a named pipe goes on, whoever comes first, and others are se
     if (writerFirst) write();
     const taken = executor.run('+take', ['30', pipe]);
     if (!writerFirst) {
-      // Answered while the pipe, which is open by then, still waits.
+      // Served while the pipe, which is open by then, is still blocked.
       await executor.run('true', []);
       write();
     }
@@ -183,7 +183,7 @@ test('who waits to read from a named pipe is given something; where nobody does,
   const refused = await executor.run('+give', [pipe]);
   assert.match(refused.stderr, 'No such device or address');
   assert.ok(existsSync(pipe));
-  // Open before the command begins, as a created container's is.
+  // Opened before the command starts, as in a created container.
   const reader = spawn('sh', ['-c', 'exec 4<>"$1"; echo open; head -c 1 <&4', 'sh', pipe], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });

@@ -1,4 +1,4 @@
-/** Archives as people and their programs make them: compressed in every way, for several processors, named in part. */
+/** Real-world image archives: all compressions, multiple architectures, partial names. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ import { type BuiltImage, dockerArchive, entry, image, layer, ociFiles, pack, sh
 const never = new AbortController().signal;
 const built = image([layer(entry('app', 'a'))]);
 const other = image([layer(entry('app', 'b'))]);
-/** What zstd's readers pass over: four bytes of somebody's own. */
+/** A zstd skippable frame with four bytes of user data. */
 const skippable = Buffer.from([0x5a, 0x2a, 0x4d, 0x18, 4, 0, 0, 0, 1, 2, 3, 4]);
 let executor: Executor;
 let dir: string;
@@ -44,7 +44,7 @@ const refusal = async (name?: string) => {
 
 type Entry = { mediaType: string; digest: string; size: number; platform?: object; annotations?: Record<string, string> };
 
-/** An OCI archive whose index is made of the entries that `list` gives for images and further indexes. */
+/** An OCI archive whose index has the entries that `list` returns, for images and nested indexes. */
 function ociArchive(list: (add: { image(built: BuiltImage): Entry; index(entries: Entry[]): Entry }) => Entry[]): void {
   const files: Record<string, Uint8Array | string> = {};
   const index = (manifests: Entry[]) => Buffer.from(JSON.stringify({ schemaVersion: 2, manifests }));
@@ -106,7 +106,7 @@ test('a layer in a folder whose name is cut after its slash, and an error that n
 });
 
 test('an image for another processor is told of, with those that there are', async () => {
-  // One that no emulator takes, wherever this runs.
+  // An architecture that no emulator supports, wherever this runs.
   const foreign = image([layer(entry('app', 'a'))], {}, { architecture: 'wasm', variant: 'v8' });
   dockerArchive(archive(), [{ image: foreign, tags: ['app:1'] }]);
   assert.match(await refusal(), /no match for platform linux\/amd64; available: linux\/wasm\/v8$/);

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Serves `<folder>/registry` at `host`; answers when this resolves. `more` replaces sections of its configuration. */
+/** Serves `<dir>/registry` at `host`, and resolves once it responds. `more` replaces sections of its configuration. */
 export async function startRegistry(dir: string, more: object = {}): Promise<{ registry: ChildProcess; host: string }> {
   const config = {
     version: 0.1,

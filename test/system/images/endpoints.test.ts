@@ -1,4 +1,4 @@
-/** Mirrors of registries: their order, what makes the next one be asked, and whose credentials they get. */
+/** Registry mirrors: their order, when the next one is tried, and whose credentials they get. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,13 +37,13 @@ test.after.each(async () => {
   await forget();
 });
 
-/** Removes what was pulled; half a download may still be on its way out. */
+/** Removes what was pulled; a partial download may still be being cleaned up. */
 async function forget(): Promise<void> {
   if (existsSync(join(dir, 'images/tmp'))) await emptied(join(dir, 'images/tmp'));
   execFileSync('rm', ['-rf', dir]);
 }
 
-/** Pulls team/app:1 of `origin`; the mirrors by default are those of every registry. */
+/** Pulls team/app:1 from `origin`. By default the mirrors apply to every registry. */
 async function pull(credentials: Record<string, PullCredentials> = {}, registry = '*') {
   const insecureRegistries = [origin.host];
   const registryMirrors = { [registry]: [`http://${first.host}`, `http://${second.host}`] };

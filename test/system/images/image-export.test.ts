@@ -1,4 +1,4 @@
-/** Images given out again as OCI archives: the same image to whoever reads them. */
+/** Images exported as OCI archives stay the same image for every reader. */
 import { execFileSync } from 'node:child_process';
 import { createWriteStream, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -56,7 +56,7 @@ async function importImage(built: BuiltImage, tags: string[], into = store): Pro
   await into.importArchive(dockerArchive(join(dir, 'in.tar'), [{ image: built, tags }]), never);
 }
 
-/** Writes the archive; checks that it is as long as was said. */
+/** Writes the archive and checks that it has the announced length. */
 async function exportTo(name: string, reference: string): Promise<string> {
   const file = join(dir, name);
   await store.exportArchive(reference, never, async ({ sizeBytes, content }) => {
@@ -104,7 +104,7 @@ const odd = Buffer.concat([
     entry('big', noise(700_000)),
     entry('a\u00e9', 'latin1'),
   ),
-  // What follows the end mark counts too.
+  // Data after the end marker counts too.
   Buffer.from(noise(300_000)),
 ]);
 
@@ -122,7 +122,7 @@ function gnuLayer(): Buffer {
 }
 
 const run = { Cmd: ['/bin/sh'], Env: ['A=b'], Labels: { 'kept-though-unused': 'é' } };
-/** An image with a single layer, where that is enough: each is unpacked by a process of its own. */
+/** A single-layer image, where that is enough: each layer costs one unpacking process. */
 const single = image([odd], run);
 const built = image([layer(entry('base', 'b')), odd, gnuLayer(), layer(entry('base', 'b'))], run);
 
@@ -203,7 +203,7 @@ test('an image that is being exported is not removed', async () => {
       (error) => assert.match(error.message, 'in use by a pull, export or container start'),
     );
     for await (const _ of content) {
-      // To the end.
+      // Drains the stream.
     }
   });
   await store.remove('demo/odd:1');

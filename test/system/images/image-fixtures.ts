@@ -1,4 +1,4 @@
-/** Builds small images by hand, as archives in Docker's and OCI's form, and hostile layers. For tests only. */
+/** Builds small images by hand, as Docker and OCI archives, and malicious layers. For tests only. */
 
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -10,7 +10,6 @@ import { encodeHeader, paddingBytes, type TarHeader } from '../../../src/agent/i
 
 export const sha256 = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
 
-/** One entry of a layer made by hand. */
 export function entry(path: string, content = '', change: Partial<TarHeader> = {}): Buffer {
   const body = Buffer.from(content);
   const header: TarHeader = {
@@ -131,7 +130,7 @@ export function readJson(file: string): unknown {
   return JSON.parse(readFileSync(file, 'utf8'));
 }
 
-/** Resolves when the folder is empty: work that was given up tidies up behind who gave it up. */
+/** Resolves when the directory is empty: aborted work cleans up asynchronously. */
 export async function emptied(dir: string): Promise<void> {
   const deadlineMs = performance.now() + 240_000;
   for (let left = readdirSync(dir); left.length > 0; left = readdirSync(dir)) {

@@ -1,4 +1,4 @@
-/** Which images stay: users, pins, pruning; and a disk that is really full. */
+/** Image retention: users, pins, pruning, and a disk that is really full. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -54,7 +54,7 @@ async function add(built: ReturnType<typeof image>, ...tags: string[]): Promise<
   }
 }
 
-/** What `find` would give for each tag, in the order of adding. */
+/** What `find` would return for each tag, in insertion order. */
 const tags = async () => (await store.list()).flatMap(({ references }) => references).map((name) => name.split('/').at(-1));
 
 async function fails(code: AgentErrorCode, promise: Promise<unknown>): Promise<string> {

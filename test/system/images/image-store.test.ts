@@ -107,7 +107,7 @@ test('a root is of the image it is asked for, and of a removal that was cut shor
   await store.mountRoot('c1', one!);
   const root = await store.mountRoot('c1', two!);
   assert.is(inRoot(root, 'cat /second'), 'x');
-  // As when the executor died while the folder was deleted.
+  // As if the executor had died while deleting the directory.
   const doomed = join(dir, 'images/tmp/container-c1');
   mkdirSync(join(doomed, 'upper'), { recursive: true });
   await store.removeRoot('c1');

@@ -45,14 +45,14 @@ test.before.each(async () => {
   store = new LayerStore({ dir: join(dir, 'store'), executor });
   await store.open(new Map());
 });
-// Names that are not UTF-8 are beyond rmSync.
+// rmSync cannot delete names that are not UTF-8.
 test.after.each(() => {
   execFileSync('rm', ['-rf', dir]);
 });
 
 const never = new AbortController().signal;
 
-/** Unpacks and gives the folder. `packed` is what lies on disk, if not the plain tar. */
+/** Unpacks and returns the directory. `packed` is the file on disk, if not the plain tar. */
 async function unpack(content: Buffer, packed = content): Promise<string> {
   const diffId = `sha256:${sha256(content)}`;
   const file = join(dir, 'packed');

@@ -23,9 +23,9 @@ import { hurriedClock, TestRegistry } from './test-registry.ts';
 const never = new AbortController().signal;
 const shared = layer(entry('base', 'b'.repeat(10_000)));
 const built = image([layer(entry('app', 'a'))]);
-/** An image for tests to which it matters that each layer is unpacked by a process of its own. */
+/** For tests that depend on each layer being unpacked by its own process. */
 const layered = image([shared, layer(entry('app', 'a'))]);
-/** Pauses between tries, in milliseconds. */
+/** Pauses between attempts, in milliseconds. */
 const pauses: number[] = [];
 const clock: Clock = {
   ...hurriedClock,
@@ -109,7 +109,7 @@ test('a name that means the same still costs one HEAD, which no registry counts;
   const newer = image([layer(entry('app', 'newer'))]);
   registry.add('1', newer);
   assert.is((await pull(':1')).id, newer.id);
-  // Some registries know no HEAD, or tell no digest.
+  // Some registries do not support HEAD, or return no digest.
   registry.before = ({ method }, response) => {
     if (method === 'HEAD') response.writeHead(405).end();
     return method === 'HEAD';
@@ -151,7 +151,7 @@ test('while a pull is under way, what has come can be asked for', async () => {
   const name = `${registry.host}/team/app:1`;
   registry.before = ({ url = '' }, response) => {
     const content = registry.blobs.get(url.slice(url.lastIndexOf('/') + 1));
-    if (content?.[0] !== 0x1f) return false; // no packed layer
+    if (content?.[0] !== 0x1f) return false; // Not a compressed layer.
     response.writeHead(200).write(content.subarray(0, 1));
     const timer = setInterval(() => {
       if (store.receivedBytes(name) === 0) return;
@@ -228,7 +228,7 @@ test('a registry that cannot be reached is told of at once, whatever credentials
   await pull(':1');
   await registry.stop();
   const credentials = ['a', 'b'].map((username) => ({ username, password: 'p' }));
-  // The first may meet the end of a connection that was kept, which says nothing of the registry.
+  // The first pull may hit a closed keep-alive connection, which proves nothing about the registry.
   for (const tag of [':1', ':2']) {
     pauses.length = 0;
     const message = await fails('ImagePull', pull(tag, ...credentials));

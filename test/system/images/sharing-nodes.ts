@@ -1,4 +1,4 @@
-/** Several image stores as those of machines of one cluster, without daemons between them. */
+/** Several image stores that act as the nodes of one cluster, without daemons. */
 import { mkdirSync, mkdtempSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -20,9 +20,9 @@ export interface TestNode extends ImagePeer {
   dir: string;
   /** The others have no link to it, as to a worker of a large cluster. */
   isFar: boolean;
-  /** Called with each byte stream to another machine, before it begins. Returns whether that is refused. */
+  /** Called before each stream to another node. Returns whether to reject it. */
   refuses: (to: string) => boolean;
-  /** Cuts a stream from this machine after so many bytes. */
+  /** Cuts a stream from this node after this many bytes. */
   cutAfter: number;
   close(): Promise<void>;
 }
@@ -37,9 +37,9 @@ export interface NodeOptions {
 export class SharingNodes {
   readonly all: TestNode[] = [];
   readonly dir = mkdtempSync(join(tmpdir(), 'kontiki-sharing-'));
-  /** What the cluster has kept of tags. */
+  /** The tags that the cluster has cached. */
   readonly tags = new Map<string, string>();
-  /** The machines whose Nodes list the images. */
+  /** The nodes whose Node objects list the images. */
   listing: string[] = [];
   readonly #executor: Executor;
 

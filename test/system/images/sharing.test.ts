@@ -1,4 +1,4 @@
-/** Machines take images from each other: what they ask the registry for, whom they believe, and who gets what. */
+/** Peer-to-peer image sharing: what nodes request from the registry, whom they trust, and who gets what. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ import { SharingNodes, type TestNode } from './sharing-nodes.ts';
 import { TestRegistry } from './test-registry.ts';
 
 const never = new AbortController().signal;
-/** Larger than one piece of a stream, and not compressible. */
+/** Larger than one stream chunk, and incompressible. */
 const large = randomBytes(3_000_000).toString('latin1');
 const built = image([layer(entry('base', 'b'.repeat(10_000))), layer(entry('large', large))]);
 const newer = image([layer(entry('base', 'newer'))]);
@@ -39,7 +39,7 @@ const fails = (promise: Promise<unknown>) =>
     () => 'it has not failed',
     (error: Error) => error.message,
   );
-/** The registry only says this from now on. */
+/** From now on the registry responds only with this status. */
 const answersOnly = (status: number) => {
   registry.before = (_request, response) => {
     response.writeHead(status, { 'retry-after': '60' }).end();
@@ -72,7 +72,7 @@ test('the second machine asks the registry only what the tag means', async () =>
   assert.equal(registry.requests, ['HEAD /v2/team/app/manifests/1']);
   assert.equal(pulled.origin, { machines: ['one'], fromRegistry: false });
   assert.equal([pulled.id, pulled.digests], [built.id, (await one.store.find(nameOf()))?.digests]);
-  // The tag has moved: what the others have under it will not do, except for their layers.
+  // The tag has moved: the other nodes' image is stale, but its layers can be reused.
   registry.add('1', newer);
   assert.is((await pull(two)).id, newer.id);
   assert.is((await pull(one)).id, newer.id);

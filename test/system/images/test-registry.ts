@@ -1,17 +1,17 @@
-/** A registry in the test's own process, and a clock that does not wait for it. */
+/** An in-process registry, and a clock that skips retry delays. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { type BuiltImage, ociFiles, sha256 } from './image-fixtures.ts';
 
-/** A registry in the test: serves the parts of OCI layouts; `before` may answer a request itself by returning true. */
+/** Serves the parts of OCI layouts. `before` may handle a request itself by returning true. */
 export class TestRegistry {
   readonly blobs = new Map<string, Buffer>();
   readonly tags = new Map<string, { bytes: Buffer; type: string }>();
-  /** Addresses that were asked for; `HEAD …` when only the header was wanted. */
+  /** The requested paths; `HEAD …` for HEAD requests. */
   readonly requests: string[] = [];
-  /** Kept when it stops. */
+  /** Stays set after it stops. */
   host = '';
   before: (request: IncomingMessage, response: ServerResponse) => boolean = () => false;
   readonly #server: Server;
@@ -30,7 +30,7 @@ export class TestRegistry {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  /** Gives the manifest's digest. */
+  /** Returns the manifest's digest. */
   add(tag: string, built: BuiltImage, packLayer = (content: Buffer) => gzipSync(content) as Buffer): string {
     const { files, manifestDigest } = ociFiles(built, tag, packLayer);
     for (const [name, content] of Object.entries(files)) {
@@ -59,7 +59,7 @@ export class TestRegistry {
   }
 }
 
-/** Pauses between tries are over at once; stalls never happen. */
+/** Retry delays elapse at once; stall timeouts never fire. */
 export const hurriedClock: Clock = {
   ...systemClock,
   setTimer: (delayMs, callback) => systemClock.setTimer(delayMs < 10_000 ? 0 : delayMs, callback),

@@ -1,4 +1,4 @@
-/** Hosts at a switch, with real sshd, sudo, doas and runit: see host.sh. /run/kontiki stands for the downloaded single binary. */
+/** Hosts on a switch, with real sshd, sudo, doas and runit: see host.sh. /run/kontiki stands for the downloaded single binary. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import { execute, type Outcome } from '../../support/lab.ts';
 import { Switch } from '../../support/switch.ts';
 
-/** That of all users. */
+/** The password of all users. */
 export const password = "it's $ecret";
 const commandMs = 300_000;
 const environment = ['HOME=/run/home/root', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'];
@@ -41,14 +41,14 @@ export class Host {
     return execute('nsenter', this.entering(`exec </dev/null\n${script}`), { timeoutMs: commandMs });
   }
 
-  /** Its output. Throws if the script fails. */
+  /** Returns the output. Throws if the script fails. */
   async run(script: string): Promise<string> {
     const { code, stdout, stderr } = await this.attempt(script);
     if (code !== 0) throw new Error(`${script}\nended with ${code}: ${stdout}${stderr}`);
     return stdout;
   }
 
-  /** Its error output. Throws if the script succeeds. */
+  /** Returns the error output. Throws if the script succeeds. */
   async refusal(script: string): Promise<string> {
     const { code, stdout, stderr } = await this.attempt(script);
     if (code === 0) throw new Error(`${script}\nsucceeded: ${stdout}`);
@@ -68,7 +68,7 @@ export class Host {
 }
 
 export class Hosts {
-  /** It is not in /tmp, which may be in memory: overlays need a real disk. */
+  /** Not in /tmp, which may be in memory: overlays need a real disk. */
   readonly directory = mkdtempSync('/var/tmp/ktk-hosts-');
   readonly #name = basename(this.directory);
   readonly #switch = new Switch(this.#name);
@@ -111,7 +111,7 @@ export class Hosts {
 
   async close(): Promise<void> {
     for (const { outside, init } of this.#started) {
-      // All other processes of the host end with the first.
+      // Killing PID 1 ends all other processes of the host.
       process.kill(init, 'SIGKILL');
       await once(outside, 'exit');
     }

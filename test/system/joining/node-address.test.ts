@@ -1,4 +1,4 @@
-/** The address, CIDRs and name that a node takes by itself. */
+/** The address, CIDRs and name that a node chooses by itself. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Host, Hosts } from './hosts.ts';

@@ -1,6 +1,6 @@
 /**
- * A machine whose kernel is a program: user-mode Linux, with Debian and its systemd, without a network to anywhere. It reads the file system
- * of the machine around it. scripts/test-kernel.sh brings both.
+ * A user-mode Linux VM with Debian and systemd, without an external network. It reads the host's file system.
+ * scripts/test-kernel.sh installs both.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { realpathSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,11 +9,11 @@ import { createInterface } from 'node:readline';
 
 export interface Place {
   kernel: string;
-  /** Stays as it was. */
+  /** Not modified. */
   disk: string;
 }
 
-/** Runs the files of tests, gives each line of the console to `onLine`, and ends with the machine. */
+/** Runs the test files, passes each console line to `onLine`, and resolves when the VM exits. */
 export async function runInNode(
   { kernel, disk }: Place,
   files: string[],
@@ -29,7 +29,7 @@ export async function runInNode(
     ...['root=/dev/ubda', 'rw', 'selinux=0', 'systemd.show_status=0', 'systemd.mask=getty.target'],
     ...[`systemd.setenv=CHECKOUT=${process.cwd()}`, `systemd.setenv=TESTS=${dir}`],
   ];
-  // Its memory is a file there.
+  // The VM's memory is a file in TMPDIR.
   const env = { PATH: process.env.PATH, HOME: dir, TMPDIR: '/dev/shm' };
   const node = spawn(kernel, words, { stdio: ['ignore', 'pipe', 'inherit'], env, signal });
   createInterface({ input: node.stdout }).on('line', onLine);

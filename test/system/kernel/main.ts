@@ -1,4 +1,4 @@
-/** Runs the tests of `npm run test:long -- kernel`, after scripts/test-kernel.sh has brought everything. */
+/** Runs the tests of `npm run test:long -- kernel`, after scripts/test-kernel.sh has installed the prerequisites. */
 import { globSync } from 'node:fs';
 import { countChecks } from '../../support/emulated-checks.ts';
 import { runInNode } from './machine.ts';

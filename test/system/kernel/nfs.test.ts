@@ -1,4 +1,4 @@
-/** Volumes of a real file server, which runs beside the pods. */
+/** Volumes on a real NFS server, which runs beside the pods. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { suite } from 'uvu';

@@ -1,4 +1,4 @@
-/** SCTP, which not every kernel has: through a service to pods of two machines, and only as network policies say. */
+/** SCTP, which not every kernel has: through a Service to pods on two nodes, subject to NetworkPolicies. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { suite } from 'uvu';
@@ -10,7 +10,7 @@ const sctp = 132;
 const port = 80;
 const clusterIp = '10.43.0.10';
 
-/** Node has no sockets of this kind. */
+/** Node.js has no SCTP sockets. */
 const open = `use Socket; socket(my $s, PF_INET, SOCK_STREAM, ${sctp}) or die "socket: $!";`;
 const server = `${open} bind($s, sockaddr_in(${port}, INADDR_ANY)) or die; listen($s, 9) or die; $| = 1; print "up\n";
 while (accept(my $c, $s)) { syswrite($c, $ARGV[0]); close $c }`;

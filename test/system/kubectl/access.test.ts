@@ -65,7 +65,7 @@ test('kubectl drains a node as far as budgets allow', async ({ it, home }) => {
   const allow = (disruptionsAllowed: number) =>
     client.patch(podDisruptionBudgets, 'web', 'merge', { status: { observedGeneration: 1, disruptionsAllowed } }, ofStatus);
   await allow(0);
-  // A drain would ask again and again.
+  // A drain would retry forever.
   const eviction = JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: 'a' } });
   const once = ['create', '--raw', '/api/v1/namespaces/default/pods/a/eviction', '-f', '-'];
   const refused = await home.run(newest, once, eviction);

@@ -1,4 +1,4 @@
-/** Server-side apply beside client-side apply, by stock kubectl of several ages. */
+/** Server-side apply beside client-side apply, with several versions of stock kubectl. */
 import { basename } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** Kinds that users define, as people work with them: stock kubectl of several ages. */
+/** Custom resources with several versions of stock kubectl. */
 import { basename } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

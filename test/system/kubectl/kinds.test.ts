@@ -1,4 +1,4 @@
-/** Stock kubectl with every kind: what a person does with an object must work with each, in the oldest and the newest release. */
+/** The usual kubectl operations must work on every kind, in the oldest and the newest release. */
 import { basename } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -30,9 +30,12 @@ const items = kinds.filter(isStored).map((kind) => {
 });
 const listOf = (objects: object[]) => JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects });
 const all = listOf(items);
-/** kubectl 1.27 describes addresses by a version that was never served by default. */
+/** kubectl 1.27 describes IPAddresses through an API version that was never served by default. */
 const described = (version: string) => (version.endsWith('27') ? listOf(items.filter(({ kind }) => kind !== 'IPAddress')) : all);
-/** The client patches these each time, since it replaces their lists (or selectors) as a whole or compares amounts as texts. Nothing is written. */
+/**
+ * The client patches these each time, since it replaces their lists (or selectors) as a whole or compares quantities as strings.
+ * Nothing is written.
+ */
 const patchedAgain = [
   'endpoints',
   'endpointslice',
@@ -85,7 +88,7 @@ for (const [turn, kubectl] of programs.entries()) {
     assert.is(linesOf(ok(await run('delete --wait=false -f -', all))).length, items.length);
   });
 
-  // They ask for the same document of the group, so they take turns.
+  // The versions request the same document for a group, so they split the kinds between them.
   test(`${version} explains its share of all kinds`, async ({ home }) => {
     const waiting = kinds.filter((_, index) => index % programs.length === turn).values();
     const work = async () => {
@@ -96,7 +99,7 @@ for (const [turn, kubectl] of programs.entries()) {
       }
     };
     await Promise.all(Array.from({ length: explainedAtOnce }, work));
-    // It can only be created, and is no kind of its own here.
+    // A Binding can only be created, and is not a stored kind here.
     assert.match(ok(await home.run(kubectl, ['explain', '--recursive', 'bindings'])), /KIND: +Binding\n/);
   });
 

@@ -7,7 +7,7 @@ import { listeningApi } from '../../unit/api/listening.ts';
 const resources = { requests: { cpu: '100m', memory: '64Mi' }, limits: { cpu: '200m', memory: '128Mi' } };
 const main = { name: 'main', image: 'app:1', resources };
 
-// Older ones do not know the subresource.
+// Older versions do not know the subresource.
 const kubectl = kubectls().at(-1)!;
 test('kubectl patch --subresource resize', async () => {
   const it = await listeningApi();

@@ -1,4 +1,4 @@
-/** Stock kubectl over TLS, through the whole API, to an agent that the test plays: SPDY with old ones, WebSocket with new ones. */
+/** Stock kubectl over TLS, through the whole API server, to a fake agent: SPDY for old versions, WebSocket for new ones. */
 import { basename } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

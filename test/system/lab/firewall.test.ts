@@ -39,7 +39,7 @@ test.after(async () => {
 const fetchFrom = (from: string, to: string) =>
   lab.ok(['exec', from, '--', 'busybox', 'timeout', '3', 'wget', '-qO-', `http://${to}/hosts`]);
 
-/** Waits until `listing` shows our rules, then until the pods reach each other's Service by name. */
+/** Waits until `listing` shows Kontiki's rules, then until the pods reach each other's Service by name. */
 async function recovers(what: string, listing: string[], rule: string): Promise<void> {
   const startMs = performance.now();
   await lab.eventually(what, async () => (await lab.on('1', ...listing)).includes(rule) || undefined);

@@ -1,4 +1,4 @@
-/** A database gets its volume on a second machine while it runs, loses its machine, and has every number that it was told is saved. */
+/** A running database gets a replica on a second node, loses its own node, and still has every acknowledged number. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -17,7 +17,7 @@ const kontiki = async (...args: string[]) => {
   return stdout + stderr;
 };
 const archive = join(lab.dir, 'image.tar');
-/** The last number that was on the disk, written past the volume. */
+/** The last synced number, recorded outside the volume. */
 const saved = join(lab.dir, 'saved');
 const namespace = 'default';
 
@@ -68,13 +68,13 @@ const database = {
 
 const lastSaved = () => Number(existsSync(join(saved, 'last')) && readFileSync(join(saved, 'last'), 'utf8'));
 
-/** Resolves when the database has saved more than now. */
+/** Resolves when the database has made further progress. */
 async function goesOn(): Promise<void> {
   const before = lastSaved();
   await lab.eventually('more numbers', async () => (lastSaved() > before + 3 ? true : undefined));
 }
 
-/** The machine of the pod once it runs, asked of a machine that is in contact. */
+/** The node of the running pod, as a reachable peer reports it. */
 async function nodeOfPod(peer: number, not?: string): Promise<string> {
   return lab.eventually('the database runs', async () => {
     const { spec, status, metadata } = await lab.ask((client) => client.get(pods, 'db-0', { namespace }), peer);
@@ -83,7 +83,7 @@ async function nodeOfPod(peer: number, not?: string): Promise<string> {
   });
 }
 
-/** The machines with every write, when there are two. */
+/** The nodes of the in-sync replicas, once there are two. */
 function currentCopies(peer: number): Promise<readonly string[]> {
   return lab.eventually('two complete copies', async () => {
     const claim = await lab.ask((client) => client.get(persistentVolumeClaims, 'data-db-0', { namespace }), peer);
@@ -154,7 +154,7 @@ test('a new mirrored volume is on two machines before its pod writes to it', asy
   await lab.ok(['delete', 'pod/new', 'pvc/new']);
 });
 
-/** The process with a machine's copies. */
+/** The process that serves a node's replicas. */
 const mirrorProcess = (node: string): number =>
   JSON.parse(readFileSync(join(peerOf(lab.state, node).dataDir, 'agent', 'mirror.json'), 'utf8')).pid;
 
@@ -187,7 +187,7 @@ test('a machine whose disk was wiped gets another copy', async () => {
   assert.equal(await currentCopies(contact), [writer, copy]);
 });
 
-/** A pod that runs until it is deleted, with each of these claims at /NAME. */
+/** A pod that runs until it is deleted, with each of these PVCs at /NAME. */
 const userOf = (name: string, claims: readonly string[]) => ({
   apiVersion: 'v1',
   kind: 'Pod',

@@ -12,7 +12,7 @@ const all = [1, 2, 3, 4];
 const isMounted = () => / \/run\/netns /.test(readFileSync('/proc/self/mountinfo', 'utf8'));
 const wasMounted = isMounted();
 
-// `ip netns` mounts its folder on itself at first use. Busy means that somebody else uses it by now.
+// `ip netns` bind-mounts its directory on itself at first use. Busy means that another process uses it by now.
 test.after(() => {
   if (!wasMounted && isMounted()) spawnSync('umount', ['/run/netns']);
 });
@@ -39,7 +39,7 @@ function reaches(from: LabPeerNetwork | undefined, to: LabPeerNetwork | undefine
   }
 }
 
-/** Works like `reaches`, with time for addresses to be found anew after a cut. */
+/** Like `reaches`, but allows time for address resolution after a partition. */
 async function willReach(from: LabPeerNetwork | undefined, to: LabPeerNetwork | undefined): Promise<boolean> {
   for (let tries = 0; tries < 30; tries++) if (reaches(from, to)) return true;
   return false;
@@ -73,7 +73,7 @@ test('cutPair leaves both in touch with the others', async () => {
   assert.ok(await willReach(one, two));
 });
 
-/** Whether it knows which machine has the address of the other. */
+/** Whether `one` has a neighbor entry for `other`. */
 function knows(one: LabPeerNetwork | undefined, other: LabPeerNetwork | undefined): boolean {
   const words = [`--net=${one!.netnsFile}`, 'ip', 'neigh', 'show', other!.address];
   return execFileSync('nsenter', words, { encoding: 'utf8' }).includes('lladdr');
@@ -90,7 +90,7 @@ test('a machine with another address is not looked for where that address was be
   assert.ok((await willReach(one, two)) && (await willReach(one, three)));
 });
 
-/** Whether the question of `speaker` where `listener` is came through, though perhaps no answer. */
+/** Whether `speaker`'s ARP request reached `listener`, even if no reply came back. */
 function hears(listener: LabPeerNetwork | undefined, speaker: LabPeerNetwork | undefined): boolean {
   reaches(speaker, listener);
   return knows(listener, speaker);
@@ -114,7 +114,7 @@ test('the last namespace can go while others use the folder of namespaces', () =
     await lab.up([]);
     process.chdir('/run/netns');
     await lab.down();`;
-  // With a folder of its own, where no other namespace is.
+  // Uses a private directory without other namespaces.
   const script = 'mount -t tmpfs tmpfs /run && exec "$0" --disable-warning=ExperimentalWarning --input-type=module -e "$1"';
   execFileSync('unshare', ['--mount', '--propagation=private', 'sh', '-c', script, process.execPath, program]);
 });

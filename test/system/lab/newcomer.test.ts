@@ -1,5 +1,5 @@
 /**
- * What a person sees of a local cluster from the shell that started it, whatever the person has done to it. Applications are then tried on the
+ * A local cluster as seen from the shell that started it, whatever the user has done to it. Applications are then tested on the
  * same cluster.
  */
 import { spawn, spawnSync } from 'node:child_process';
@@ -55,7 +55,7 @@ test.after(() => lab.vanish());
 
 const openPorts = () => readPorts(lab.state)?.ports ?? [];
 
-/** Finds a port by what it is in the cluster. */
+/** Finds a local port by its role in the cluster. */
 const localPort = (wanted: (port: OpenPort) => boolean) =>
   lab.eventually('an open port', async () => openPorts().find(wanted)?.localPort);
 
@@ -75,7 +75,7 @@ const isIngress = ({ port }: OpenPort) => port === 80;
 const isBalanced = ({ port }: OpenPort) => port === 18_080;
 const isNodePort = ({ port }: OpenPort) => port >= 30_000;
 
-/** The cluster is whole: three ready nodes, and the application answers at the port that it had. */
+/** Checks that three nodes are ready, and that the application responds on its previous port. */
 async function isWhole(port: number): Promise<void> {
   assert.equal(
     (await lab.status()).map(({ alive }) => alive),
@@ -89,7 +89,7 @@ test('node ports, balanced ports and Ingresses answer on 127.0.0.1 alone, at eac
   for (const [wanted, host] of [[isIngress, 'web.localhost'], [isBalanced], [isNodePort]] as const) {
     const port = await localPort(wanted);
     await answers(port, host);
-    // Two of the machines drop what comes for a service whose pod they do not have.
+    // Two of the nodes drop traffic for a Service whose pod they do not run.
     for (let count = 0; count < 6; count++) assert.is(await get(port, host), 'hello\n');
     const { stdout } = spawnSync('ss', ['-Hltn', `sport = :${port}`], { encoding: 'utf8' });
     assert.match(stdout, `127.0.0.1:${port}`);
@@ -109,7 +109,7 @@ test('commands say how to reach what they name, and the doctor asks nobody outsi
   const why = await execute('./kontiki', ['why', 'ingress/web'], { env });
   assert.match(why.stderr, `127.0.0.1:${await localPort(isIngress)}`);
   assert.match((await execute('./kontiki', ['doctor'], { env })).stdout, `all nodes in ${lab.dir} are running`);
-  // A busy machine may answer too late.
+  // A busy host may respond too late.
   await lab.eventually('good ways to both others', async () => {
     const { stdout } = await execute('./kontiki', ['doctor', '-o', 'json', '--config', lab.state.peers[0]!.configFile]);
     const ways = (JSON.parse(stdout) as { about: string; state: string }[]).filter(({ about }) => about.startsWith('way'));
@@ -193,7 +193,7 @@ test('whatever was interrupted, `dev up` gives a whole cluster', async () => {
   const again = await execute('./kontiki', up);
   assert.match(again.stdout, 'cleaning up after an interrupted command');
   await other.ok(['get', 'node', 'peer-1']);
-  // A kubeconfig that was lost.
+  // Simulates a lost kubeconfig.
   writeFileSync(`${other.dir}/kubeconfig`, '');
   await execute('./kontiki', up);
   await other.ok(['get', 'node', 'peer-1']);

@@ -1,11 +1,11 @@
-/** Everything here happens in a network namespace that stands for a person's machine. Nothing is sent: the kernel is asked where it would go. */
+/** Runs in a network namespace that stands for a developer's host. Nothing is sent: only routes are looked up. */
 import { execFileSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 
 const source = new URL('../../../src/cli/lab-state/leak-guard.ts', import.meta.url).href;
 
-/** Runs the steps on a machine with a default route and a /run of its own. `refuse` and `allow` print what the functions return. */
+/** Runs the steps on a host with a default route and its own /run. `refuse` and `allow` print what the functions return. */
 function onNode(steps: string): string[] {
   const node = (call: string) =>
     `"$0" --disable-warning=ExperimentalWarning --input-type=module -e 'import * as strays from "${source}"; console.log((await strays.${call}()) ?? "done")'`;

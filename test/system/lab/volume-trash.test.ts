@@ -124,7 +124,7 @@ test('a deleted namespace comes back with the data of its local, mirrored and ra
   await twoReplicas();
   await trashHas();
 
-  // The restore follows the deletion at once, and names a moment of the volumes' first life.
+  // The restore follows the deletion at once, and names a time in the volumes' first lifetime.
   await shell('db-0', write('two'), 'shop');
   await lab.ok(['delete', 'namespace', 'shop']);
   await kontiki('restore', 'namespace/shop', '--at', early, '--yes');

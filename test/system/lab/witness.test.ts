@@ -1,4 +1,7 @@
-/** Two machines and a witness that is 100 ms away: it costs little, slows nothing down, and keeps the cluster going without any one of the three. */
+/**
+ * Two nodes and a witness with 100 ms latency: it costs little, slows nothing down, and the cluster survives the loss of any one
+ * of the three.
+ */
 import { copyFileSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
@@ -29,7 +32,7 @@ test.after(async () => {
 const witnessRow = async (through = 1) => (await lab.members(through)).find((member) => member.witness);
 const configOf = (peer: number) => peerOf(lab.state, String(peer)).configFile;
 
-/** The times of some writes through the leader, sorted. */
+/** The latencies of some writes through the leader, sorted. */
 async function writesMs(): Promise<number[]> {
   const took: number[] = [];
   await lab.ask(
@@ -67,7 +70,7 @@ test('it votes, and is no node; every machine shows it', async () => {
 
 test('100 ms away it slows no write down', async () => {
   near = await delays(new LabNetwork(lab.state.id), [witness]);
-  // Each write that waits for the witness takes longer. A busy machine may take as long for those that do not, but not for ever.
+  // A write that waits for the witness takes longer. On a busy host other writes may take as long, but not forever.
   await lab.eventually('writes that do not wait for it', async () => {
     const took = await writesMs();
     if (took[took.length / 2]! < delayMs) return true;
@@ -152,7 +155,7 @@ test('with a wiped disk it joins anew, and a removed one leaves', async () => {
 
   const { controlSocket } = pathsOf(peerOf(lab.state, '1').dataDir);
   await callDaemon(controlSocket, 'POST /members/remove', { name: 'peer-3', force: true }, 100_000);
-  // The leader removes the witness' former identity in its own time.
+  // The leader removes the witness's former identity asynchronously.
   await lab.eventually('only the two nodes are members', async () => {
     assert.equal((await lab.members(1)).map(({ name }) => name).sort(), ['peer-1', 'peer-2']);
     return true;

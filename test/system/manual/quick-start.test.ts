@@ -1,4 +1,4 @@
-/** Runs every command of docs/user/quick-start.md in order, and checks what the page says about it. */
+/** Runs every command of docs/user/quick-start.md in order, and checks the page's claims about it. */
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const documentedUrl = 'http://hello.localhost:8080/';
 /** The one departure from the page: if port 8080 is in use, `npm start` prints another URL. */
 let printedUrl = documentedUrl;
 
-/** Repeats `check` until it passes, as a reader looks again. */
+/** Repeats `check` until it passes, as a reader would. */
 async function eventually(check: () => unknown): Promise<void> {
   const timeout = AbortSignal.timeout(120_000);
   for (;;) {

@@ -1,4 +1,4 @@
-/** Administration of the members on a real cluster: voters, removal, a machine that lost its data, addresses that all change. */
+/** Member administration on a real cluster: voters, removal, a node that lost its data, and a change of all addresses. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, rmSync } from 'node:fs';
 import { suite } from 'uvu';
@@ -15,25 +15,25 @@ import { addWorkerTests } from './workers.ts';
 const test = suite('membership');
 const lab = new Lab();
 
-/** `kontiki …` on the machine of a peer. */
+/** Runs `kontiki …` on a peer's node. */
 const kontikiOn = (peer: number, ...args: string[]): Promise<Outcome> =>
   execute('./kontiki', [...args, '--config', `${lab.dir}/peer-${peer}/config.yaml`], { env: lab.asAdministrator });
 
-/** Its standard output; throws when it failed. */
+/** Returns standard output; throws if the command fails. */
 async function ok(peer: number, ...args: string[]): Promise<string> {
   const outcome = await kontikiOn(peer, ...args);
   if (outcome.code !== 0) throw new Error(`kontiki ${args.join(' ')}: ${outcome.stderr}\n${lab.logs()}`);
   return outcome.stdout;
 }
 
-/** What it says when it refuses. */
+/** Returns the error of a command that must fail. */
 async function refusal(peer: number, ...args: string[]): Promise<string> {
   const outcome = await kontikiOn(peer, ...args);
   assert.is(outcome.code, 1, outcome.stdout);
   return outcome.stderr;
 }
 
-/** It refuses for this reason, at the latest when it has heard of everybody: before, it may know less of them. */
+/** Waits until the command fails for this reason. Before the peer has heard from all members it may give another. */
 const refusesFor = (reason: RegExp, peer: number, ...args: string[]) =>
   lab.eventually(`${args.join(' ')} refused: ${reason}`, async () => {
     const said = await refusal(peer, ...args);
@@ -43,7 +43,7 @@ const refusesFor = (reason: RegExp, peer: number, ...args: string[]) =>
 
 const members = (peer: number) => lab.members(peer);
 
-/** The members as peer 1 or another sees them, once they are as wanted. */
+/** The members as a peer (1 by default) sees them, once `wanted` holds. */
 function membersWhen(what: string, wanted: (by: Record<string, MemberView>) => boolean, peer = 1): Promise<MemberView[]> {
   return lab.eventually(what, async () => {
     const found = await members(peer);
@@ -58,13 +58,13 @@ const votersOf = (found: MemberView[]) =>
     .map(({ name }) => name)
     .sort();
 const numberOf = (name: string) => Number(name.replace('peer-', ''));
-/** Waits until all are alive, as one of them sees it. */
+/** Waits until this peer sees all members as alive. */
 const allAlive = (peer = 1) =>
   membersWhen('everybody alive', (by) => Object.values(by).every(({ verdict }) => verdict === 'alive'), peer);
 const nodeNames = async () => (await lab.ok(['get', 'nodes', '-o', 'name'], { peer: 1 })).trim().split('\n').sort();
 const leaderName = (found: MemberView[]) => found.find(({ role }) => role === 'leader')?.name;
 
-/** The number of a peer that neither leads nor is one of these. */
+/** The number of a peer that is neither the leader nor in `except`. */
 const aFollower = (found: MemberView[], except: number[] = []) =>
   Number(
     found
@@ -118,7 +118,7 @@ test('a voter that dies gives its place to the worker, and comes back as one', a
 
 addStolenTests(test, lab);
 
-/** A machine that votes because it was told to. */
+/** A node that was explicitly promoted. */
 let promoted = '';
 
 test('demote and promote move the vote, also that of the leader', async () => {
@@ -142,13 +142,13 @@ test('demote and promote move the vote, also that of the leader', async () => {
   assert.is(votersOf(four).length, 4);
   assert.is(four.find(({ name }) => name === leader)?.wanted, 'voter');
   promoted = leader;
-  // It votes as soon as it has the log, and answers a little later.
+  // It votes as soon as it has the log, and responds a little later.
   await lab.eventually(`an answer of ${leader}`, () => members(numberOf(leader)));
 });
 
 test('a machine is removed: its Node goes, it ends and says why, and does not start again; the leader decides about the others', async () => {
   const found = await members(1);
-  // With four voters, so that nobody must take its place.
+  // With four voters, so that it needs no replacement.
   const gone = aFollower(found, [1, numberOf(promoted)]);
   const served = gone === 2 ? 3 : 2;
   assert.match(await refusal(gone, 'member', 'remove', `peer-${gone}`), /cannot remove itself/);
@@ -174,7 +174,7 @@ test('a machine is removed: its Node goes, it ends and says why, and does not st
   assert.match(await ok(served, 'member', 'auto', promoted), /is assigned automatically again/);
   assert.is((await members(served)).find(({ name }) => name === promoted)?.wanted, 'auto');
 
-  // After what it was told to do, it is a machine like any other.
+  // After the suggested reset it can join like any other node.
   await ok(gone, 'reset', '--yes');
   const offer = JSON.parse(await ok(served, 'member', 'add', '-o', 'json')) as Joining;
   await lab.startPeer(String(gone), offer);
@@ -245,7 +245,7 @@ test('a machine that lost its data is refused under its name, until the old one 
   const fresh = joined.find((member) => member.name === name)?.id;
   assert.is.not(fresh, old);
 
-  // The old disk is put back: its log would let it vote, its key lets nobody listen.
+  // Restores the old disk: its log would let it vote, but no peer accepts its key.
   await lab.dev('stop', String(lost));
   spawnSync('mv', [data, `${lab.dir}/fresh`]);
   spawnSync('mv', [kept, data]);
@@ -264,13 +264,13 @@ test('a machine that lost its data is refused under its name, until the old one 
 test('all addresses change while the cluster is down, and one of them is enough to find the others', async () => {
   const peers = [1, 2, 3, 4];
   const idsOf = (found: MemberView[]) => found.map(({ name, id }) => `${name} ${id}`).sort();
-  // One of them is down already, and has not been among the others since its old disk was in it.
+  // One peer is already down, and has not rejoined since its old disk was restored.
   const running = lab.state.peers.filter(isAlive);
   assert.is(running.length, 3);
   const before = idsOf(await members(1));
   const marker = (await ok(1, 'token', 'create')).trim().split('.')[2] ?? '';
   await Promise.all(running.map(({ name }) => lab.dev('stop', name)));
-  // In a circle: the old address of each is now that of another, which must not be taken for it.
+  // Rotates the addresses: each peer's old address now belongs to another, which must not be mistaken for it.
   for (const peer of peers) await lab.dev('move', String(peer), `10.77.0.${peer === 4 ? 101 : peer + 1}`);
   const join = `10.77.0.2:${peerPort}`;
   await Promise.all(peers.map((peer) => lab.startPeer(String(peer), { address: join })));
@@ -282,14 +282,14 @@ test('all addresses change while the cluster is down, and one of them is enough 
       by['peer-4']?.addresses[0] === `/ip4/10.77.0.101/tcp/${peerPort}`,
   );
   assert.equal(idsOf(moved), before);
-  // On a busy machine one may come back so late that the worker has its place.
+  // On a busy host a voter may return so late that the worker has replaced it.
   await membersWhen('three voters', (by) => Object.values(by).filter(votes).length === 3);
   assert.match(await ok(1, 'token', 'list'), new RegExp(marker), 'what was written before is there');
   assert.match(await ok(3, 'token', 'create'), /^kontiki\./, 'and writing goes on');
 });
 
 test('what would stop every write is refused with its arithmetic, and what is left without a quorum says so', async () => {
-  // Down to three machines that vote, then one of them dies.
+  // Reduces to three voters, then one of them dies.
   const found = await members(1);
   const spare = aFollower(found, [1]);
   await ok(1, 'member', 'remove', `peer-${spare}`);

@@ -1,4 +1,4 @@
-/** A machine is stolen: the others go on with new keys, and whoever has its disk gets nothing with what is on it. */
+/** A node is stolen: the others rotate their keys, and the credentials on its disk become useless. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -22,7 +22,7 @@ import { execute, type Lab } from '../../support/lab.ts';
 
 const image = 'caller:1';
 const mounted = '/var/run/secrets/kubernetes.io/serviceaccount';
-/** Reads the authority once, as most programs do, and the token each time. */
+/** Reads the CA once, as most clients do, and the token each time. */
 const calls = `cp ${mounted}/ca.crt /tmp/ca; echo begun
 while true; do
   curl -sS --fail -o /dev/null --cacert /tmp/ca -H "Authorization: Bearer $(cat ${mounted}/token)" \\
@@ -30,14 +30,14 @@ while true; do
   sleep 0.3
 done`;
 
-/** What a thief can do with the files of a machine. */
+/** The credentials that a thief can derive from a node's files. */
 interface Loot {
   clusterKeys: Buffer[];
-  /** The certificate of an administrator that the thief has signed, with its key. */
+  /** An administrator certificate signed by the thief, with its key. */
   forged: { cert: string; key: string };
   /** The token of a service account of the cluster, signed by the thief. */
   token: string;
-  /** What the machine had for its own administrator. */
+  /** The node's own administrator credentials. */
   own: { cert: string; key: string };
 }
 
@@ -77,7 +77,7 @@ async function loot(data: string, account: { uid: string }): Promise<Loot> {
   return found;
 }
 
-/** Tests for a cluster of four, three of which vote. Leaves it so. */
+/** Tests for a cluster of four nodes with three voters, which they leave in that state. */
 export function addStolenTests(test: Test, lab: Lab): void {
   const ok = async (peer: number, ...args: string[]) => {
     const outcome = await execute('./kontiki', [...args, '--config', `${lab.dir}/peer-${peer}/config.yaml`], {
@@ -119,10 +119,10 @@ export function addStolenTests(test: Test, lab: Lab): void {
   test('a stolen machine is removed with all that it knew, while pods and people notice nothing', async () => {
     const file = `${lab.dir}/caller.tar`;
     writeImageArchive(file, busyboxImage(image, { files: programFiles('/usr/bin/curl') }));
-    // A machine that begins or ends to vote starts its agent anew, and breaks an import off.
+    // A node that is promoted or demoted restarts its agent, which interrupts an import.
     await lab.eventually('the image on all machines', () => lab.dev('image', 'import', file).then(() => true));
     const at = await leader();
-    // The tests after this one ask the first machine.
+    // Later tests use the first node.
     const voters = (await lab.members(at)).filter(({ role }) => role === 'voter').map((member) => member.name);
     const [other = '', name = ''] = voters.sort();
     const number = numberOf(name);
@@ -148,7 +148,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
     await podsReady(lab, 'caller');
     await lab.prints('begun\n', ['logs', 'caller'], { peer: at });
     const stop = new AbortController();
-    /** They leave the processors to the cluster most of the time. */
+    /** Leaves the CPUs to the cluster most of the time. */
     const pauseMs = 300;
     const failures: string[] = [];
     let asked = 0;
@@ -175,7 +175,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
       const isKnown = taken.clusterKeys.some((key) => key.equals(inUse!));
       assert.not.ok(isKnown, 'the disk opens nothing that is written from now on');
 
-      // The thief starts a machine with the disk: neither its old place nor a token of before lets it in.
+      // The thief starts a node from the disk: neither its old membership nor an earlier token admits it.
       await lab.startPeer(String(number)).catch((error: Error) => assert.match(error.message, /ended|was removed/));
       await lab.eventually('the end of its daemon', async () =>
         /"removed": true/.test(await ok(number, 'status', '-o', 'json')) && !isAlive(peer) ? true : undefined,
@@ -195,7 +195,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
     await lab.prints('begun\n', ['logs', 'caller'], { peer: at });
     assert.match(await ok(at, 'status', '-o', 'text'), /pods? trusts? only the old CA: .*default\/caller/);
 
-    // Its owner has it back.
+    // The owner has recovered the node.
     await lab.startPeer(String(number), JSON.parse(await ok(at, 'member', 'add', '-o', 'json')));
     await lab.ask((client) => client.delete(pods, 'caller', { namespace: 'default' }));
     await lab.eventually('four machines, of which three vote', async () => {

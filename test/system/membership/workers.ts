@@ -1,4 +1,4 @@
-/** Machines beyond the voters on a real cluster: they hold nothing, do all that others do, and take the place of a voter that is lost. */
+/** Worker nodes on a real cluster: they store no state, do all that other nodes do, and replace a lost voter. */
 import { existsSync, readdirSync } from 'node:fs';
 import { get } from 'node:http';
 import { Agent, request } from 'node:https';
@@ -35,14 +35,14 @@ function httpOver(socket: Socket, path: string, headers: Record<string, string>)
   });
 }
 
-/** Tests for a cluster of four, three of which vote. Leaves it so. */
+/** Tests for a cluster of four nodes with three voters, which they leave in that state. */
 export function addWorkerTests(test: Test, lab: Lab): void {
   let worker = 0;
 
   const numberOf = (name: string) => Number(name.replace('peer-', ''));
   const holds = (peer: number) => ['raft', 'store'].filter((dir) => existsSync(`${lab.dir}/peer-${peer}/data/${dir}`));
 
-  /** Standard output of `kontiki …` on the machine of a peer. */
+  /** Standard output of `kontiki …` on a peer's node. */
   async function ok(peer: number, ...args: string[]): Promise<string> {
     const outcome = await execute('./kontiki', [...args, '--config', `${lab.dir}/peer-${peer}/config.yaml`], {
       env: lab.asAdministrator,
@@ -115,7 +115,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       spec: {
         nodeName: `peer-${worker}`,
         terminationGracePeriodSeconds: 0,
-        // It stays whatever is thought of its machine for a moment: the test is about the machine.
+        // The pod must stay even if its node is briefly considered unreachable: the test is about the node.
         tolerations: [{ key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute' }],
         containers: [{ name: 'main', image: 'busybox:1', command: ['sh', '-c', 'echo it talks; exec sleep 3600'] }],
       },
@@ -162,7 +162,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     const { id, privateKey } = readIdentity(linuxFiles, pathsOf(dataOf(worker))) ?? {};
     assert.ok(id && privateKey);
     const { streamsSocket, controlSocket } = pathsOf(dataOf(worker));
-    // What its own daemon uses, by its key.
+    // The relay that the worker's daemon uses, with its key.
     const relay = new ClusterRelay({ host: linuxHost(), paths: { streamsSocket } });
     const signal = AbortSignal.timeout(240_000);
     const facts = await relay.facts(signal);
@@ -215,12 +215,12 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     await refused(callDaemon(controlSocket, 'POST /tokens', { ttlMs: 60_000 }), /is a worker node and may not make this request/);
   });
 
-  /** Clients that make one object after the other through the worker, with names that the server makes, until they are told to end. */
+  /** Clients that create objects with generated names through the worker, until stopped. */
   async function writers(count: number) {
     const server = `https://127.0.0.1:${lab.state.peers[worker - 1]?.localPort}`;
     const agent = new Agent({ ...identityOf(lab.state), keepAlive: true });
     const answers: { code: number; name: string; uid: string }[] = [];
-    /** Requests whose connection ended with the machine that served it. Nobody knows whether they took effect. */
+    /** Requests whose connection died with the serving node. Their outcome is unknown. */
     let cut = 0;
     const body = JSON.stringify({ metadata: { generateName: 'written-', labels: { writer: 'one' } } });
     let ended = false;
@@ -252,7 +252,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     return {
       answers,
       cut: () => cut,
-      /** When so many were answered, or one of them was not. */
+      /** Resolves after `wanted` responses, or when a writer fails. */
       reached: (wanted: number) =>
         Promise.race([
           Promise.all(running),
@@ -270,7 +270,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     const at = { peer: worker };
     const lost = numberOf(await lab.eventually('who serves it', async () => (await servedBy(worker)) ?? undefined));
     const other = [1, 2, 3, 4].find((peer) => peer !== worker && peer !== lost) ?? 0;
-    // Nobody calls it before the writes are done: then it would begin anew, and not listen for a moment.
+    // Prevents promotion until the writes are done: it would restart and briefly stop listening.
     await ok(other, 'member', 'demote', `peer-${worker}`);
     const writing = await writers(8);
     await writing.reached(40);

@@ -1,4 +1,4 @@
-/** Causes that an agent repairs too quickly to report: named from a real kernel's state, on a node without an agent. */
+/** Faults that an agent repairs too quickly to report, diagnosed from real kernel state on a node without an agent. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { NodeNetwork } from '../../../src/agent/network/types.ts';
@@ -38,7 +38,7 @@ test.after(async () => {
   await nodes.remove();
 });
 
-/** What the first node finds after `command`; undefined: nothing is lost. */
+/** The cause that the first node diagnoses after `command`; undefined if nothing is lost. */
 async function causeAfter(command: string): Promise<string | undefined> {
   const [{ machine, process, ownIps, serviceIps }, other] = probes as [(typeof probes)[0], (typeof probes)[0]];
   const { executor, nodeIp } = machine;
@@ -67,7 +67,7 @@ async function causeAfter(command: string): Promise<string | undefined> {
   return `${cause} ${evidence}`;
 }
 
-// Each fault adds to those before it, and must be named before them.
+// Each fault adds to the earlier ones, and must be reported ahead of them.
 for (const [command, expected] of [
   ['true', undefined],
   ['nft flush ruleset', 'NftablesTableMissing proof'],

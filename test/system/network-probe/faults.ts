@@ -1,11 +1,11 @@
-/** Ways to break one piece of a node's network, and the causes that the node may name for each. */
+/** Faults in one part of a node's network, and the causes that the node may report for each. */
 import type { NetworkCause } from '../../../src/machinery/network-probe.ts';
 
 export interface Fault {
   name: string;
   /** Shell commands. $PORT is the node's port on the switch, $PEER_CIDR another node's pod CIDR, and $VETH the device of one of its pods. */
   apply: string;
-  /** Left out: Kontiki must undo it. */
+  /** If omitted, Kontiki must undo it. */
   undo?: string;
   /** It happens in the network between the nodes, where no node can see it. */
   onSwitch?: true;

@@ -1,6 +1,6 @@
 /**
- * `npm run test:long -- network-faults [--seed S] [--rounds N] [--routes auto|tunnel] [FAULT…]`, as root: breaks one piece of a random node's
- * network in each round. Traffic must be back within 5 s, or the node must say within 15 s that it is not, with the right cause.
+ * `npm run test:long -- network-faults [--seed S] [--rounds N] [--routes auto|tunnel] [FAULT…]`, as root: breaks one part of a
+ * random node's network in each round. Traffic must recover within 5 s, or the node must report the right cause within 15 s.
  */
 import { parseArgs } from 'node:util';
 import { seededRandom } from '../../../src/lib/random.ts';

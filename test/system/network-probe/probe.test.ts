@@ -1,4 +1,7 @@
-/** A node whose pods are cut off says so, with the cause; nothing else marks a node. main.ts breaks the network a hundred times. */
+/**
+ * A node whose pods are cut off reports that, with the cause; nothing else marks a node. main.ts breaks the network a hundred
+ * times.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Finding } from '../../../src/doctor/finding.ts';

@@ -21,7 +21,7 @@ const padding = `padding: ${'x'.repeat(1_220)}`;
 export interface Result {
   /** When traffic was back, or the node had marked itself. */
   afterMs: number;
-  /** Left out: traffic is back. */
+  /** Omitted if traffic has recovered. */
   marked?: { reason: string; message: string };
 }
 
@@ -57,7 +57,7 @@ export class World {
     return (await this.lab.ask((client) => client.list(r.nodes, { signal: AbortSignal.timeout(10_000) }))).items;
   }
 
-  /** Resolves when all pods can talk and all nodes say so. */
+  /** Resolves when all pods can communicate and all nodes report that. */
   async healthy(): Promise<void> {
     await this.lab.eventually('a healthy pod network', async () => {
       const nodes = await this.nodes();
@@ -89,7 +89,7 @@ export class World {
     await this.run(fault, 'apply', victim);
     const startedMs = performance.now();
     let result: Result | Error | undefined;
-    // Two loops, since a request that is lost takes longer than a look at the nodes.
+    // Two loops, since a lost request takes longer than polling the nodes.
     const until = (look: () => Promise<Omit<Result, 'afterMs'> | Error | undefined>) =>
       this.lab.eventually(
         `traffic or a condition after "${fault.name}" on peer-${victim}`,

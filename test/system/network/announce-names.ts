@@ -1,4 +1,4 @@
-/** A program of the tests: announces names on the machine where it runs, until its input ends. It prints each change as JSON. */
+/** Test program: announces names on its host until stdin closes, and prints each change as JSON. */
 import { createExecutor } from '../../../src/agent/host/executor.ts';
 import { AvahiPublisher } from '../../../src/agent/local-names/avahi.ts';
 import { MulticastPublisher } from '../../../src/agent/local-names/multicast.ts';

@@ -1,4 +1,4 @@
-/** A test machine on which avahi runs, as on many desktops: with a bus and folders of its own, from Debian's packages in a folder. */
+/** A test host that runs avahi, as many desktops do, with its own bus and directories, from unpacked Debian packages. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ const packages = [
   ...['dbus-daemon', 'libdbus-1-3', 'libexpat1', 'libapparmor1', 'libaudit1', 'libcap-ng0'],
 ];
 
-/** Nothing is installed: the packages' services would announce this computer. */
+/** Nothing is installed: the packages' services would announce the real host. */
 export function unpackAvahi(dir: string): void {
   mkdirSync(dir, { recursive: true });
   const fetch = `apt-get download -q -o APT::Sandbox::User=root ${packages.join(' ')}`;
@@ -23,7 +23,7 @@ const bus = `<busconfig><type>system</type><listen>unix:path=/run/dbus/system_bu
 <allow send_type="method_call"/><allow send_type="method_return"/><allow send_type="signal"/><allow send_type="error"/>
 <allow receive_type="method_call"/><allow receive_type="method_return"/><allow receive_type="signal"/><allow receive_type="error"/></policy></busconfig>`;
 
-/** Reads a command from each line, and prints a line after what that has printed. All that it starts ends with it. */
+/** Runs one command per input line, and prints a marker line after its output. Its children exit with it. */
 const script = (dir: string) => `
 mount -t tmpfs tmpfs /run
 mkdir -p /run/dbus /run/avahi-daemon
@@ -51,7 +51,7 @@ export class AvahiNode {
     this.#lines = createInterface(this.#child.stdout)[Symbol.asyncIterator]();
   }
 
-  /** What the command prints. One at a time. */
+  /** Returns the command's output. One command at a time. */
   async run(command: string): Promise<string> {
     this.#child.stdin.write(`${command}\n`);
     const said: string[] = [];

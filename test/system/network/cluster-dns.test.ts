@@ -1,4 +1,4 @@
-/** What the agent does with the process of the cluster's DNS: the former one, one that fails, and none. */
+/** How the agent manages the cluster DNS process: a previous one, one that fails, and none. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

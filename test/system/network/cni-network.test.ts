@@ -1,4 +1,4 @@
-/** A machine whose pods are connected by CNI plugins, here Debian's: everything else goes on. */
+/** A node whose pods are connected by CNI plugins, here Debian's: everything else keeps working. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

@@ -1,4 +1,4 @@
-/** Plain routes between machines that share a subnet. */
+/** Direct routes between nodes that share a subnet. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { run, type TestNode, TestNodes } from './test-hosts.ts';
@@ -17,7 +17,7 @@ test.after(async () => {
 
 const wayTo = (podCidr: string) => one!.run('ip', 'route', 'get', podCidr.replace('0/24', '2')).split('\n')[0]!;
 
-/** A neighbour on a busy computer may answer later than it is waited for. Then it is asked again, as by an agent that looks after its network. */
+/** On a busy host the neighbor check may time out. It is then repeated, as in an agent's periodic resync. */
 async function hasPlainRoute(): Promise<void> {
   const plain = `via ${two!.nodeIp} dev eth0`;
   for (let attempt = 0; attempt < 30 && !wayTo(two!.podCidr).includes(plain); attempt++) await one!.network.repair();
@@ -47,7 +47,7 @@ test('neighbours that answer are reached by plain routes, others through the tun
   assert.match(reaches(farIp), '1 packets received');
 
   one!.restart(0, 'auto');
-  // As an earlier release has it.
+  // The route as an earlier release creates it.
   const route = `${two!.podCidr} via ${two!.nodeIp} dev eth0 src 10.98.1.0 metric 2000 proto 242`;
   one!.run('ip', 'route', 'replace', ...route.split(' '));
   await one!.network.start(one!.podCidr, one!.nodeIp);
@@ -66,7 +66,7 @@ test('neighbours that answer are reached by plain routes, others through the tun
   two!.run('nft', 'delete', 'table', 'ip', 'mute');
   await hasPlainRoute();
 
-  // As clouds do that know only the addresses of machines.
+  // Like clouds that forward only node addresses.
   two!.run('nft', 'add table ip cloud; add chain ip cloud in { type filter hook prerouting priority -450; }');
   two!.run('nft', 'add rule ip cloud in iifname eth0 ip daddr 10.98.0.0/16 drop');
   await one!.network.repair();

@@ -1,4 +1,4 @@
-/** Pods and services with addresses of both families, on machines that know each other by IPv4. */
+/** Dual-stack pods and Services, on nodes that reach each other over IPv4. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
@@ -67,7 +67,7 @@ test('a cluster of one family gets the second: new pods have both, old ones go o
   assert.is((await ask(two!.netnsFile, a!.ips[1]!)).split(' ')[0], 'a', 'a machine reaches pods of another');
 });
 
-/** Says to all neighbours of this device: I am your router. */
+/** Sends a router advertisement on this device. */
 const announce = `
 use Socket qw(AF_INET6 SOCK_RAW inet_pton pack_sockaddr_in6);
 my ($index) = @ARGV;
@@ -85,7 +85,8 @@ test('router advertisements to the machine count only from its own network, not 
   const setting = (device: string) => one!.run('cat', `/proc/sys/net/ipv6/conf/${device}/accept_ra`).trim();
   assert.equal(['kontiki0', 'docker0', 'eth0'].map(setting), ['0', '1', '2']);
   send(pods[0]!.netnsFile);
-  // The kernel drops one that comes before the addresses of both sides are checked, and may take it after the sender has ended.
+  // The kernel drops advertisements until both addresses have passed duplicate detection, and may process one after the sender has
+  // exited.
   for (let looks = 0; looks < 500 && !routers().includes('eth0'); looks++) send(outside!.netnsFile);
   assert.match(routers(), 'dev eth0 proto ra');
   assert.not.match(routers(), 'kontiki0');
@@ -121,7 +122,7 @@ test('services, node ports, host ports and policies hold for IPv6', async () => 
   await one!.network.setPolicies([]);
 });
 
-/** Servers at the usual port of all addresses, as a machine may have one, and at free ports of the cluster's. */
+/** DNS servers on port 53 of all addresses, as a host may have, and on free ports of the cluster DNS addresses. */
 const dnsServers = `
 const serve = (text, address, port) => new Promise((resolve) => {
   const ipv6Only = address.includes(':');
@@ -155,7 +156,7 @@ test('names are asked for at port 53, which a program of the machine may have as
   assert.equal(await answers(one!.netnsFile), all('cluster'));
   assert.equal(await answers(outside!.netnsFile, [one!.nodeIp, v6(one!)]), all('machine'));
   await network.setPolicies(a!.ips.map((ip) => ({ ip, egress: [] })));
-  // Prohibited, in the words of each protocol.
+  // Each protocol's error for "prohibited".
   assert.equal(await answers(a!.netnsFile), ['EHOSTUNREACH', 'ECONNREFUSED', 'EACCES', 'ECONNREFUSED']);
   const ports = [{ protocol: 'udp', range: [53, 53] } as const];
   const toDns = addresses.map((ip) => ({ pods: { name: 'dns', ips: [ip] }, ports }));

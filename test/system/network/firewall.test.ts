@@ -138,7 +138,7 @@ async function check(listing: () => Promise<string>, reload: () => Promise<unkno
 
     await firewall.stop();
     await reload();
-    // As after a reboot, when the API cannot be asked yet.
+    // As after a reboot, when the API server is not available yet.
     firewall = newFirewall();
     await firewall.start();
     await untilOpen();

@@ -1,6 +1,7 @@
 /**
- * Each type of further network that the manual names, by Debian's CNI plugins and with real devices. macvlan is in further-networks.test.ts.
- * Some kernels lack ipvlan and VLANs: `npm run test:long -- kernel network/further-network-types.test.ts` has Debian's.
+ * Each secondary network type that the manual names, with Debian's CNI plugins and real devices. macvlan is in
+ * further-networks.test.ts. Some kernels lack ipvlan and VLANs: `npm run test:long -- kernel
+ * network/further-network-types.test.ts` uses Debian's.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -47,7 +48,7 @@ interface Connected {
   run(...command: string[]): string;
 }
 
-/** A pod in a network of this configuration, which has the pod's name. */
+/** A pod in a network with this configuration, named after the pod. */
 async function connect(name: string, config: object, wish: object = {}): Promise<Connected> {
   const text = JSON.stringify({ cniVersion: '1.0.0', ...config });
   await api.create(networkAttachmentDefinitions, { metadata: { name }, spec: { config: text } }, { namespace: 'default' });
@@ -69,7 +70,7 @@ ifKernelHas('ipvlan')('ipvlan: in the network of the card, and behind the machin
   const near = await connect('l2', { type: 'ipvlan', master: 'eth0', ipam: fixed }, { ips: ['10.99.0.51/24'] });
   ping(near, router!.nodeIp);
   ping(router!, '10.99.0.51');
-  // Others need a route to such addresses.
+  // Other hosts need a route to these addresses.
   router!.run('ip', 'route', 'add', '10.95.0.0/24', 'via', one!.nodeIp);
   const config = { type: 'ipvlan', master: 'eth0', mode: 'l3', ipam: { type: 'host-local', subnet: '10.95.0.0/24' } };
   const dataDir = join(nodes.dir, 'leases');

@@ -1,4 +1,4 @@
-/** Pods in several networks, connected by Debian's CNI plugins, and a DHCP server such as a home's router. */
+/** Pods in several networks, connected by Debian's CNI plugins, with a DHCP server like a home router's. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -110,7 +110,7 @@ test('an address is freed when its pod has gone, also while no agent ran', async
   for (const { pod, netnsFile } of [first, second]) await network.attach(pod.metadata.uid!, netnsFile, { pod });
   pings(first.netnsFile, (await shown('second'))[2]!.ips[0]!, '-I', 'lan');
   assert.is(leases().length, 3);
-  // The pod's sandbox is made again.
+  // The pod's sandbox is recreated.
   await network.attach(second.pod.metadata.uid!, second.netnsFile, { pod: second.pod });
   assert.is(leases().length, 3);
   one!.restart();

@@ -1,4 +1,4 @@
-/** Serves a view of Gateways by a real haproxy in a network namespace of its own, with a process that plays all services and clients. */
+/** Serves a view of Gateways with a real haproxy in its own network namespace. One process simulates all backends and clients. */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,13 +21,12 @@ export interface Request {
   path?: string;
   method?: string;
   headers?: Record<string, string>;
-  /** The name that is asked for by TLS; left out: no TLS. */
+  /** The SNI name; omitted for no TLS. */
   tls?: string;
   h2?: boolean;
   body?: string;
-  /** Sends the body without telling its length. */
   chunked?: boolean;
-  /** The client's own certificate. */
+  /** The client certificate. */
   identity?: { cert: string; key: string };
   /** Sends bytes instead of a request. */
   raw?: boolean;
@@ -36,15 +35,15 @@ export interface Request {
 export interface Answer {
   status: number;
   headers: Record<string, string>;
-  /** What the service got, and whose certificate it was shown; left out when none was asked. */
+  /** What the backend received, and whose certificate it was shown; omitted if no backend was contacted. */
   seen?: { service: string; path: string; method: string; headers: Record<string, string>; version: string; by?: string };
-  /** What haproxy itself says. */
+  /** haproxy's own response body. */
   text?: string;
   /** Whose certificate was shown. */
   by?: string;
 }
 
-/** Services listen at these ports of loopback: HTTP/1.1, HTTP/2 without TLS, TLS. */
+/** The backends' loopback ports: HTTP/1.1, HTTP/2 without TLS, TLS. */
 export const servicePorts = (name: string) =>
   20_000 + 10 * [...name].reduce((sum, one) => (sum * 31 + one.charCodeAt(0)) % 3_000, 7);
 
@@ -154,7 +153,7 @@ const ask = ({ port = 80, host = 'example.com', path = '/', method = 'GET', head
 export const askAll = (view: GatewayView, ...more: Parameters<typeof askBy> extends [unknown, ...infer M] ? M : never) =>
   askBy(merged(challengeRouting(wantedCertificates([], [], view.gateways, view.classes)), gatewayRouting(view).routing), ...more);
 
-/** `authority` signs the certificate of services. */
+/** The CA signs the backends' certificate. */
 export async function askBy(
   routing: Routing,
   requests: readonly Request[],

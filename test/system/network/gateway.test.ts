@@ -1,4 +1,4 @@
-/** Requests through a real haproxy, by the names of the Gateway API's conformance tests. */
+/** Requests through a real haproxy, named after the Gateway API conformance tests. */
 import { appendFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -25,11 +25,11 @@ const filter = (type: string, more: object) => ({ type, [type.replace(/^(URL|COR
 const redirect = (more: object) => ({ filters: [filter('RequestRedirect', more)] });
 const rewrite = (more: object) => filter('URLRewrite', more);
 
-/** The mark of the account at the authority that issues certificates. */
+/** The thumbprint of the ACME account. */
 const mark = 'm'.repeat(43);
 const mirror = (name: string, more: object = {}) => filter('RequestMirror', { backendRef: { name, port: 80 }, ...more });
 const withFilter = (name: string, one: object) => to(name, { filters: [one] });
-/** More of what is taken, so that haproxy says what it thinks of it. */
+/** More accepted expressions, so that haproxy validates them too. */
 const expressions = [
   '^/x/[^/\\]]+\\.(?:png|jpe?g)$',
   '/x/([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})',
@@ -157,7 +157,7 @@ const httpRoutes = [
     ],
     on('regular.test'),
   ),
-  // The older one of two routes with the same match counts, and a special match of any route comes first.
+  // Of two routes with the same match the older wins, and a more specific match of any route comes first.
   route(
     'across-1',
     'all',
@@ -285,7 +285,7 @@ const location = ({ status, headers }: Answer) => `${status} ${headers.location}
 const origin = { origin: 'https://x.bar.com', 'access-control-request-method': 'PUT' };
 
 type Case = [name: string, request: Request, tell: (answer: Answer) => string, expected: string];
-/** What an answer tells, by the test's name. */
+/** The expected responses, by test name. */
 const cases: Case[] = [
   ['HTTPRouteMatching', { host: 'matching.test' }, seen, '200 a /'],
   ['HTTPRouteMatching: prefix', { host: 'matching.test', path: '/v2/x' }, seen, '200 b /v2/x'],
@@ -456,7 +456,7 @@ const cases: Case[] = [
     seen,
     '200 a /mirror.Echo/Say',
   ],
-  // It ends only after the answer, so that nobody gets a part of it as a copy.
+  // The request ends only after the response, so no backend gets a partial mirror of it.
   [
     'GRPCRoute: a mirrored call that goes on',
     { host: 'grpc.test', path: '/mirror.Echo/Say?open', method: 'POST', h2: true },

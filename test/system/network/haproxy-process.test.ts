@@ -1,4 +1,4 @@
-/** The process of a real haproxy, without any port. */
+/** A real haproxy process, without any port. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ test('it runs without a user of its name, ends right after a reload, and no port
       await delay(clock, waitMs);
     }
   };
-  // As on machines where no package has made a user for it.
+  // As on hosts where no package has created a user for it.
   haproxy.settings.uid = 65_521;
   const started: number[] = [];
   try {

@@ -1,4 +1,4 @@
-/** What users write into Ingresses and routes: if haproxy refused one of these texts, nobody's changes would be served any more. */
+/** User input in Ingresses and routes. If haproxy rejected one of these texts, no further change would be applied for anyone. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Ports of a machine that lead into pods, in the kernel. */
+/** Host ports that forward to pods, in the kernel. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -20,7 +20,7 @@ test.before.each(async () => {
 });
 test.after.each(() => nodes.remove());
 
-/** What a server in `server` answers to somebody in `client`. */
+/** The response that a client in namespace `client` gets from a server in `server`. */
 function ask(server: string, client: string, host: string, port: number): string {
   const script = `
     nsenter --net=${server} busybox timeout 60 busybox nc -l -p 80 -e echo hello & listener=$!
@@ -58,7 +58,7 @@ test('node ports answer at 127.0.0.1; connections from outside to services on th
   const backends = [{ ip, port: 80 }];
   await one!.network.setServices([{ protocol: 'tcp', port: 30_080, public: true, backends }], ['10.97.0.0/16']);
   assert.is(ask(far, one!.netnsFile, '127.0.0.1', 30_080), 'hello', 'a pod of another machine');
-  // A neighbour that sends packets for 127.0.0.1 to this machine.
+  // A neighbor that sends packets for 127.0.0.1 to this node.
   run('nsenter', `--net=${near}`, 'ip', 'address', 'flush', 'dev', 'lo');
   run('nsenter', `--net=${near}`, 'ip', 'route', 'add', '127.0.0.1', 'via', '10.98.1.1', 'dev', 'eth0');
   run('nsenter', `--net=${near}`, 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet');
@@ -88,7 +88,7 @@ test('a reload of the firewall deletes our table only until the next look, and t
   assert.is(ask(web, one!.netnsFile, service.ip, service.port), 'hello', 'a service');
   assert.match(one!.run('nft', 'list', 'tables'), 'table inet filter');
 
-  // People save the firewall's rules with those of everybody in them.
+  // Users save the whole ruleset, including other programs' rules.
   one!.run('sh', '-c', `(echo flush ruleset; nft list ruleset) > ${nodes.dir}/saved`);
   await one!.network.setHostPorts([{ protocol: 'tcp', hostPort: 8082, podIp: ip, port: 80 }]);
   one!.run('nft', '-f', `${nodes.dir}/saved`);
@@ -110,7 +110,10 @@ async function serve(netnsFile: string, type: string, name: string): Promise<Chi
   return server;
 }
 
-/** Sends from one port without a pause, and says who answers whenever that changes. What a former pod says late comes from another port. */
+/**
+ * Sends continuously from one port, and prints the responder whenever it changes. A late reply from a previous pod comes from
+ * another port.
+ */
 function sendSteadily(netnsFile: string, type: string, host: string, port: number): ChildProcess {
   const script = `${socket} let last;
     socket.on('message', (name, from) => { if (from.port === ${port} && last !== String(name)) console.log(last = String(name)); });
@@ -143,7 +146,7 @@ async function sendTo(family: Family): Promise<void> {
     const answers = createInterface(sender.stdout!)[Symbol.asyncIterator]();
     const next = async () =>
       (await Promise.race([answers.next(), once(AbortSignal.timeout(240_000), 'abort')])) as { value?: string };
-    // Its flow is there before the port leads anywhere.
+    // Its conntrack entry exists before the port is forwarded.
     while (!flowIds()) await setTimeout(20);
     await one!.network.setHostPorts(forwardTo(0));
     assert.is((await next()).value, 'pod 0');
@@ -154,7 +157,7 @@ async function sendTo(family: Family): Promise<void> {
     const before = flowIds();
     one!.restart();
     await one!.network.start(podCidr, one!.nodeIp);
-    // As an agent that starts: services come first.
+    // As at agent startup: Services come first.
     await one!.network.setServices([], ['10.97.0.0/16']);
     await one!.network.setHostPorts(forwardTo(1));
     assert.equal(flowIds(), before, 'a good flow outlives a restart of the agent');

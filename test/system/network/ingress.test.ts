@@ -1,4 +1,4 @@
-/** Ingresses served by a real haproxy on a machine of its own: hosts, paths, certificates, and pods that come and go under load. */
+/** Ingresses served by a real haproxy on its own node: hosts, paths, certificates, and pod churn under load. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -33,16 +33,16 @@ let visitor: Program;
 let world: Awaited<ReturnType<typeof admissionWorld>>;
 const pods = new Map<string, { ip: string; netnsFile: string; server: ChildProcess }>();
 const warnings: string[] = [];
-/** The password is secret, as for all users here. */
+/** The password is `secret`, as for all users here. */
 const sha2OfSecret = '$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
 const portWarnings: string[] = [];
 const problems: Record<string, unknown>[] = [];
 const logger: Logger = { ...silentLogger, warn: (fields) => problems.push(fields) };
 let agent: { server: IngressServer; ports: PortOwners; hostPorts: HostPorts; stop: () => Promise<void> };
-/** A balancer's, which says for whom it connects. */
+/** The address of a load balancer that passes on the client's address. */
 const balancerIp = '10.99.0.99';
 
-/** Answers with the pod's name and the path, but never to `/wait-NAME`; echoes what comes by WebSocket's way. */
+/** Responds with the pod's name and the path, but never to `/wait-NAME`. Echoes WebSocket data. */
 const podProgram = `
 const [name] = process.argv.slice(1);
 const server = require('node:http').createServer({ maxHeaderSize: 2 ** 20 }, (request, response) => {
@@ -58,7 +58,7 @@ server.on('upgrade', (request, socket) => {
 require('node:http2').createServer((request, response) => response.end(name + ' by HTTP/' + request.httpVersion)).listen(8081);
 server.listen(8080, () => console.log('up'));`;
 
-/** Sends the requests that it is asked for and tells of each: status, body or new address, and whose certificate was shown. */
+/** Sends the given requests and prints for each: status, body or redirect location, and whose certificate was presented. */
 const askProgram = `
 const [address] = process.argv.slice(1);
 const http = require('node:http'), https = require('node:https'), http2 = require('node:http2');
@@ -89,8 +89,8 @@ const ask = ({ host, path = '/', tls, h2, upgrade, method = 'GET', more, show })
 const answer = async (requests) => { const found = []; for (const one of requests) found.push(await ask(one)); return found; };`;
 
 /**
- * Asks without a pause, over connections that stay, until its standard input ends. Tells of each kind of answer how many there were, and on
- * standard error when there are two kinds.
+ * Sends requests continuously over keep-alive connections until stdin closes. Prints the count of each distinct response, and
+ * notifies on stderr once there are two kinds.
  */
 const loadProgram = `
 const [address, host] = process.argv.slice(1);
@@ -107,7 +107,7 @@ const worker = async () => { while (!stopped) { const answer = await ask(); foun
 process.stdin.on('end', () => (stopped = true)).resume();
 Promise.all([1, 2, 3, 4].map(worker)).then(() => { console.log(JSON.stringify(found)); process.exit(0); });`;
 
-/** Sends one request for another client, as a balancer does that speaks the PROXY protocol, from an address of its own. */
+/** Sends one request on behalf of another client, like a load balancer with the PROXY protocol, from its own address. */
 const balancerProgram = `
 const [address, localAddress] = process.argv.slice(1);
 const socket = require('node:net').connect({ host: address, port: 80, localAddress });
@@ -121,13 +121,13 @@ interface Asked {
   h2?: boolean;
   upgrade?: boolean;
   method?: string;
-  /** Further headers. */
+  /** Additional headers. */
   more?: Record<string, string>;
-  /** The header of the answer to tell instead of its body. */
+  /** The response header to print instead of the body. */
   show?: string;
 }
 
-/** Runs a program with the serving machine's address outside of it. */
+/** Runs a program on an external host, with the serving node's address as its argument. */
 function runOutside(program: string, ...args: string[]): Promise<string> {
   const command = [`--net=${outside?.netnsFile}`, process.execPath, '-e', program, host?.nodeIp ?? '', ...args];
   return readAll(spawn('nsenter', command, { stdio: ['ignore', 'pipe', 'inherit'] }).stdout);
@@ -135,7 +135,7 @@ function runOutside(program: string, ...args: string[]): Promise<string> {
 
 const ask = (...requests: Asked[]) => visitor.ask<string[]>(requests);
 
-/** Asks until it is so: what was written to the API takes a moment to get here. */
+/** Retries until the response matches: API writes take a moment to propagate. */
 async function askUntil(expected: string, request: Asked): Promise<void> {
   const untilMs = clock.monotonicMs() + timeoutMs;
   for (;;) {
@@ -196,7 +196,7 @@ const ingressOf = (name: string, host: string, paths: object[], more: object = {
   spec: { rules: [{ host, http: { paths } }], ...more },
 });
 
-/** The part of the agent that serves Ingresses, with an agent's rights. */
+/** The part of the agent that serves Ingresses, with an agent's permissions. */
 function startAgent(): typeof agent {
   const { executor, netnsFile, name: nodeName } = host as TestNode;
   const stopping = new AbortController();
@@ -213,7 +213,7 @@ function startAgent(): typeof agent {
     warn: (reason) => portWarnings.push(reason),
   });
   const network = { setServices: async () => undefined };
-  // Indexes the slices.
+  // Indexes the EndpointSlices.
   new ServiceProxy({ services, slices, network, nodeName, node, logger, ranges: async () => [], retry: () => undefined });
   const server: IngressServer = new IngressServer({
     ...common,
@@ -494,11 +494,11 @@ test('a balancer says for whom it connects; requests are logged and counted', as
   const untilMs = clock.monotonicMs() + timeoutMs;
   const line = /^192\.0\.2\.7 - - \[.+\] "GET \/x HTTP\/1\.1" 200 \d+ "example\.com" default_web_http /m;
   const readLog = () => readFile(join(hosts.dir, 'data-1', 'ingress-access.log'), 'utf8');
-  // It is written after the answer was sent.
+  // The line is written after the response is sent.
   while (!line.test(await readLog()) && clock.monotonicMs() < untilMs) await delay(clock, 50);
   assert.match(await readLog(), line);
   const counted = /^haproxy_backend_http_responses_total\{proxy="default_web_http",code="2xx"\} [1-9]/m;
-  // A haproxy that has just read its configuration anew counts from 0.
+  // A haproxy that has just reloaded counts from 0.
   while (!counted.test(await agent.server.metrics())) {
     assert.ok(clock.monotonicMs() < untilMs, 'no request is counted');
     await runOutside(balancerProgram, balancerIp);
@@ -511,7 +511,7 @@ test('a request that waits for a pod whose machine is cut off is answered by ano
   await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'cut.test' });
   const { netnsFile, server } = pods.get('a')!;
   const waits = once(server.stdout as Readable, 'data');
-  // Two, because they go to the pods in turn.
+  // Two requests, because of round-robin.
   const answers = Promise.all([1, 2].map(() => ask({ host: 'cut.test', path: '/wait-a' })));
   await waits;
   const inPod = (rules: string) => execFileSync('nsenter', [`--net=${netnsFile}`, 'nft', rules]);

@@ -1,4 +1,4 @@
-/** A cluster without IPv4: two machines that have only IPv6 addresses, and an outsider that uses what runs there. */
+/** A cluster without IPv4: two IPv6-only nodes and an external client. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { type TestNode, TestNodes } from './test-hosts.ts';
 
 const test = suite('IPv6 alone');
 const image = 'busybox:1';
-/** Emulated machines are slow. */
+/** Emulated hosts are slow. */
 const timeoutMs = 300_000;
 const nodes = new TestNodes();
 const inNodes = (name: string) => join(nodes.dir, name);
@@ -34,13 +34,13 @@ interface TestPod {
 }
 let pods: TestPod[] = [];
 
-/** What it prints. Throws when it fails. */
+/** Returns the output. Throws if the command fails. */
 async function on({ netnsFile }: TestNode, ...command: string[]): Promise<string> {
   const { code, stdout, stderr } = await execute('nsenter', [`--net=${netnsFile}`, ...command], { timeoutMs });
   if (code !== 0) throw new Error(`${command.join(' ')}: ${stderr}${stdout}`);
   return stdout;
 }
-/** Asks the daemon as `kontiki` does, without the start of a process. */
+/** Calls the daemon as `kontiki` does, without spawning a process. */
 const daemonOf = <T>(node: TestNode, method: string, path: string, body?: object) =>
   requestJson<T>(pathsOf(dataDirOf(node)).controlSocket, `${method} ${path}`, body);
 const kubectl = (...words: string[]) => on(members[0]!, 'kubectl', '--kubeconfig', inNodes('kubeconfig'), ...words);
@@ -118,7 +118,7 @@ test.before(async () => {
     await start(two, '--join', `[${addressOf(one)}]:7420`, '--token', token);
     const { kubeconfig } = await daemonOf<{ kubeconfig: string }>(one, 'POST', '/kubeconfig', {});
     writeFileSync(inNodes('kubeconfig'), kubeconfig, { mode: 0o600 });
-    // DaemonSets are ready without a machine that the cluster does not know yet.
+    // DaemonSets count as ready without a node that has not registered yet.
     await eventually(() => kubectl('wait', '--for=condition=Ready', 'node/m1', 'node/m2', '--timeout=280s'));
     await apply(...objects);
     const isReady = `--for=jsonpath={.status.numberAvailable}=${members.length}`;
@@ -158,11 +158,11 @@ const podsOf = (app: string) => pods.filter((pod) => pod.app === app);
 
 const fetching = (urls: readonly string[]) => ['wget', '-q', '-O', '-', ...urls];
 const lines = (text: string) => text.trim().split('\n');
-/** The answers, in this order, to one client. */
+/** The responses to one client, in order. */
 const fromPod = async (name: string, ...urls: string[]) => lines(await kubectl('exec', name, '--', ...fetching(urls)));
 const fromOutside = async (...urls: string[]) => lines(await on(outsider, 'busybox', ...fetching(urls)));
 
-/** Requests enough that not even once in a million runs one of two pods is left out. */
+/** Enough requests that one of two pods is missed less than once in a million runs. */
 const times = 25;
 const often = (url: string) => Array.from({ length: times }, () => url);
 const distinct = (answers: readonly string[]) => [...new Set(answers)].sort();

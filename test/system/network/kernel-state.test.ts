@@ -1,4 +1,4 @@
-/** What other programs remove from the kernel comes back by itself, from notifications. */
+/** Kernel state that other programs remove is restored automatically, triggered by notifications. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** Requests through a real haproxy to what is protected or changed by Kong's plugins. */
+/** Requests through a real haproxy to routes that Kong's plugins protect or modify. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kind-types.ts';

@@ -1,4 +1,4 @@
-/** Pods borrow network interfaces of the machine, which has them back as they were, whenever the agent dies. */
+/** Host network interfaces that are moved into pods return unchanged, whenever the agent dies. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -16,7 +16,7 @@ let nodes: TestNodes;
 let [one, router]: TestNode[] = [];
 let network: NodeNetwork;
 
-/** Opens it, as a new agent does. */
+/** Opens the network, as a new agent does. */
 function open(executor: Executor = one!.executor, own: PodNetwork = one!.network): NodeNetwork {
   return withNetDevices({ network: own, executor, dataDir: join(nodes.dir, 'data-1'), logger: silentLogger });
 }
@@ -60,7 +60,7 @@ interface Shown {
   mtu: number;
   addr_info: { local: string; prefixlen: number; scope: string; dynamic?: boolean }[];
 }
-/** What must survive a loan, as the machine or a pod has it. */
+/** The interface state that must survive the move, as seen on the host or in a pod. */
 function look(name: string, within = one!.run) {
   const [link] = JSON.parse(within('ip', '-j', 'address', 'show', 'dev', name)) as Shown[];
   const { mtu, ifalias, addr_info } = link!;
@@ -123,9 +123,9 @@ test('a crash at any step leaves an interface that the next agent can lend or gi
   one!.run('ip', 'address', 'add', '10.91.0.9/24', 'dev', 'lan');
   const [before, lan] = [look('lan'), { ...wan, hostInterfaceName: 'lan' }];
   const pod = await connect('a');
-  // It leaves the pod in the pod network.
+  // This stub keeps the pod in the pod network.
   const own = withMethods(one!.network, { adopt: async () => undefined });
-  /** Lets an agent die after each number of commands, until it comes to the end. */
+  /** Kills an agent after each possible number of commands, until the work completes. */
   const steps = async (work: (dying: NodeNetwork) => Promise<void>, check: (left: number) => Promise<void>) => {
     for (let left = 0; ; left++) {
       let begun = 0;

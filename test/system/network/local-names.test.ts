@@ -1,4 +1,4 @@
-/** Names that end in .local, in a network with machines that run avahi. */
+/** Names under .local, in a network with hosts that run avahi. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
@@ -31,7 +31,7 @@ test.after(async () => {
   await nodes.remove();
 });
 
-/** Announces them on the machine without avahi. `next` gives what it says, `end` takes the names back. */
+/** Announces the names on the host without avahi. `next` returns its next output, `end` withdraws the names. */
 function announce(names: Record<string, string[]>) {
   const child = spawn('nsenter', [`--net=${ours.netnsFile}`, ...program, JSON.stringify(names)], {
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -56,7 +56,7 @@ test('avahi finds a name of ours by both families, until it is taken back', asyn
   assert.is(await find(desktop!, 4, 'photos.local'), 'photos.local\t10.99.0.1');
   assert.is(await find(desktop!, 6, 'photos.local'), 'photos.local\tfd99::1');
   await photos.end();
-  // Others forget it a second after the goodbye.
+  // Other hosts forget it one second after the goodbye packet.
   await desktop!.run('sleep 2');
   assert.match(await find(desktop!, 4, 'photos.local'), 'Timeout reached');
 });

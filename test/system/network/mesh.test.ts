@@ -92,7 +92,7 @@ async function losesNothing(from: SiteNode, to: SiteNode, act: () => Promise<voi
   } finally {
     ping.kill();
   }
-  // The last few may have overtaken one.
+  // Drops the last few replies, which may have overtaken an earlier one.
   const numbers = answered()
     .sort((a, b) => a - b)
     .slice(0, -5);

@@ -1,4 +1,4 @@
-/** Machines whose network does not carry 1,500 bytes, or more than that. */
+/** Nodes whose network MTU is below or above 1,500 bytes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bridgeName } from '../../../src/agent/network/bridge.ts';
@@ -47,7 +47,7 @@ test('a narrow place on the way is told to pods, so that large packets arrive wh
   const [client, server] = [nodes.pod('client'), nodes.pod('server')];
   await one!.network.attach('client', client);
   const { ip } = await two!.network.attach('server', server);
-  // All between the two goes through the third, which passes on 1,400 bytes.
+  // All traffic between the two goes through the third, with an MTU of 1,400 bytes.
   for (const setting of ['ip_forward=1', 'conf/all/send_redirects=0', 'conf/eth0/send_redirects=0']) {
     const [name, value] = setting.split('=');
     router!.run('sh', '-c', `echo ${value} > /proc/sys/net/ipv4/${name}`);

@@ -1,4 +1,4 @@
-/** Real namespaces as machines, real pings between pods on them. */
+/** Real network namespaces as nodes, and real pings between their pods. */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
@@ -12,7 +12,6 @@ import { run, type TestNode, TestNodes } from './test-hosts.ts';
 let nodes: TestNodes;
 let [one, two, three]: TestNode[] = [];
 
-/** Starts as many machines as the test needs. */
 async function begin(count: number): Promise<void> {
   const all = await nodes.make(count);
   [one, two, three] = all;
@@ -68,7 +67,7 @@ test('attach again, also after a restart, changes nothing for the pod', async ()
   await begin(1);
   const a = nodes.pod('a');
   const { ip } = await one!.network.attach('pod-a', a);
-  // The kernel adds one for the link by itself, a moment after the device is up.
+  // The kernel adds a link-local address a moment after the device is up.
   const addresses = () => inPod(a, 'ip', '-o', 'address', 'show', 'eth0', 'scope', 'global');
   const before = addresses();
   assert.match(before, ip);
@@ -114,9 +113,9 @@ test('peers come, move and go; a restart finds what is there', async () => {
   one!.restart();
   await one!.network.start(one!.podCidr, one!.nodeIp);
   assert.ok(reaches(a, ip), 'before the peers are known again');
-  // What nobody knows is in the way: a peer that went while the agent was away, and a half of one.
+  // Stale state: a peer that left while the agent was down, and a partial one.
   one!.run('ip', 'route', 'replace', '10.98.9.0/24', 'via', '10.98.9.0', 'dev', 'kontiki.vx', 'onlink');
-  // As an earlier release has it.
+  // The route as an earlier release creates it.
   one!.run('ip', 'route', 'replace', '10.98.2.0/24', 'via', '10.98.2.0', 'dev', 'kontiki.vx', 'onlink');
   await one!.network.setPeers(peersOf(one!, two!, three!));
   assert.ok(reaches(a, ip));
@@ -196,7 +195,7 @@ test('stop leaves the machine as it was, also after a restart', async () => {
   assert.is((await one!.network.attach('pod-b', nodes.pod('b'))).ip, '10.98.1.2');
 });
 
-/** Announces the device's own address as that of a router to all on the link (RFC 4861), once a second for a minute at most. */
+/** Sends router advertisements (RFC 4861) on the link, once a second for at most a minute. */
 const announcing = `
 socket(my $socket, 10, 3, 58) or die "socket: $!\\n";
 setsockopt($socket, 41, 17, pack('i', $ARGV[0])) && setsockopt($socket, 41, 18, pack('i', 255)) or die "options: $!\\n";
@@ -209,7 +208,7 @@ test('neither a pod nor the machine takes a neighbour for a router, but a device
   const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   await one!.network.attach('pod-a', a);
   await one!.network.attach('pod-b', b);
-  // One that hears the same, with the settings that the kernel gives to others.
+  // A device that receives the same advertisements, with the kernel's default settings.
   const further = nodes.pod('further');
   one!.run('ip', 'link', 'add', 'further', 'type', 'veth', 'peer', 'name', 'net1', 'netns', further);
   inPod(further, 'ip', 'link', 'set', 'net1', 'up');

@@ -1,4 +1,4 @@
-/** Policies in the kernel: nine pods on two machines, all 81 connections between them, and what is true of each of them besides. */
+/** NetworkPolicies in the kernel: nine pods on two nodes, all 81 connections between them, and further properties of each. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
@@ -18,7 +18,7 @@ interface RunningPod extends PodWithIp {
   answers: Interface;
 }
 
-/** Answers on two ports, and connects to where a line of its input says: `open`, or why not. */
+/** Listens on two ports, connects to the target on each input line, and prints `open` or the error. */
 const program = `
 const net = require('node:net');
 const connect = ([host, port]) => new Promise((resolve) => {
@@ -62,14 +62,14 @@ test.after(async () => {
   await nodes.remove();
 });
 
-/** What comes of connections from a pod, all at once. */
+/** The results of concurrent connections from a pod. */
 async function ask({ process, answers }: RunningPod, targets: [host: string, port: number][]): Promise<string[]> {
   const answer = once(answers, 'line');
   process.stdin?.write(`${JSON.stringify(targets)}\n`);
   return JSON.parse((await answer)[0]) as string[];
 }
 
-/** What `kontiki why connection` says of it. */
+/** The verdict of `kontiki why connection`. */
 function explained(from: string, to: string, policies: NetworkPolicy[]) {
   const [source, target] = [podOf(from), podOf(to)].map(({ name, pod, ip, machine }) => ({ name, pod, ip, node: machine.name }));
   return judge(source as End, target as End, { protocol: 'tcp', port: 80 }, { policies, namespaces, pods: [...pods.values()] });
@@ -128,7 +128,7 @@ test('services are judged by the pod behind them; a pod reaches itself, and mach
     const view = { policies: closed, namespaces, pods: [...pods.values()] };
     assert.is(judge(node, end, { protocol: 'tcp', port: 80 }, view).state, 'passes');
   }
-  // The other machine passes on what comes from outside, under an address of its own.
+  // The other node forwards external traffic with its own source address.
   const nodePort = { protocol: 'tcp', port: 30_080, public: true, backends: frontend.backends } as const;
   for (const { network } of members) await network.setServices([frontend, nodePort], ['10.43.0.0/16']);
   for (const { nodeIp } of members) assert.is(probe(outside, nodeIp, 30_080), '', nodeIp);

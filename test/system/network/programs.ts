@@ -1,4 +1,4 @@
-/** Programs in network namespaces that answer one question after the other: to start one for each takes a hundred times as long. */
+/** Long-lived programs in network namespaces that serve requests. A process per request is a hundred times slower. */
 import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -25,7 +25,7 @@ export class Program {
     });
   }
 
-  /** Questions may overtake each other. */
+  /** Requests may complete out of order. */
   async ask<T>(question: unknown): Promise<T> {
     const id = String(++this.#asked);
     const answered = once(this.#answers, id);
@@ -70,17 +70,17 @@ const answer = async (question) => {
   return found;
 };`;
 
-/** Somebody in each namespace who asks others and, where it has ports, answers with its name and the client's address. */
+/** A client in each namespace. Where it has ports it is also a server that responds with its name and the client's address. */
 export class Speakers {
   readonly #programs = new Map<string, Program>();
 
-  /** Resolves when it listens at these ports, by TCP and UDP. */
+  /** Resolves when it listens on these ports, by TCP and UDP. */
   async add(netnsFile: string, name: string, ...ports: number[]): Promise<void> {
     this.#programs.set(netnsFile, new Program(netnsFile, speaker, name, ...ports.map(String)));
     await this.ask(netnsFile, '', 0, { count: 0 });
   }
 
-  /** What so many connections or datagrams from there are answered, one after the other: a text, or why there is none. */
+  /** The result of each sequential connection or datagram from there: the response, or the error. */
   async ask(
     netnsFile: string,
     host: string,

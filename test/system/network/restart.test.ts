@@ -1,4 +1,4 @@
-/** An agent that starts again finds everything as it should be: it changes nothing in the kernel, and no packet is lost. */
+/** A restarted agent that finds the desired state changes nothing in the kernel, and no packet is lost. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
@@ -37,7 +37,7 @@ async function until(program: ReturnType<typeof start>, text: string, act: () =>
   }
 }
 
-/** Changes of addresses, routes and neighbours, as the kernel tells of them, and of nftables' elements while `act` runs. */
+/** The kernel's changes of addresses, routes, neighbors and nftables elements while `act` runs. */
 async function changesOf(node: TestNode, act: () => Promise<void>): Promise<string[]> {
   const monitor = start(node.netnsFile, 'stdbuf', '-oL', 'ip', '-4', '-o', 'monitor', 'address', 'route', 'neigh');
   const markIp = '192.0.2.1';
@@ -60,16 +60,16 @@ async function changesOf(node: TestNode, act: () => Promise<void>): Promise<stri
   executor.run = run;
   const seen = monitor.seen();
   const lines = seen.slice(seen.lastIndexOf('begin'), seen.indexOf('end')).split('\n').slice(1, -1);
-  // A monitor that comes late to the end of a mark no longer finds the name of its device.
+  // A monitor that sees a marker's removal late can no longer resolve its device name.
   const between = lines.filter((line) => !line.includes(markIp));
   return [
-    // Neighbours come and age by themselves.
+    // Neighbor entries appear and age by themselves.
     ...between.filter((line) => line && (line.startsWith('Deleted') || !/lladdr|FAILED|INCOMPLETE/.test(line))),
     ...rules.filter((line) => / element |flush (set|map)/.test(line)),
   ];
 }
 
-/** Answers by TCP and UDP. */
+/** A TCP and UDP server. */
 const server = `
 require('node:net').createServer((socket) => socket.on('error', () => {}).pipe(socket)).listen({ port: 80, backlog: 4096 });
 const udp = require('node:dgram').createSocket('udp4');
@@ -77,8 +77,8 @@ udp.on('message', (data, { port, address }) => udp.send(data, port, address));
 udp.bind(80, () => console.log('up'));`;
 
 /**
- * A client that goes on until its input ends: one connection that lasts, new ones, and datagrams from new ports, each after the answer to the one
- * before. Prints how many there were, how many connections had to ask again, and whether the first one lived to the end.
+ * A client that runs until stdin closes: one long-lived connection, new connections, and datagrams from new ports, each after the
+ * previous response. Prints the counts, how many connections had to retry, and whether the first one survived.
  */
 const client = `
 const [host] = process.argv.slice(1);

@@ -1,6 +1,6 @@
 /**
- * SCTP through a service and a network policy, with real packets. Many kernels lack SCTP's sockets, though they translate and check its
- * packets, so both ends are raw sockets: one sends the first packet of a connection (INIT, RFC 9260), the other answers it (INIT ACK).
+ * SCTP through a Service and a NetworkPolicy, with real packets. Many kernels lack SCTP sockets but still translate and check its
+ * packets, so both ends use raw sockets: one sends INIT (RFC 9260), the other INIT ACK.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -37,7 +37,7 @@ sub receive {
   my $right = packet($from, $to, $tag, substr($body, 12)) eq $body;
   return ($peer, $from, $to, $right ? $type : -1, unpack('x16N', $body));
 }`;
-/** Answers at port 5000. */
+/** Responds on port 5000. */
 const server = `${common}
 print "up\\n";
 while (1) {
@@ -45,7 +45,7 @@ while (1) {
   # With the smallest cookie that there can be.
   send($socket, packet($to, $from, $tag, chunk(2, 7, pack('nnN', 7, 8, 1))), 0, $peer) if $to == 5000 && $type == 1;
 }`;
-/** Prints who answers, from which port; nothing when nobody does in time. */
+/** Prints the responder and its port; nothing on timeout. */
 const client = `${common}
 my ($host, $port, $seconds) = @ARGV;
 $SIG{ALRM} = sub { exit 0 };
@@ -91,7 +91,7 @@ test('a service leads SCTP to its pod on another machine, and a policy refuses i
   const friends = { name: 'friends', ips: [friendIp] };
   const allow = (protocol: 'sctp' | 'tcp') =>
     two!.network.setPolicies([{ ip, ingress: [{ pods: friends, ports: [{ protocol, range: [5000, 5000] }] }] }]);
-  // Each connection is a new one to the kernel.
+  // Makes each connection new to conntrack.
   const forget = () => all.map((node) => node.run('sh', '-c', 'conntrack -D -p sctp 2>/dev/null || true'));
   await allow('sctp');
   forget();

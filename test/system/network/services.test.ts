@@ -1,4 +1,4 @@
-/** Services in the kernel: every kind of client, every kind of address, and what happens when backends come and go. */
+/** Services in the kernel: every kind of client and address, and backend churn. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
@@ -45,9 +45,9 @@ test.after(async () => {
   await nodes.remove();
 });
 
-/** The answers to so many connections from there, one after the other. */
+/** The responses to `count` sequential connections from there. */
 const ask = (netnsFile: string, host: string, port: number, count = 1) => speakers.ask(netnsFile, host, port, { count });
-/** Where silence is expected. */
+/** For cases where no response is expected. */
 const askBriefly = (netnsFile: string, host: string, port: number) => speakers.ask(netnsFile, host, port, { timeoutMs: 700 });
 const names = (answers: string[]) => [...new Set(answers.map((answer) => answer.split(' ')[0]))].sort().join('');
 const backends = (wanted: string, port = 80): ServiceBackend[] =>
@@ -131,7 +131,7 @@ test('one machine answers for an address of the pool; when another takes it over
 
   await second.set(ips);
   for (const ip of ips) assert.is(holder(ip), macOf(two!), 'nobody has asked');
-  // An agent that has just started knows what the one before it announced.
+  // A restarted agent knows what its predecessor announced.
   await announcerOf(one!).set([]);
   assert.is(one!.run('ip', 'neighbour', 'show', 'proxy').trim(), '');
   outside!.run('ip', 'neighbour', 'flush', 'all');
@@ -150,7 +150,7 @@ test('a machine has a shared address for a second at a time, and its neighbours 
     await first.assign(ip, here!);
     await first.announce(ip, here!);
     assert.is(await second.answererOf(ip, there!), here!.address);
-    // The kernel takes it away when nobody renews it.
+    // The kernel removes it unless it is renewed.
     const endMs = systemClock.monotonicMs() + 5_000;
     while ((await second.answererOf(ip, there!)) && systemClock.monotonicMs() < endMs);
     assert.is(await second.answererOf(ip, there!), undefined);
@@ -196,7 +196,7 @@ test('a steady sender of UDP follows a service to its next pod, and was heard of
   const udp = { ip: clusterIp, protocol: 'udp', port: 53 } as const;
   await one!.network.setHostPorts([]);
   await setServices([{ ...udp, backends: [] }]);
-  // What a former pod says late comes from the pod's own port.
+  // A late reply from a previous pod comes from the pod's own port.
   const script = `const socket = require('node:dgram').createSocket('udp4'); let last;
     socket.on('message', (text, { port }) => { const name = String(text)[0]; if (port === 53 && name !== last) console.log(last = name); });
     socket.on('error', () => {}); setInterval(() => socket.send('?', 53, '${clusterIp}'), 20);`;

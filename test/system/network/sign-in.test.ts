@@ -1,4 +1,4 @@
-/** Requests through a real haproxy that asks another server who gets in. */
+/** Requests through a real haproxy with external authentication. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kind-types.ts';
@@ -15,7 +15,7 @@ import { type Answer, askBy, type Request, servicePorts } from './gateway-world.
 const services = ['web', 'sign-in'];
 const server = 'http://sign-in.default.svc.cluster.local';
 
-/** The name and the address of another machine, which no service of the cluster leads to. */
+/** The name and address of an external host, to which no Service routes. */
 const elsewhere = (scheme: string, name: string) =>
   `${scheme}://${name}:${servicePorts('sign-in') + (scheme === 'https' ? 2 : 0)}/verify`;
 
@@ -149,7 +149,7 @@ test('another server decides who gets in', async () => {
     answers[cases.findIndex(([one], index) => one.host === host && answers[index]!.status === status)]!;
   const asked = (host: string) => JSON.parse(answerOf(host).seen?.headers['x-asked'] ?? '{}');
 
-  // It hears what the request is, but gets no body.
+  // The auth server gets the request's metadata, but no body.
   const { method, path, size, headers } = asked('plain.test');
   assert.equal([method, path, size, headers['content-length']], ['GET', '/verify?a=b', 0, undefined]);
   assert.equal(
@@ -161,7 +161,7 @@ test('another server decides who gets in', async () => {
   assert.is(asked('page.test').method, 'POST');
   assert.equal([asked('short.test').headers.cookie, asked('short.test').headers.accept], ['user=ann', '*/*']);
 
-  // Pods hear from it alone who somebody is, and clients get its cookies.
+  // Pods get the user's identity only from the auth server, and clients get its cookies.
   const { seen, headers: given } = answerOf('traefik.test');
   assert.equal(
     ['x-user', 'x_user', 'x-asked', 'x-other'].map((name) => seen?.headers[name]),

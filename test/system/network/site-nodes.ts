@@ -35,7 +35,7 @@ export async function until(what: () => string, holds: () => boolean | Promise<b
 export class SiteNode {
   readonly options: SiteNodeOptions;
   annotations: Record<string, string> = {};
-  /** The peers that the running agent has got, as JSON; undefined while none runs. */
+  /** The peers last sent to the running agent, as JSON; undefined while none runs. */
   told: string | undefined;
   readonly #onChange: () => void;
   readonly #calls = new Map<number, PromiseWithResolvers<unknown>>();
@@ -80,7 +80,7 @@ export class SiteNode {
     this.#onChange();
   }
 
-  /** The kernel keeps everything. */
+  /** The kernel state stays. */
   async killAgent(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;

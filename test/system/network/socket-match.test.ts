@@ -1,4 +1,4 @@
-/** Services on a kernel without the `socket` expression of nftables, for which an executor that refuses it stands in. */
+/** Services on a kernel without the nftables `socket` expression, simulated by an executor that rejects it. */
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** Machines for network tests: namespaces joined by a bridge, nothing of it in the root namespace. For tests only. */
+/** Hosts for network tests: namespaces joined by a bridge, with nothing in the root namespace. For tests only. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ export interface TestNode {
   podCidr: string;
   network: PodNetwork;
   executor: Executor;
-  /** Only the disk and the kernel remember, as after a restart of the agent. */
+  /** Simulates an agent restart: only disk and kernel state remain. */
   restart(underlayMtu?: number, podRoutes?: PodRoutes): void;
   run(...command: string[]): string;
 }
@@ -36,7 +36,7 @@ export class TestNodes {
     return Promise.all(Array.from({ length: count }, (_, index) => this.#node(index + 1, bridge)));
   }
 
-  /** A pod's namespace, as the sandbox makes it: a file somewhere in the data folder. */
+  /** A pod's namespace, as the sandbox creates it: a file in the data directory. */
   pod(name: string): string {
     const file = join(this.dir, `pod-${name}`);
     writeFileSync(file, '');
@@ -45,7 +45,7 @@ export class TestNodes {
     return file;
   }
 
-  /** Unmounts what a part of an agent has mounted below the folder. */
+  /** Unmounts what an agent component has mounted below the directory. */
   unmount(path: string): void {
     run('umount', join(this.dir, path));
   }
@@ -70,7 +70,7 @@ export class TestNodes {
     execFileSync('nsenter', [`--net=${netnsFile}`, 'ip', '-batch', '-'], { input, stdio: ['pipe', 'ignore', 'pipe'] });
   }
 
-  /** An executor, as when the agent itself was started inside the machine. */
+  /** An executor inside the node's namespace, as if the agent had started there. */
   async #executorIn(netnsFile: string): Promise<Executor> {
     const dir = mkdtempSync(join(this.dir, 'bin-'));
     const { PATH } = process.env;

@@ -1,4 +1,4 @@
-/** Requests through a real haproxy to what is protected, or routed, in Traefik's words. */
+/** Requests through a real haproxy to routes that are protected or defined in Traefik's syntax. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kind-types.ts';
@@ -117,7 +117,7 @@ const cases: [Request, string][] = [
   [{ host: 'paths.test', path: '/x' }, '200 web /new/x'],
   [{ host: 'regex.test', path: "/a'b/1?x" }, '200 web /c/1?x'],
   [{ host: 'small.test', method: 'POST', body: small }, '200 web /'],
-  // There the service answers only after the whole body. One that answers earlier may be heard before haproxy has found it too large.
+  // This backend responds only after the whole body. An earlier response could arrive before haproxy finds the body too large.
   [{ host: 'small.test', path: '/mirror', method: 'POST', body: small, chunked: true }, '200 web /mirror'],
   [{ host: 'small.test', method: 'POST', body: small.repeat(3) }, '413'],
   [

@@ -1,4 +1,4 @@
-/** Who can send packets into the tunnel between machines: members alone, and none of their pods. */
+/** Only members can send packets into the tunnel between nodes; their pods cannot. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { run, type TestNode, TestNodes } from './test-hosts.ts';
@@ -15,7 +15,7 @@ test.before(async () => {
 });
 test.after(() => nodes.remove());
 
-/** Sends a tunneled UDP packet to a pod of machine two, as the kernel of another machine would. */
+/** Sends a tunneled UDP packet to a pod on node two, as another node's kernel would. */
 const smuggle = `
 const [host, from, to] = process.argv.slice(1);
 const address = (text) => Buffer.from(text.split('.').map(Number));
@@ -39,7 +39,7 @@ test('forged packets of the pod tunnel arrive nowhere: only other members reach 
   const { ip } = await two!.network.attach('target', target);
   const send = (netnsFile: string) =>
     run('nsenter', `--net=${netnsFile}`, process.execPath, '-e', smuggle, two!.nodeIp, from, ip);
-  /** Packets that found no program at their port. */
+  /** Counts the packets that arrived at a port without a listener. */
   const arrived = () => {
     const [names, values] = run('nsenter', `--net=${target}`, 'grep', '^Udp:', '/proc/net/snmp').split('\n');
     return Number(values!.split(' ')[names!.split(' ').indexOf('NoPorts')]);
@@ -59,7 +59,7 @@ test('forged packets of the pod tunnel arrive nowhere: only other members reach 
   send(inside);
   assert.is(arrived(), before, 'from a machine that is no member, and from a pod');
   send(one!.netnsFile);
-  // The kernel may pass it on after the sender has ended.
+  // The kernel may deliver it after the sender has exited.
   for (let looks = 0; looks < 1_000 && arrived() === before; looks++);
   assert.is(arrived(), before + 1, 'from a member');
 });

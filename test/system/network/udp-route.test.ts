@@ -1,4 +1,4 @@
-/** Datagrams from outside to a Gateway's ports, by real packets and the names of the Gateway API's conformance tests. */
+/** External datagrams to a Gateway's ports, with real packets, named after the Gateway API conformance tests. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text as readAll } from 'node:stream/consumers';
@@ -15,7 +15,7 @@ const socket = require('node:dgram').createSocket('udp4');
 socket.on('message', (_, { port, address }) => socket.send(name, port, address));
 socket.bind(8080, () => console.log('up'));`;
 
-/** Asks from a new port each time, and prints how many answers each pod gave. Silence ends the process. */
+/** Sends from a new port each time, and prints the number of responses per pod. Exits if a response is missing. */
 const clientProgram = `
 const [address, port, count] = process.argv.slice(1);
 const ask = () => new Promise((resolve) => {

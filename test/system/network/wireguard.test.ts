@@ -1,4 +1,4 @@
-/** Encrypted ways between machines, one of which is behind NAT. */
+/** Encrypted tunnels between nodes, one of which is behind NAT. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
@@ -18,7 +18,7 @@ test.after(async () => {
 });
 
 test('pods reach each other encrypted, also where one machine is behind NAT; nothing goes past it', async () => {
-  // The second machine has an address that only the router knows, which hides it behind its own.
+  // The second node has a private address behind the router's NAT.
   hidden!.run('sh', '-c', 'ip address flush dev eth0; ip address add 10.97.0.2/24 dev eth0; ip route add default via 10.97.0.3');
   router!.run('sh', '-c', 'ip address add 10.97.0.3/24 dev eth0; echo 1 > /proc/sys/net/ipv4/ip_forward');
   router!.run('nft', 'add table ip nat; add chain ip nat out { type nat hook postrouting priority 100; }');
@@ -44,7 +44,7 @@ test('pods reach each other encrypted, also where one machine is behind NAT; not
   assert.ok(reaches(a, second.ips[1]!), 'IPv6 as well');
   assert.match(one!.run('ip', 'route', 'get', second.ip), 'dev kontiki.wg');
 
-  // A client outside, whose connection the first machine passes on.
+  // An external client, whose connection the first node forwards.
   const service = { protocol: 'tcp', port: 30_080, public: true } as const;
   const frontends = second.ips.map((ip, index) => ({
     ...{ ...service, backends: [{ ip, port: 80 }] },
@@ -71,7 +71,7 @@ test('pods reach each other encrypted, also where one machine is behind NAT; not
   assert.is(one!.network.publicKey, key);
   assert.ok(reaches(a, second.ip), 'a new agent keeps the way');
 
-  // As from when the data folder had another name.
+  // As if left from when the data directory had another name.
   const device = /kontiki\.wg\w+/.exec(one!.run('ip', 'link', 'show'))![0];
   one!.run('ip', 'link', 'set', device, 'down');
   one!.run('ip', 'link', 'set', device, 'name', 'kontiki.wgold');

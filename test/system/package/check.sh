@@ -1,4 +1,4 @@
-# Sourced by the scripts that check something in an emulated machine.
+# Sourced by the scripts that run checks in a VM.
 failed=0
 # check NAME COMMAND…
 check() {

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs in the emulated machine: see container.ts. One line for each check, which it counts.
+# Runs in the VM: see container.ts, which counts the one line printed for each check.
 here=/test
 export HOME=/root
 . "$here/check.sh"

@@ -1,6 +1,6 @@
 /**
- * `npm run test:long -- package`: Kontiki's image founds a cluster where cgroups have version 2 alone, as the first process of a privileged container. The
- * machine's own crun does what Docker and Podman would have it do.
+ * `npm run test:long -- package`: Kontiki's image bootstraps a cluster on cgroup v2 only, as PID 1 of a privileged container. The
+ * VM's own crun stands in for Docker and Podman.
  */
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ const capabilities =
 const mount = (destination: string, type: string, ...options: string[]) => ({ destination, type, source: type, options });
 const bind = (source: string, destination: string) => ({ ...mount(destination, 'bind', 'rbind', 'rw'), source });
 
-/** A container as with --privileged. The network is the machine's, which has an address. */
+/** A container as with --privileged. It uses the VM's network, which has an address. */
 const container = {
   ociVersion: '1.0.2',
   hostname: 'container',

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs in the emulated machine at each of its boots, started by its systemd. One line for each check; main.ts counts them.
+# Runs in the VM at each boot, started by its systemd. Prints one line for each check; main.ts counts them.
 here=/test
 export HOME=/root DEBIAN_FRONTEND=noninteractive
 . "$here/check.sh"
@@ -22,7 +22,7 @@ restarts() {
 another_container() { systemctl is-enabled kontiki && systemctl start kontiki && [ "$(pod uid)" != "$(cat "$here/uid")" ] && runs; }
 removed() {
   dpkg -r kontiki || return
-  # Its data stay, nothing of it runs, and nothing is mounted.
+  # Its data stays, none of its processes runs, and nothing is mounted.
   [ -e /var/lib/kontiki/identity.json ] && [ -e /etc/kontiki/config.yaml ] && ! runs && ! grep /var/lib/kontiki /proc/mounts
 }
 found_again() { install_package && systemctl start kontiki && pod uid; }

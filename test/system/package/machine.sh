@@ -1,13 +1,13 @@
 #!/bin/bash
-# machine.sh NAME ROOT FOLDER CGROUP: becomes a machine of its own, with the distribution in ROOT and its systemd if it has one. FOLDER holds its changes.
-# To be started in the machine's network namespace. Nothing else of this machine's files is in it.
+# machine.sh NAME ROOT FOLDER CGROUP: becomes a separate host with the distribution in ROOT, and its systemd if it has one. FOLDER
+# holds its changes. Must be started in that host's network namespace. It sees no other files of the outer host.
 set -e
 name=$1 root=$2 folder=$3 cgroup=$4
 
 if [ -z "$5" ]; then
   for hierarchy in /sys/fs/cgroup/*/; do
     mkdir -p "$hierarchy$cgroup"
-    # Without these nobody can be in it.
+    # Without these no process can join the cgroup.
     for file in cpuset.cpus cpuset.mems; do [ ! -e "$hierarchy$file" ] || cat "$hierarchy$file" >"$hierarchy$cgroup/$file"; done
     echo $$ >"$hierarchy$cgroup/cgroup.procs"
   done
@@ -18,7 +18,7 @@ mount --make-rprivate /
 new=$folder/root
 mkdir -p "$folder"/{changes,work,data,root}
 mount -t overlay overlay -o "lowerdir=$root,upperdir=$folder/changes,workdir=$folder/work" "$new"
-# Containers' file systems are overlays too, which cannot lie on this one.
+# Container file systems are overlays too, and cannot be stacked on this one.
 mkdir -p "$new/var/lib/kontiki" "$new/proc" "$new/sys" "$new/dev" "$new/run" "$new/tmp"
 mount --bind "$folder/data" "$new/var/lib/kontiki"
 mount -t proc proc "$new/proc"
@@ -50,15 +50,15 @@ if [ ! -e "$new/lib/systemd/systemd" ]; then
   cd "$new"
   pivot_root . old
   umount -l /old
-  # The first process has to end what others leave behind.
+  # PID 1 must reap orphans.
   exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin /bin/sh -c 'while :; do sleep 1 & wait; done'
 fi
-# The devices are not this machine's.
+# The devices belong to the outer host.
 for unit in e2scrub_reap.service systemd-udevd.service systemd-udev-trigger.service systemd-udevd-control.socket systemd-udevd-kernel.socket uplink.service checks.service; do
   ln -sf /dev/null "$new/etc/systemd/system/$unit"
 done
 cd "$new"
 pivot_root . old
 umount -l /old
-# Since Debian 13 systemd wants to be told that it is to live with version 1 of cgroups, which this machine may have.
+# Since Debian 13 systemd must be forced to accept cgroup v1, which the outer host may have.
 exec env -i container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin /sbin/init --show-status=no SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1

@@ -1,6 +1,6 @@
 /**
- * An emulated machine with Debian and its systemd, without a network to anywhere. Its disk is made by scripts/emulated-debian.sh; what the
- * checks need comes as a second disk that holds a tar with a guest.sh.
+ * An emulated VM with Debian and systemd, without an external network. scripts/emulated-debian.sh builds its disk. A second disk
+ * holds a tar with guest.sh and what the checks need.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { copyFileSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -13,16 +13,16 @@ import { copyModule, moduleName } from '../../support/kernel-modules.ts';
 
 export type Architecture = 'amd64' | 'arm64';
 
-/** A busy machine emulates another processor very slowly. */
+/** A busy host emulates another architecture very slowly. */
 export const minutesMax = { amd64: 45, arm64: 150 };
 
-/** Old processors: what newer ones can do besides is slow where it is emulated. */
+/** Old CPU models: newer instructions are slow under emulation. */
 const emulators = {
   amd64: { command: 'qemu-system-x86_64', options: '-M pc -cpu Nehalem', console: 'ttyS0' },
   arm64: { command: 'qemu-system-aarch64', options: '-M virt -cpu cortex-a53', console: 'ttyAMA0' },
 };
 
-/** Modules of the kernel, with what they need: enough to read the disk. */
+/** The kernel modules needed to read the disk. Their dependencies are added. */
 const modules = ['crc32c_generic', 'virtio_pci', 'virtio_blk', 'ext4'];
 
 const init = `#!/bin/busybox sh
@@ -39,7 +39,7 @@ export interface Place {
   base: string;
 }
 
-/** Gives each line of the console to `onLine`, and ends with the machine. The disk stays as it was. */
+/** Passes each console line to `onLine`, and resolves when the VM exits. The disk is not modified. */
 export async function boot(
   { architecture, base }: Place,
   tests: string,
@@ -52,11 +52,11 @@ export async function boot(
   if (!kernel) throw new Error(`there is no kernel in ${base}: npm run test:long -- package brings it`);
   const initrd = writeInitrd(join(base, 'root'), dir);
   const drives = [
-    // Nobody needs the changes after a crash of this machine, so they need not wait for syncs.
+    // The changes need not survive a host crash, so syncs are skipped.
     `file=${base}/disk,if=virtio,format=raw,cache=unsafe,snapshot=on`,
     `file=${tests},if=virtio,format=raw,readonly=on`,
   ];
-  // Where this machine is busy, the kernel would find that an amd64's timer does not work, and panic.
+  // On a busy host the amd64 kernel would consider its timer broken, and panic.
   const kernelWords = `console=${console} quiet panic=-1 mitigations=off no_timer_check`;
   const words = `${kernelWords} systemd.show_status=0 systemd.mask=serial-getty@${console}.service`;
   const node = spawn(
@@ -87,7 +87,7 @@ function writeInitrd(root: string, dir: string): string {
     const files = line.replace(':', '').split(' ');
     needs.set(moduleName(files[0] as string), files);
   }
-  // Each line of the list names a module, then those that it needs, the first needed last. What is not there is part of the kernel.
+  // Each line names a module, then its dependencies in reverse load order. Unlisted modules are built in.
   const wanted = new Set(modules.flatMap((name) => (needs.get(name) ?? []).toReversed()).filter(Boolean));
   for (const file of wanted) copyModule(join(list, '..', file), join(tree, 'modules'));
   writeFileSync(join(tree, 'modules/order'), [...wanted].map((file) => `${moduleName(file)}.ko\n`).join(''));
@@ -103,7 +103,7 @@ export const writeDebianTests = (place: Place, dir: string) =>
     copyFileSync(`packages/kontiki_${buildVersion()}_${place.architecture}.deb`, join(tree, 'kontiki.deb'));
   });
 
-/** A tar with what all checks use. `add` puts a guest.sh into its folder, and what that needs. */
+/** A tar with what all checks use. `add` puts a guest.sh and its dependencies into the directory. */
 export async function writeTests({ architecture, base }: Place, dir: string, add: (tree: string) => void): Promise<string> {
   const root = join(base, 'root');
   const tree = join(dir, 'tests');

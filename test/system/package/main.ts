@@ -1,4 +1,7 @@
-/** The emulated part of `npm run test:long -- package`, after scripts/test-package.sh has brought everything: see guest.sh for the checks. */
+/**
+ * The emulated part of `npm run test:long -- package`, after scripts/test-package.sh has installed the prerequisites. See
+ * guest.sh for the checks.
+ */
 import { countChecks } from '../../support/emulated-checks.ts';
 import { type Architecture, boot, minutesMax, writeDebianTests } from './machine.ts';
 

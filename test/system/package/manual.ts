@@ -1,6 +1,6 @@
 /**
- * Three bare machines become a cluster by the words of docs/user/install.md: each of its blocks runs as it stands there. What a person has at
- * hand besides: the package, kubectl, and an image. Then the shells' completion and the file that needs no package. Argument: the root of a Debian.
+ * Builds a cluster on three bare hosts by running each block of docs/user/install.md verbatim, given the package, kubectl and an
+ * image. Then checks shell completion and the single binary. Argument: a Debian root file system.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, realpathSync } from 'node:fs';
@@ -21,13 +21,13 @@ function block(heading: string): string {
   return (found as string).replace('VERSION', buildVersion());
 }
 
-/** What of the machine the package may change while it is there. The kernel gives a new interface its own address only after a second. */
+/** The host state that the package may change while installed. The kernel assigns a new interface its address only after a second. */
 const traces = `while ip -6 address show tentative | grep .; do sleep 0.1; done >&2; ip -o address | awk '{print $2, $4}'; ip route show table all; ip neighbour show proxy; nft list tables
   cat /proc/sys/net/ipv4/ip_forward; cut -d ' ' -f 2 /proc/mounts | sort
   find / -xdev -name '*kontiki*' -not -path '/root/*' -not -path '/old/*' -not -path '/var/lib/dpkg/*'
   find /sys/fs/cgroup -maxdepth 2 -name '*kontiki*'`;
 
-/** Writes into root's home how it ends. */
+/** Records its termination in root's home. */
 const podThatTells = (nodeName: string) => ({
   apiVersion: 'v1',
   kind: 'Pod',

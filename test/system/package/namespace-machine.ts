@@ -1,4 +1,7 @@
-/** Machines with another distribution in namespaces of this one, also with its systemd: as bare as emulated ones (machine.ts), and as fast as the processor. */
+/**
+ * Hosts with another distribution, and its systemd if any, in namespaces of this host: as bare as emulated VMs (machine.ts), but
+ * at native speed.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, copyFileSync, existsSync, globSync, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -10,7 +13,7 @@ import { Switch } from '../../support/switch.ts';
 const pollMs = 50;
 const startMs = 60_000;
 const commandMs = 300_000;
-/** What any program may expect. */
+/** The minimal environment that any program may expect. */
 const environment = [
   'HOME=/root',
   'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin',
@@ -18,14 +21,14 @@ const environment = [
   'DEBIAN_FRONTEND=noninteractive',
 ];
 
-/** Machines at a switch. */
+/** Hosts on a switch. */
 export class NodeRoom {
-  /** The folder is not below /tmp, which may be in memory: overlays need a real disk. */
+  /** Not below /tmp, which may be in memory: overlays need a real disk. */
   readonly #dir = mkdtempSync('/var/tmp/ktk-room-');
   readonly #switch = new Switch(basename(this.#dir));
   readonly machines: NamespaceNode[] = [];
 
-  /** `root`: the files of a distribution, which stay as they are; also several folders with `:` between, of which the first counts. */
+  /** `root`: a distribution's files, which are not modified. Several directories are separated by `:`; the first takes precedence. */
   async add(name: string, root: string): Promise<NamespaceNode> {
     const node = new NamespaceNode(name, this.#switch.connect(), join(this.#dir, name));
     this.machines.push(node);
@@ -47,7 +50,7 @@ export class NamespaceNode {
   readonly #namespace: string;
   readonly #dir: string;
   #outside: ChildProcess | undefined;
-  /** The process id of its first process, as seen from here. */
+  /** The pid of its init process, as seen from outside. */
   #init = 0;
   #shell = 'bash';
 
@@ -75,7 +78,7 @@ export class NamespaceNode {
     for (;;) {
       if (outside.exitCode !== null || timeout.aborted)
         throw new Error(`the machine ${this.name} does not start: ${contentOf(join(this.#dir, 'console'))}`);
-      // Before it there are others, for a moment.
+      // Other children precede init for a moment.
       const child = Number.parseInt(contentOf(`/proc/${outside.pid}/task/${outside.pid}/children`), 10);
       if (contentOf(`/proc/${child}/comm`) === `${first}\n`) this.#init = child;
       if (this.#init > 0 && (await this.#execute(ready)).stdout === 'running\n') return;
@@ -88,7 +91,7 @@ export class NamespaceNode {
     copyFileSync(file, `/proc/${this.#init}/root/root/${name}`);
   }
 
-  /** What the shell says as root, in root's home. Throws when a command fails. */
+  /** Runs a script as root, in root's home, and returns its output. Throws when a command fails. */
   async run(script: string): Promise<string> {
     const { code, stdout, stderr } = await this.#execute(script);
     if (code !== 0) throw new Error(`${this.name}: ${script}\nended with ${code}: ${stdout}${stderr}`);
@@ -104,19 +107,19 @@ export class NamespaceNode {
     return this.#outside !== undefined && this.#outside.exitCode === null && this.#outside.signalCode === null;
   }
 
-  /** Resolves when the machine is off. */
+  /** Resolves when the host is off. */
   async switchOff(): Promise<void> {
     await this.#execute('systemctl poweroff');
     while (this.#runs) await delay(systemClock, pollMs);
   }
 
-  /** A file of the machine, also while it is off. */
+  /** Reads a file of the host, also while it is off. */
   read(path: string): string {
     return contentOf(join(this.#dir, 'changes', path));
   }
 
   async close(): Promise<void> {
-    // All other processes of the machine end with the first.
+    // Killing PID 1 ends all other processes of the host.
     if (this.#init > 0 && this.#runs) process.kill(this.#init, 'SIGKILL');
     while (this.#runs) await delay(systemClock, pollMs);
     for (const cgroup of globSync(`/sys/fs/cgroup/*/${this.#namespace}`)) await removeCgroup(cgroup);
@@ -126,7 +129,7 @@ export class NamespaceNode {
 /** '' when the process is gone. */
 const contentOf = (file: string) => readIfExists(file) ?? '';
 
-/** The kernel lets go of ended processes a moment later. */
+/** The kernel releases exited processes a moment later. */
 async function removeCgroup(dir: string): Promise<void> {
   const timeout = AbortSignal.timeout(startMs);
   while (existsSync(dir)) {

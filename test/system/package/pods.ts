@@ -1,6 +1,6 @@
 /**
- * What the emulated machine does with pods: `create` makes one, `uid` waits until it is ready and prints the id of its container. Runs with the
- * package's own Node.js, as there is no kubectl for every processor.
+ * Pod commands for the VM: `create` creates one, `uid` waits until it is ready and prints its container's id. Runs with the
+ * package's own Node.js, since kubectl is not available for every architecture.
  */
 import { execFileSync } from 'node:child_process';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
@@ -17,7 +17,7 @@ const client = createHttpClient({
   key: decoded('client-key-data'),
 });
 const inNamespace = { namespace: 'default' };
-/** Emulated machines are slow; the one who started them ends them. */
+/** VMs are slow; the caller enforces the timeout. */
 const pollMs = 500;
 
 if (process.argv[2] === 'create') {

@@ -1,4 +1,4 @@
-# What people do with pods, as far as it depends on Debian's crun, haproxy, nftables and kernel. Runs on a machine with kubectl and an image.
+# Pod features that depend on Debian's crun, haproxy, nftables and kernel. Runs on a host with kubectl and an image.
 kubectl create -f - <<'YAML'
 apiVersion: v1
 kind: Pod
@@ -7,7 +7,7 @@ spec:
   containers:
   - name: main
     image: test:1
-    # Answers of such programs come without a length.
+    # CGI responses have no Content-Length.
     command: [sh, -c, 'mkdir -p /tmp/cgi-bin; printf "#!/bin/sh\necho; echo well\n" > /tmp/cgi-bin/ask; chmod +x /tmp/cgi-bin/ask; exec httpd -f -h /tmp']
     readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 1}
 YAML
@@ -22,11 +22,11 @@ kubectl port-forward pod/answers 8088:80 >/dev/null &
 until (: </dev/tcp/127.0.0.1/8088) 2>/dev/null; do sleep 0.2; done
 is_well timeout 60 busybox wget -q -O - http://127.0.0.1:8088/cgi-bin/ask
 kill %1
-# Not by -T: the busybox of Debian 12 breaks off with it.
+# Not -T: it crashes Debian 12's busybox.
 ask_ingress() { timeout 5 busybox wget -q -O - --header 'Host: answers.test' http://10.0.0.1/cgi-bin/ask; }
 until [ "$(ask_ingress 2>/dev/null)" = well ]; do sleep 0.2; done
 
-# In the network of another pod, by this machine's program: that of the image cannot ask.
+# Uses the host's wget in another pod's network namespace: the image's cannot make the request.
 ip=$(kubectl get pod answers -o jsonpath='{.status.podIP}')
 other=$(grep -laz '^1000000$' /proc/[0-9]*/cmdline 2>/dev/null | head -n 1 | cut -d / -f 3)
 ask() { nsenter -n -t "$other" timeout 2 busybox wget -q -O - "http://$ip/cgi-bin/ask"; }

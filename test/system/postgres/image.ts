@@ -1,13 +1,13 @@
-/** An image with Debian's PostgreSQL 15, made from this machine's packages. Its volume is at /data; user 70 runs it. */
+/** An image with Debian's PostgreSQL 15, built from the host's packages. Its volume is at /data; it runs as user 70. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { busyboxImage, type ImageArchive, programFiles } from '../../../scripts/image-archive.ts';
 
 const programs = '/usr/lib/postgresql/15/bin';
-/** Compiled code for queries, with a library of a hundred megabytes. */
+/** The JIT compiler, whose library has a hundred megabytes. */
 const leftOut = /llvmjit/;
 
-/** Begins anew when it was killed while it made the database. */
+/** Starts over if it was killed while initializing the database. */
 const start = `set -e
 cd /data
 if [ ! -d db ]; then
@@ -40,7 +40,6 @@ export function postgresImage(reference: string): ImageArchive {
   });
 }
 
-/** A StatefulSet of that image. */
 export const postgresSet = (name: string, replicas: number, storageClass: string): string => `apiVersion: apps/v1
 kind: StatefulSet
 metadata: { name: ${name} }

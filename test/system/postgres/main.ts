@@ -1,7 +1,7 @@
 /**
- * `npm run test:long -- postgres [--minutes 5 --seed 7 --class mirrored]`: three databases in a StatefulSet with claims. While somebody writes to
- * each, their pods are killed, their machines' daemons and agents too, machines are drained and upgraded, and volumes moved. On mirrored volumes
- * whole machines fail besides: see mirrored-faults.ts. Then every commit that was acknowledged must be there.
+ * `npm run test:long -- postgres [--minutes 5 --seed 7 --class mirrored]`: three databases in a StatefulSet with PVCs. Under
+ * write load, pods, daemons and agents are killed, nodes are drained and upgraded, and volumes are moved. With mirrored volumes
+ * whole nodes fail too: see mirrored-faults.ts. Every acknowledged commit must survive.
  */
 import { parseArgs } from 'node:util';
 import { buildVersion } from '../../../scripts/build-version.ts';
@@ -50,7 +50,7 @@ async function program(command: string, ...words: string[]): Promise<void> {
   if (code !== 0) throw new Error(`${command} ${words.join(' ')}: ${stderr}`);
 }
 
-/** `kontiki dev …` of the version that the machines run. */
+/** `kontiki dev …` of the version that the nodes run. */
 const dev = (...words: string[]) => program(launchers.get(running) as string, 'dev', ...words, '--dir', lab.dir);
 
 async function kill(name: string): Promise<string> {
@@ -70,7 +70,7 @@ async function drain(name: string): Promise<string> {
   return `drained ${node}, where ${name} ran`;
 }
 
-/** Upgrades the machines, or sets them back the next time. */
+/** Alternately upgrades the nodes and rolls them back. */
 async function upgrade(): Promise<string> {
   const from = launchers.get(running) as string;
   running = [...launchers.keys()].find((other) => other !== running) as string;

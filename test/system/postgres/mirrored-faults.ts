@@ -1,4 +1,4 @@
-/** What databases on mirrored volumes survive besides: their machine fails as a whole, or its disk does, and they go on elsewhere. */
+/** Additional faults for databases on mirrored volumes: their node or its disk fails, and they fail over. */
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
@@ -7,7 +7,7 @@ import { failover, volumeOf } from '../../support/failover.ts';
 import type { Lab } from '../../support/lab.ts';
 import { Node } from '../../support/lab-node.ts';
 
-/** The disks are small, so that one can be full. */
+/** The disks are small, so that one can be filled. */
 export const diskMiB = 1_536;
 const growthMiB = 32;
 const healTimeoutMs = 300_000;
@@ -16,19 +16,19 @@ export interface MirroredFaults {
   lab: Lab;
   databases: readonly string[];
   random: Random;
-  /** Whoever was connected through a machine that was away may wait for ever. */
+  /** A client connected through a node that was down may hang forever. */
   renew(): void;
-  /** `kontiki dev …`, for what starts daemons. */
+  /** `kontiki dev …`, for commands that start daemons. */
   dev(...words: string[]): Promise<void>;
 }
 
-/** Each returns what it did. `name`: the database that it is aimed at. */
+/** Each fault returns what it did. `name`: the target database. */
 export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredFaults): ((name: string) => Promise<string>)[] {
   const nodeOf = (name: string) =>
     lab.ask(async (client) => (await client.get(pods, name, { namespace: 'default' })).spec?.nodeName ?? '');
   const pause = (minMs: number, maxMs: number) => delay(systemClock, minMs + random.int(maxMs - minMs));
 
-  /** Fails the machine of a database, and tells how long each database there was away. */
+  /** Fails a database's node, and reports the downtime of each database on it. */
   async function leave(name: string, fail: (node: Node) => Promise<void>): Promise<{ machine: Node; text: string }> {
     const node = await nodeOf(name);
     const host = new Node(lab, node);
@@ -83,7 +83,7 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
       await lab.dev('fill', node);
       await pause(2_000, 15_000);
       await lab.dev('free', node);
-      // A daemon without room may have ended.
+      // A daemon may have exited on the full disk.
       await dev('up', '--no-ports');
       renew();
       return `filled the disk of ${node}, where ${name} ran`;
@@ -102,7 +102,7 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
         const size = `${Number.parseInt(claim.status?.capacity?.storage ?? '', 10) + growthMiB}Mi`;
         const patch = { spec: { resources: { requests: { storage: size } } } };
         await client.patch(persistentVolumeClaims, claim.metadata.name, 'merge', patch, { namespace: 'default' });
-        // Not every kernel lets us grow a file system that is in use.
+        // Not every kernel allows growing a mounted file system.
         await client.delete(pods, name, { namespace: 'default', gracePeriodSeconds: 1 });
         await lab.eventually(`${size} for ${name}`, async () => {
           const { status } = await client.get(persistentVolumeClaims, claim.metadata.name, { namespace: 'default' });
@@ -114,7 +114,7 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
   ];
 }
 
-/** Resolves when each volume is on as many machines as it shall be. */
+/** Resolves when each volume has its desired number of replicas. */
 export async function healed(lab: Lab): Promise<void> {
   const look = async () => {
     const { items } = await lab.ask((client) => client.list(persistentVolumes));

@@ -1,4 +1,4 @@
-/** Writes to a database without pause, through whatever happens to it, and remembers what was acknowledged. */
+/** Writes to a database continuously through all faults, and records what was acknowledged. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
@@ -24,7 +24,7 @@ export class Writer {
     this.#work = this.#run();
   }
 
-  /** Connects anew: the machine over which it writes may be cut off. */
+  /** Reconnects: the node through which it writes may be partitioned. */
   renew(): void {
     this.#child?.kill('SIGKILL');
   }
@@ -41,7 +41,7 @@ export class Writer {
       const child = spawn(program, args, { env: this.#env, stdio: ['pipe', 'pipe', 'ignore'] });
       this.#child = child;
       child.stdin.on('error', () => undefined); // The session may end at any time.
-      // A number whose fate is unknown is not used again.
+      // A number with an unknown outcome is not reused.
       const write = () => child.stdin.write(`insert into log values (${this.#next++}) returning number;\n`);
       write();
       for await (const line of createInterface({ input: child.stdout })) {

@@ -1,4 +1,4 @@
-/** A machine that is killed or paused: how fast it is found dead, and alive again. */
+/** Measures how fast a killed or paused node is declared dead, and alive again. */
 import * as assert from 'uvu/assert';
 import { nodes } from '../../../src/machinery/resources.ts';
 import type { Lab } from '../../support/lab.ts';
@@ -11,7 +11,7 @@ interface Verdict extends LogLine {
   time: string;
 }
 
-/** The figures for the last lines of the tests: how fast the machine is decides them too, so nothing is asserted. */
+/** Timings printed after the tests. They depend on the host's speed, so they are not asserted. */
 export const figures: string[] = [];
 
 export class Absence {
@@ -19,11 +19,11 @@ export class Absence {
   readonly #lab: Lab;
   readonly #how: 'kill' | 'pause';
   readonly #others: number[];
-  /** How many verdicts each of the others had logged before. */
+  /** How many verdicts each other peer had logged before. */
   readonly #offsets: Map<number, number>;
   readonly #startedMs = Date.now();
   #doneMs = 0;
-  /** The one that leads while it is away. */
+  /** The leader during the outage. */
   #leader = 0;
 
   private constructor(lab: Lab, how: 'kill' | 'pause', peer: number) {
@@ -41,7 +41,7 @@ export class Absence {
     return absence;
   }
 
-  /** Resolves when the leader of that time has found it dead, and its node is not ready. */
+  /** Resolves when the current leader has declared it dead, and its Node is not ready. */
   async isFound(): Promise<void> {
     const name = `peer-${this.peer}`;
     const leader = await this.#lab.eventually('a leader among the others', async () => {
@@ -53,7 +53,7 @@ export class Absence {
     const atMs = Date.parse(dead.time);
     const took = `dead ${atMs - this.#doneMs} to ${atMs - this.#startedMs} ms later, silence ${Math.round(dead.silenceMs)} ms`;
     figures.push(`${this.#how} of ${name}, leader peer-${leader}: ${took}`);
-    // As the leader's own monotonic clock has it: no longer silent than it takes, whatever the load of this machine.
+    // The silence is measured on the leader's own monotonic clock, so this holds under any host load.
     assert.ok(dead.silenceMs > 1_500 && dead.monotonicMs > 0);
     await this.#lab.eventually('a node that is not ready', async () => {
       const { status } = await this.#lab.ask((client) => client.get(nodes, name), leader);
@@ -62,13 +62,13 @@ export class Absence {
     });
   }
 
-  /** Tests call this when it was started or resumed. Resolves when it has been found alive, and is ready. */
+  /** Call after the node was started or resumed. Resolves when it is declared alive and is ready. */
   async isOver(): Promise<void> {
     await this.#lab.eventually('life', async () => this.#verdicts().some(({ to }) => to === 'alive') || undefined);
     await this.#lab.ok(['wait', '--for=condition=Ready', `node/peer-${this.peer}`, '--timeout=180s']);
   }
 
-  /** What the leader has said of machines since then. */
+  /** The leader's verdicts since then. */
   #verdicts(): Verdict[] {
     return this.#lab.logged(this.#leader, 'LivenessChanged').slice(this.#offsets.get(this.#leader)) as Verdict[];
   }

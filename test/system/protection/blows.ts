@@ -1,6 +1,6 @@
 /**
- * Peers are killed, cut off and started again while clients write. Two promises are checked after each blow: no acknowledged
- * write is lost, and what should run runs again.
+ * Peers are killed, partitioned and restarted under write load. After each fault no acknowledged write is lost, and the workloads
+ * run again.
  */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -14,10 +14,10 @@ import { colourAt, damageSettings, goodColour, wrongColour } from './settings.ts
 
 const everyone = ['1', '2', '3'];
 
-/** Those that have not stopped: after a failure they would keep this process from ending. */
+/** The loads still running: after a failure they would keep this process alive. */
 const loads = new Set<WriteLoad>();
 
-/** Several clients that create ConfigMaps one after the other until they are stopped; knows which were acknowledged. */
+/** Several clients that create ConfigMaps until stopped, and record which were acknowledged. */
 class WriteLoad {
   readonly acknowledged = new Map<string, string>();
   readonly #lab: Lab;
@@ -56,7 +56,7 @@ class WriteLoad {
     }
   }
 
-  /** Slows the writers after a blow: others need the processor more than those that have shown that they can go on. */
+  /** Slows the writers once they have recovered from a fault, to free the CPU. */
   ease(): void {
     this.#pauseMs = 50;
   }
@@ -79,7 +79,7 @@ class WriteLoad {
   /** Every acknowledged write is there, with its value, as every peer sees it. */
   async verify(): Promise<void> {
     for (const peer of [1, 2, 3]) {
-      // One that was cut off may not have found the others yet.
+      // A peer that was partitioned may not have reconnected yet.
       const { items } = await this.#lab.eventually(`an answer of peer ${peer}`, () =>
         this.#lab.ask((client) => client.list(configMaps, { namespace: 'default' }), peer),
       );
@@ -90,7 +90,7 @@ class WriteLoad {
   }
 }
 
-/** Tests for a cluster of three that has the image busybox:1, and has had the ConfigMap `settings` for a while. Leaves it whole. */
+/** Tests for a three-node cluster with the image busybox:1 and a ConfigMap `settings` created a while ago. They leave it healthy. */
 export function addBlows(test: Test, lab: Lab): void {
   const running = async (): Promise<Pod[]> => {
     const { items } = await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
@@ -143,12 +143,12 @@ export function addBlows(test: Test, lab: Lab): void {
     const colour = await colourAt(lab, peer).catch(String);
     assert.ok(colour === wrongColour || isFound(), colour);
     await written.progress(20);
-    // The writers go on past the next index at which all peers keep their hash.
+    // The writers continue past the next index at which all peers record their hash.
     await lab.eventually('the comparison', async () => isFound() || undefined);
     await lab.eventually('its colour', async () => (await colourAt(lab, peer)) === goodColour || undefined);
     await written.stop();
     assert.equal(repairsOfOthers(), before.repairsOfOthers);
-    // Equal to the others from then on: what is written now arrives there too.
+    // From then on it matches the others: new writes reach it too.
     await lab.ok(['patch', 'configmap', 'settings', '-p', '{"data":{"colour":"ultramarine"}}']);
     await lab.eventually('the new colour', async () => (await colourAt(lab, peer)) === 'ultramarine' || undefined);
     await killed.isOver();

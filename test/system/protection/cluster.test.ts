@@ -1,4 +1,4 @@
-/** What a cluster of three survives. All these tests share one, and each leaves it whole, except for the last ones. */
+/** Faults that a three-node cluster survives. The tests share one cluster, and all but the last ones leave it healthy. */
 import { suite } from 'uvu';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { Lab } from '../../support/lab.ts';

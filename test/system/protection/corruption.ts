@@ -1,4 +1,4 @@
-/** What becomes of a peer whose log is damaged or gone: it comes back as a newcomer and is a full voter again, by itself. */
+/** A peer whose log is corrupted or lost rejoins as a new member and becomes a voter again, automatically. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'uvu';
@@ -47,7 +47,7 @@ export function addCorruptionTests(test: Test, lab: Lab): void {
     assert.is(aside.length, 1);
     const kept = join(dataDirOf(peer), aside[0]!, 'raft', file.slice(raft.length + 1));
     assert.ok(readFileSync(kept).equals(bytes), 'the damaged log is kept as it was');
-    // Without one of the others nothing is written but with this one's vote.
+    // With one of the others down, every write needs this peer's vote.
     await lab.dev('kill', String(founder));
     await lab.createConfigMap('after-the-damage', peer);
     assert.match(await lab.ok(['get', 'configmap', 'before-the-damage', '-o', 'name'], { peer }), 'before-the-damage');

@@ -1,4 +1,4 @@
-/** A small disk under a real peer: what it still takes when others fill it, and that it recovers by itself. */
+/** A real peer on a small disk: which writes it accepts when other programs fill it, and that it recovers by itself. */
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -35,7 +35,7 @@ const disk = async () => {
 const whenDisk = (what: string, holds: (state: Awaited<ReturnType<typeof disk>>) => boolean) =>
   lab.eventually(what, async () => ((await disk()).state && holds(await disk()) ? true : undefined));
 
-/** Others take the room, up to `leftBytes`. */
+/** Fills the disk until `leftBytes` remain. */
 function fill(leftBytes: number): void {
   const { bsize, bavail } = statfsSync(lab.dir);
   const handle = openSync(join(lab.dir, 'filling'), 'a');
@@ -64,7 +64,7 @@ test('what is new or grows is refused, deleting and reporting work, and all work
   await lab.ok(['delete', 'configmap', 'doomed']);
   assert.match(await lab.ok(['get', '--raw', '/metrics']), /^kontiki_disk_low 1$/m);
 
-  // The reserve is given up for the log, so that a disk that others have filled to the brim does not stop the peer.
+  // The reserve is released for the log, so that a completely full disk does not stop the peer.
   fill(1 * mib);
   await whenDisk('the reserve in use', ({ reserveBytes }) => reserveBytes === 0);
   await lab.ok(['patch', 'configmap', 'small', '-p', '{"data":{"a":"d"}}']);

@@ -1,4 +1,4 @@
-/** What becomes of a follower that is killed or paused, and of its pod; and of one whose state has changed on its disk meanwhile. */
+/** A follower that is killed or paused, and its pod; and a follower whose state changed on disk meanwhile. */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Lab } from '../../support/lab.ts';
@@ -6,14 +6,14 @@ import { Absence } from './absence.ts';
 import { colourAt, damageSettings, goodColour } from './settings.ts';
 import { placeSolePod, solePodMoves } from './sole-pod.ts';
 
-/** Tests for a cluster of three that has had the ConfigMap `settings` for a while. */
+/** Tests for a three-node cluster with a ConfigMap `settings` created a while ago. */
 export function addGossipTests(test: Test, lab: Lab): void {
-  /** Takes a follower away that has the pod. Resolves when it was found dead, and the pod lives elsewhere. */
+  /** Kills or pauses the follower that runs the pod. Resolves when it is declared dead and the pod runs elsewhere. */
   async function lose(how: 'kill' | 'pause'): Promise<Absence> {
     const peer = ((await lab.leader()) % 3) + 1;
     await placeSolePod(lab, `peer-${peer}`);
     const hasMoved = solePodMoves();
-    hasMoved.catch(() => undefined); // it is awaited below
+    hasMoved.catch(() => undefined); // Awaited below.
     const absence = await Absence.begin(lab, how, peer);
     await absence.isFound();
     await hasMoved;

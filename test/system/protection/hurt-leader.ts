@@ -1,4 +1,4 @@
-/** A leader that is hurt but not dead: paused for a while, or with a disk that has become slow. */
+/** A degraded leader: paused for a while, or with a slow disk. */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
@@ -7,15 +7,15 @@ import type { Lab } from '../../support/lab.ts';
 
 const pauseMs = 6_000;
 const rounds = 3;
-/** Reads that wait in the old leader's sockets when it wakes, and those that follow. */
+/** The reads queued in the old leader's sockets when it resumes, and those that follow. */
 const readsWaiting = 4;
 const readsAfter = 4;
 
-/** Tests for a new cluster of three whose disks are in memory: how slow the disk of this machine is must not decide. */
+/** Tests for a new three-node cluster with in-memory disks, so that the host's disk speed does not matter. */
 export function addHurtLeaderTests(test: Test, lab: Lab): void {
   const namespace = 'default';
 
-  /** Reads through a connection of its own. Undefined for an answer that is an error, and for none. */
+  /** Reads through a separate connection. Undefined for an error or no response. */
   async function read(peer: number): Promise<string | undefined> {
     const options = { namespace, signal: AbortSignal.timeout(40_000) };
     const answer = await lab.ask((client) => client.get(configMaps, 'register', options), peer).catch(() => undefined);
@@ -59,7 +59,7 @@ export function addHurtLeaderTests(test: Test, lab: Lab): void {
 
   /** Twice as long as the median that makes a disk slow; src/peer/leader-transfer/slow-disk.ts has the thresholds. */
   const syncMs = 500;
-  /** An election may come before, when the machine is short of time: then it is the next leader's turn. */
+  /** On an overloaded host an election may come first; then the test repeats with the next leader. */
   const slowRoundsMax = 4;
 
   test('with a slow disk: hands over while writes go on, and is a good peer again once its disk is', async () => {

@@ -1,4 +1,4 @@
-/** A machine that is alone writes its log in two threads by turns (src/peer/log/log-loan.ts). */
+/** A single node writes its log from two threads in turn (src/peer/log/log-loan.ts). */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { configMaps } from '../../../src/machinery/resources.ts';
@@ -21,7 +21,7 @@ test('all that was acknowledged to one client, or to several, is there after kil
       while (!killed.signal.aborted) {
         const name = `written-${++count}`;
         const configMap = { metadata: { name }, data: { text: 'x'.repeat(4_000) } };
-        // What was not acknowledged may be there or not.
+        // An unacknowledged write may or may not be there.
         const created = client.create(configMaps, configMap, { namespace, signal: killed.signal });
         if (await created.then(Boolean, () => false)) acknowledged.push(name);
       }

@@ -1,15 +1,15 @@
-/** The pod of a StatefulSet on a machine whose daemon and agent are frozen or killed while containers run on: it never lives twice. */
+/** A StatefulSet pod never runs twice, even if its node's daemon and agent are frozen or killed while containers keep running. */
 import { readdirSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Lab } from '../../support/lab.ts';
 
-/** Nobody else sleeps so long, nor another run of these tests beside this one. So this is how its processes are known. */
+/** The sleep duration identifies the pod's processes, also among concurrent test runs. */
 const life = ['sleep', String(71_000_000 + process.pid)];
 const pollMs = 100;
 
-/** Makes it anew until it runs on this machine, which may have come back only now. It goes elsewhere while the machine is away. */
+/** Recreates the pod until it runs on this node, which may only just have returned. It moves while the node is down. */
 export async function placeSolePod(lab: Lab, node: string): Promise<void> {
   await lab.eventually(`the pod on ${node}`, async () => {
     await makeSolePod(lab, node);
@@ -22,10 +22,10 @@ export async function placeSolePod(lab: Lab, node: string): Promise<void> {
 async function makeSolePod(lab: Lab, node: string): Promise<void> {
   const labels = { app: 'single' };
   const containers = [{ name: 'life', image: 'busybox:1', command: life }];
-  // Nothing but the fencing makes the others wait: the pod is to leave a silent machine at once, and without a grace period.
+  // Only fencing delays the replacement: the pod leaves an unresponsive node at once, without a grace period.
   const tolerations = [
     { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 0 },
-    // Of a machine that was away twice, which these tests do.
+    // The taint of a node that was down twice, as in these tests.
     { key: 'kontiki.io/unsteady', operator: 'Exists' },
   ];
   const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: [node] }];
@@ -38,7 +38,7 @@ async function makeSolePod(lab: Lab, node: string): Promise<void> {
   await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(set) });
 }
 
-/** Resolves when it has another life than now. Throws when there are two at any time until then. */
+/** Resolves when a new instance runs. Throws if two ever run at once until then. */
 export async function solePodMoves(): Promise<void> {
   const before = lives();
   assert.is(before.length, 1);
@@ -51,18 +51,18 @@ export async function solePodMoves(): Promise<void> {
   }
 }
 
-/** The processes that are it. */
+/** The pod's processes. */
 function lives(): number[] {
   const isLife = (pid: number) => {
     try {
       return readFileSync(`/proc/${pid}/cmdline`, 'utf8').endsWith(`${life.join('\0')}\0`);
     } catch {
-      return false; // it has ended meanwhile
+      return false; // The process has exited.
     }
   };
   const found = readdirSync('/proc')
     .map(Number)
     .filter((pid) => pid > 0 && isLife(pid));
-  // To look at all processes takes a while: the first may have ended before the next one began.
+  // The scan takes a while: the first process may have exited before the next one started.
   return found.filter(isLife);
 }

@@ -1,4 +1,4 @@
-/** Three real peer threads under one main thread, which then stalls as badly as a main thread can. */
+/** Three real peer threads under one main thread, which then stalls in the worst possible ways. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,21 +14,21 @@ import { generateIdentity } from '../../../src/transport/index.ts';
 const stall = suite('a stall of the main thread');
 const dir = mkdtempSync(join(tmpdir(), 'ktk-stall-'));
 const stallMs = 10_000;
-/** Reports come twice a second. A longer gap means that the machine itself kept the peer threads from running. */
+/** Reports come twice a second. A longer gap means that the host starved the peer threads. */
 const gapMsMax = 800;
-/** How often it is looked whether the peers are as before, until the machine has let them run all the time. */
+/** The number of rounds with unchanged peers that suffices if the host starved the threads in each. */
 const roundsEnough = 3;
-/** How often they may be otherwise after a round in which it has not. */
+/** The limit of retries when the peers changed in a starved round. */
 const roundsMax = 10;
 
 interface Peer {
   id: string;
   thread: PeerThread;
   store: Store;
-  /** While it is set, entries are not taken. */
+  /** While set, entries are not accepted. */
   held: Promise<void> | undefined;
   fatal: string[];
-  /** When the peer thread reported the health of all, on the wall. */
+  /** The wall-clock times of the peer thread's health reports. */
   reportsMs: number[];
 }
 
@@ -124,7 +124,7 @@ stall.after(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Whether every peer thread could run all the time: what happens to starved threads says nothing about the main thread. */
+/** Whether no peer thread was starved. A starved round proves nothing about the main thread. */
 function ranThroughout(fromMs: number, toMs: number): boolean {
   return peers.every(({ reportsMs }) => {
     const within = [fromMs, ...reportsMs.filter((atMs) => atMs > fromMs && atMs < toMs), toMs];
@@ -132,7 +132,7 @@ function ranThroughout(fromMs: number, toMs: number): boolean {
   });
 }
 
-/** Leader and term are the same before and after `run`; again when the machine starved the threads, as shown by their reports. */
+/** Asserts that leader and term are unchanged after `run`. Repeats if the reports show that the host starved the threads. */
 async function keepsItsPlace(run: () => Promise<void>): Promise<void> {
   for (let round = 1; ; round++) {
     const before = await agreed();
@@ -175,7 +175,7 @@ stall('a store that takes no entries holds up neither heartbeats nor commits, an
     for (const peer of peers) peer.held = released.promise;
     const started = performance.now();
     try {
-      // Longer than any election timeout: a leader whose applying held up its heartbeats would be gone.
+      // Longer than any election timeout: a leader whose apply loop blocked its heartbeats would be replaced.
       while (performance.now() - started < 3_000) {
         await peers[writes % 3]!.thread.propose(write(`/held/${++writes}`));
         await delay(systemClock, 5);

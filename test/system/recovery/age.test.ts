@@ -1,4 +1,4 @@
-/** Debian's program age opens what is encrypted here, and the other way round: people must not need Kontiki to read their backups. */
+/** Encryption interoperates with Debian's age in both directions: users must not need Kontiki to read their backups. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';

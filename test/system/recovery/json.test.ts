@@ -1,4 +1,4 @@
-/** What programs read of `kontiki recover` and `kontiki snapshot restore`: one document, whatever happened. */
+/** The JSON output of `kontiki recover` and `kontiki snapshot restore`: always exactly one document. */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ import {
 const members = ['one', 'two', 'three'];
 const entries = [write(1, 1, clusterRecords('old', members)), empty(2, 2)];
 
-/** Runs `kontiki` as the machine `nodeName` with its data in `dir`. */
+/** Runs `kontiki` as the node `nodeName` with its data in `dir`. */
 function kontiki(dir: string, nodeName: string, ...words: string[]) {
   const config = join(dir, 'config.json');
   writeFileSync(config, JSON.stringify({ nodeName, nodeIp: '127.0.0.1', dataDir: join(dir, 'data') }));

@@ -17,7 +17,7 @@ import {
   write,
 } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
-/** Killed as soon as this is there, below the data folder; wherever it has come to by then. */
+/** The restore is killed as soon as this path exists below the data directory, however far it has got. */
 const moments = ['recovery.new', 'recovery.new/store', 'recovery.new/raft', 'recovery.new/plan.json', 'recovery.ready', 'raft'];
 
 function killedAt(file: string, dir: string, moment: string): Promise<void> {
@@ -35,7 +35,7 @@ function killedAt(file: string, dir: string, moment: string): Promise<void> {
     const look = () => {
       if (ended) return;
       if (existsSync(join(dir, moment))) child.kill('SIGKILL');
-      // Until the command begins, to look without a pause would only take its processor.
+      // Until the command starts, a busy poll would only take its CPU.
       else if (existsSync(dir)) setImmediate(look);
       else setTimeout(look, 1);
     };

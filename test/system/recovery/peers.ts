@@ -15,11 +15,11 @@ import { configMaps, nodes, pods } from '../../../src/machinery/resources.ts';
 import type { ConfigMap } from '../../../src/machinery/types.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 
-/** Tests for a cluster of three that has the image busybox:1 and the Deployment `steady`. Leaves two machines with other names. */
+/** Tests for a three-node cluster with the image busybox:1 and the Deployment `steady`. They leave two nodes with other names. */
 export function addRecoveryTests(test: Test, lab: Lab): void {
   const backups = mkdtempSync(join(tmpdir(), 'ktk-backups-'));
 
-  /** `./kontiki` with exactly these words; must succeed. */
+  /** Runs `./kontiki` with exactly these arguments; must succeed. */
   async function kontiki(...words: string[]): Promise<string> {
     const outcome = await execute('./kontiki', words);
     if (outcome.code !== 0) throw new Error(`kontiki ${words.join(' ')}: ${outcome.stderr}${outcome.stdout}\n${lab.logs()}`);
@@ -28,7 +28,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
 
   const peerOf = (number: number) => lab.state.peers[number - 1] as LabPeer;
 
-  /** Writes ConfigMaps one after the other until it is ended; `acknowledged` grows with each answer. */
+  /** Writes ConfigMaps sequentially until stopped; `acknowledged` grows with each response. */
   function writeLoad(prefix: string) {
     const client = lab.client();
     const acknowledged: string[] = [];
@@ -41,7 +41,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
           await client.create(configMaps, configMap, { signal: AbortSignal.any([stop.signal, AbortSignal.timeout(2_000)]) });
           acknowledged.push(name);
         } catch (error) {
-          // Without a quorum there is no answer; the next name is tried.
+          // Without a quorum there is no response; the next name is tried.
           if (!stop.signal.aborted) lastRefusal = error;
         }
       }
@@ -57,7 +57,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
   }
   let lastRefusal: unknown;
 
-  /** The ConfigMaps as this peer has them, or any. */
+  /** The ConfigMaps as read from this peer, or from any. */
   async function configMapsAt(peer?: number): Promise<ConfigMap[]> {
     const stored = { namespace: 'default', resourceVersion: '0' };
     return (await lab.ask((client) => client.list(configMaps, stored), peer)).items;
@@ -71,7 +71,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     return Number(resourceVersion);
   }
 
-  /** A StatefulSet whose volume is on this machine. */
+  /** A StatefulSet whose volume is on this node. */
   const database = (node: string) =>
     JSON.stringify({
       apiVersion: 'apps/v1',
@@ -108,7 +108,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     await lab.dev('image', 'import', file);
   }
 
-  /** Starts a peer's daemon as a newcomer. */
+  /** Starts a peer's daemon as a joining member. */
   async function startJoining(peer: LabPeer, through: LabPeer): Promise<void> {
     const { controlSocket } = pathsOf(through.dataDir);
     const { token } = await callDaemon(controlSocket, 'POST /tokens', { ttlMs: 600_000 });
@@ -167,8 +167,8 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     assert.equal(missing([...had], await configMapNames(1)), []);
     assert.ok((await revisionNow()) > lastRevision);
 
-    // The lost ones come back, with their old logs and a quorum of the old cluster: nothing of them gets in.
-    // They may be told of their removal, and end.
+    // The lost peers return with their old logs and a quorum of the old cluster, but none of their data is accepted. They may learn of
+    // their removal and exit.
     await Promise.allSettled([second, third].map((peer) => lab.startPeer(String(peer.number))));
     await lab.eventually('the old cluster without the survivor, or its end', async () => {
       const [, ...old] = await lab.status();
@@ -179,7 +179,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     assert.equal(await members(survivor), ['peer-1']);
     assert.not.ok((await configMapNames(1)).has('old-cluster'));
     for (const peer of [second, third]) {
-      // It may have ended by itself meanwhile: members tell it that it was removed.
+      // It may already have exited after learning that it was removed.
       await lab.dev('kill', peer.name).catch((error: Error) => assert.match(error.message, 'is not running'));
       assert.not.ok(isAlive(peer));
       const said = await kontiki('reset', '--yes', '--config', peer.configFile);
@@ -190,7 +190,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     await importBusybox();
     await readyNodes(['peer-1', 'peer-2', 'peer-3']);
     await threeVoters(survivor);
-    // It may have looked for its image before, and would try again only after ten seconds.
+    // It may have tried to pull its image before, and would retry only after ten seconds.
     await lab.ok(['delete', 'pod', 'db-0', '--ignore-not-found', '--wait=false']);
     await lab.eventually('the volume of the claim with all that was in it', async () =>
       (await lab.ok(['exec', 'db-0', '--', 'cat', '/data/file'])) === 'precious\n' ? true : undefined,
@@ -202,7 +202,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
   });
 
   test('a snapshot saved under load is restored to another machine with another name, and pods run there', async () => {
-    // One that is not known to be dead would get the pod.
+    // A node that is not yet known to be dead would get the pod.
     await readyNodes(['peer-2', 'peer-3']);
     await lab.ok(['rollout', 'status', 'deployment/steady', '--timeout=180s']);
     const [other, peer, another] = [peerOf(1), peerOf(2), peerOf(3)];
@@ -246,7 +246,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
       writeFileSync(node.configFile, config.replace(`nodeName: ${node.name}`, `nodeName: ${nodeName}`));
     }
     assert.match(await kontiki('backup', 'list', '--config', another.configFile), JSON.parse(latest).name);
-    // The other machine was down all the time: to it, its own configuration says where the backups are.
+    // The other node was down all along, so it takes the backup target from its own configuration.
     writeFileSync(other.configFile, stringify({ ...parse(readFileSync(other.configFile, 'utf8')), backup }));
     const restore = (from: string) => ['backup', 'restore', from, '--config', other.configFile, '--yes'];
     for (const [from, option] of [
@@ -257,7 +257,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     const told = await kontiki(...restore('latest'), '--recovery-key', recoveryKey);
     assert.match(told, /nodes removed +peer-1, peer-2, peer-3\n/);
     await lab.startPeer('1');
-    // By the old administrator's file: the authority is the same.
+    // Uses the old admin kubeconfig: the CA is the same.
     await readyNodes(['fresh']);
     assert.equal(missing(before, await configMapNames()), []);
     assert.ok((await revisionNow()) > lastRevision);
@@ -267,7 +267,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     await importBusybox();
     await readyNodes(['fresh', 'further']);
     assert.equal(missing(before, await configMapNames(another.number)), []);
-    // The old pods, whose machines are gone, are removed every 20 s, and only then replaced.
+    // Pods of removed nodes are garbage-collected every 20 s, and only then replaced.
     const pod = await lab.eventually('a pod of the deployment on the new machine', async () => {
       const { items } = await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
       return items.find(({ spec, status }) => spec?.nodeName === 'fresh' && status?.phase === 'Running')?.metadata.name;

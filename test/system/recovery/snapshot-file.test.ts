@@ -1,4 +1,4 @@
-/** The snapshot file: no byte of it can change, and none can be missing, unnoticed. */
+/** The snapshot file: any changed or missing byte is detected. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

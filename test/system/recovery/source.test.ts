@@ -1,4 +1,4 @@
-/** The daemon's side of a save: linearizable, bounded, and noticed by the other side when it breaks off. */
+/** The daemon's side of a snapshot save: linearizable, bounded, and with interruptions detected by the client. */
 
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';

@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { testCa } from '../../unit/api/certificates.ts';
 import { makeBusyboxRoot } from '../anywhere/busybox-root.ts';
 
-/** `tree` has tools/ that are settled for that path. `root` is a new directory. */
+/** `tree` has tools/ set up for that path. `root` is a new directory. */
 export async function checkFallbackPrograms(tree: string, root: string): Promise<void> {
   makeBusyboxRoot(root);
   for (const path of [tree, 'dev', 'proc', 'run', 'etc/pki/tls/certs']) mkdirSync(join(root, path), { recursive: true });

@@ -43,7 +43,7 @@ for (const [name, scenario] of chosen) {
       console.log(`ok   ${name} ${time}: ${summary} (${((performance.now() - startMs) / 1000).toFixed(0)} s)`);
     } catch (error) {
       failed++;
-      // What an assertion has found.
+      // The details of a failed assertion.
       const { details = '' } = error as { details?: string };
       console.log(`FAIL ${name} ${time}: ${errorMessage(error)}${details}`);
     }

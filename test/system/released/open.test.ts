@@ -1,7 +1,7 @@
 /**
- * What a release has stored is opened whole by today's daemon: the data folder of a machine, and a snapshot. Each folder beside this
- * file is a release, named by its commit; the clusters in them existed for this only. One without such data is only run beside today's program
- * (main.ts).
+ * The current daemon fully opens what a release has stored: a node's data directory, and a snapshot. Each directory beside this
+ * file is a release, named by its commit; its clusters existed only for this test. A release without such data is only run beside
+ * the current build (main.ts).
  */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { SoloNode } from '../../support/solo-node.ts';
 const here = import.meta.dirname;
 const releases = readdirSync(here).filter((name) => existsSync(join(here, name, 'data.tar.zst')));
 
-/** Control loops make these anew, or change them whenever a daemon starts. */
+/** Controllers recreate or change these whenever a daemon starts. */
 const kept = new Set(
   `APIService ComponentStatus ControllerRevision Endpoints EndpointSlice Event FlowSchema IPAddress Node Pod
    PriorityLevelConfiguration ReplicaSet`.split(/\s+/),
@@ -23,7 +23,7 @@ const kept = new Set(
 /** Every write changes them. */
 const bookkeeping = new Set(['resourceVersion', 'generation', 'managedFields']);
 
-/** What of `wanted` is not so in `found`; fields that came since are fine. */
+/** Where `found` differs from `wanted`; newer fields are allowed. */
 function* differences(wanted: unknown, found: unknown, path: string): Generator<string> {
   if (typeof wanted !== 'object' || wanted === null) {
     if (wanted !== found) yield `${path}: ${JSON.stringify(wanted)} is now ${JSON.stringify(found)}`;

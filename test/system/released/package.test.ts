@@ -1,4 +1,7 @@
-/** Packages work far from the checkout. Needs the npm registry, or npm's cache. `npm run test:long -- package` has more, with a real systemd. */
+/**
+ * Packages work outside the checkout. Needs the npm registry, or npm's cache. `npm run test:long -- package` has more, with a
+ * real systemd.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +26,7 @@ interface Packed {
   files: { path: string }[];
 }
 
-/** npm makes the archive as small as it can by itself, which takes ten seconds for Node.js alone. */
+/** npm uses maximum compression, which takes ten seconds for Node.js alone. */
 const compressLightly = `import zlib from 'node:zlib';
   const { Gzip } = zlib;
   zlib.Gzip = class extends Gzip { constructor(options) { super({ ...options, level: 1 }); } };`;
@@ -96,7 +99,7 @@ test('containers of the image become a cluster, which goes on without one of the
     await room.podman('load', '--input', image);
     await room.start('one', 'kontiki');
     const kubeconfig = join(dir, 'kubeconfig');
-    // As a person outside gets it: the container publishes this port at the same address.
+    // As an external user gets it: the container publishes this port at the same address.
     writeFileSync(kubeconfig, await room.inside('one', 'kontiki', 'kubeconfig'));
     const token = (await room.inside('one', 'kontiki', 'token', 'create')).trim();
     for (const name of ['two', 'three'])

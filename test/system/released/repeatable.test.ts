@@ -1,4 +1,4 @@
-/** The same content gives the same packages, so anybody can check that those of a release are made of its commit. */
+/** Builds are reproducible, so anyone can verify that a release's packages come from its commit. */
 import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ import { makeExecutable } from '../../../scripts/package/executable.ts';
 const files = ['kontiki', 'dist/b.js', 'dist/B.js', 'dist/ä.js', 'node_modules/one/index.js'];
 const time = 1_700_000_000;
 
-/** The digests of all archives, made by a person with this umask and these settings, who got the files in this order. */
+/** The digests of all archives, built with this umask, environment and file order. */
 function madeBy(umask: number, environment: Record<string, string>, order: readonly string[]): Record<string, string> {
   const [umaskBefore, before] = [process.umask(umask), { ...process.env }];
   Object.assign(process.env, environment);

@@ -38,7 +38,7 @@ export async function rollOverReplicas(onStep: (step: string) => void): Promise<
     await cluster.moveTo(one);
     await cluster.delete(deleted, two);
 
-    // The old mirror process lives on under the new daemon.
+    // The old mirror process keeps running under the new daemon.
     await anchor.start();
     await cluster.replace(spare, 'new');
     await cluster.replace(one, 'new');
@@ -160,7 +160,7 @@ class MixedCluster extends Cluster {
       `two replicas in sync, written by ${this.#writer}`,
       ({ writer, current, conflict }) => conflict !== undefined || (writer === this.#writer && current.length === 2),
     );
-    // Only a person ends a conflict, so none can have come and gone.
+    // Only an administrator resolves a conflict, so none can have come and gone.
     assert.is(conflict, undefined);
     await this.database.assertIntact();
     assert.equal(this.#files('*-orphan-*'), []);

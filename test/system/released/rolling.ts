@@ -1,4 +1,4 @@
-/** Replaces a release's daemons by today's, one after the other, and back, while clients write and containers run. */
+/** Upgrades a release's daemons to the current build one by one and rolls them back, while clients write and containers run. */
 import { copyFileSync, existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,12 +11,9 @@ import { unpackRelease } from '../../support/programs.ts';
 import { type Postponed, Writers } from './writers.ts';
 
 const writersCount = 6;
-/** A busy machine may take so long to start a daemon or a pod. */
+/** A busy host may take this long to start a daemon or a pod. */
 const timeoutMs = 300_000;
-/**
- * The tolerations as Kubernetes gives them to all pods. A leader of release 0.1.0 waits only 10 s for an agent, and a busy machine may restart
- * more slowly.
- */
+/** Kubernetes' default tolerations. A leader of release 0.1.0 waits only 10 s for an agent, and a busy host may restart more slowly. */
 const tolerations = ['not-ready', 'unreachable'].map((what) => ({
   key: `node.kubernetes.io/${what}`,
   operator: 'Exists' as const,
@@ -27,14 +24,17 @@ const inNamespace = { namespace: 'default' };
 
 export interface Rolled {
   writes: number;
-  /** What clients were told that were to come again later: those of the release's daemons as they stopped, and others. */
+  /** The messages of retry-later responses: from the release's daemons as they stopped, and others. */
   postponed: string[];
 }
 
-/** A daemon of the release tells this to whom it serves when it stops. Today's finish what they have begun. */
+/** The release's daemon sends this to its clients when it stops. Current daemons finish requests in flight. */
 const stops = 'the server is shutting down';
 
-/** Throws AssertionError when a request or a container is lost. The daemons' logs stay then; an error line names their folder. */
+/**
+ * Throws AssertionError when a request or a container is lost. The daemons' logs are then kept; an error line names their
+ * directory.
+ */
 export async function rollOver(release: string): Promise<Rolled> {
   const lab = new Lab();
   const old = unpackRelease(release, join(lab.dir, 'release'));
@@ -56,7 +56,7 @@ export async function rollOver(release: string): Promise<Rolled> {
     try {
       for (const peer of [...voters, ...workers]) {
         await replace(peer, old, './kontiki');
-        // Machines of both releases ask each other for the ports of their pods.
+        // Nodes of both releases forward pod ports to each other.
         if (peer !== first) continue;
         for (const [from, to] of [
           [first, second],
@@ -96,14 +96,14 @@ export async function rollOver(release: string): Promise<Rolled> {
   }
 }
 
-/** The workers, and the others, which vote. */
+/** The workers, and the voters. */
 async function byRole(lab: Lab): Promise<[LabPeer[], LabPeer[]]> {
   const clients = (await lab.status()).filter(({ role }) => role === 'client').map(({ name }) => name);
   const isWorker = ({ name }: LabPeer) => clients.includes(name);
   return [lab.state.peers.filter(isWorker), lab.state.peers.filter((peer) => !isWorker(peer))];
 }
 
-/** Reads a file of a machine's pod through a port that another machine forwards. */
+/** Reads a file from a node's pod through a port that another node forwards. */
 async function readThrough(lab: Lab, asked: LabPeer, holder: LabPeer): Promise<void> {
   const words = [`--server=https://127.0.0.1:${asked.localPort}`, 'port-forward', `pod/on-${holder.name}`, ':8080'];
   const forward = lab.start(words);
@@ -127,7 +127,7 @@ export async function run(command: string, ...words: string[]): Promise<string> 
   return stdout;
 }
 
-/** One on each machine. */
+/** Starts one pod on each node. */
 async function startPods(lab: Lab): Promise<string[]> {
   const archive = join(lab.dir, 'image.tar');
   writeImageArchive(archive, busyboxImage('busybox:1'));

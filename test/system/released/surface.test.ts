@@ -1,4 +1,4 @@
-/** What people have written scripts and files against stays: commands, their options, keys of the configuration, by release. */
+/** Each release's commands, options and configuration keys stay supported. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';

@@ -1,6 +1,6 @@
 /**
- * Clients that write without a pause while machines restart, over HTTP/2 as kubectl does. Like it they repeat only what was certainly not done:
- * requests that a server's GOAWAY leaves out, and answers with Retry-After.
+ * Clients that write continuously over HTTP/2 while nodes restart. Like kubectl they retry only what certainly had no effect:
+ * requests that a GOAWAY excludes, and responses with Retry-After.
  */
 import { once } from 'node:events';
 import http2, { type ClientHttp2Session, type ClientHttp2Stream } from 'node:http2';
@@ -13,13 +13,13 @@ import { type Identity, identityOf } from '../chaos/http.ts';
 
 const path = '/api/v1/namespaces/default/configmaps';
 const thinkMs = 20;
-/** Nobody waits longer for one write, however busy the machine is. */
+/** The timeout of one write, however busy the host is. */
 const timeoutMs = 120_000;
 
-/** Once answered with the wish to come again later. */
+/** A request that got a Retry-After response. */
 export interface Postponed {
   message: string;
-  /** Which one of the peers said it, from 1 on. */
+  /** The peer that responded, numbered from 1. */
   peer: number;
   at: string;
 }
@@ -27,7 +27,7 @@ export interface Postponed {
 export class Writers {
   /** Names of the objects whose creation was acknowledged. */
   readonly made: string[] = [];
-  /** Each request that was not served in the end, and why. */
+  /** Each request that finally failed, with the reason. */
   readonly lost: string[] = [];
   readonly #postponed = new Map<string, Postponed>();
   readonly #ports: number[];
@@ -35,7 +35,6 @@ export class Writers {
   readonly #stop = new AbortController();
   readonly #running: Promise<void>[];
 
-  /** They write through these `peers`. */
   constructor(state: LabState, peers: readonly LabPeer[], count: number) {
     this.#ports = peers.map((peer) => peer.localPort);
     this.#identity = identityOf(state);
@@ -71,7 +70,7 @@ export class Writers {
     session?.close();
   }
 
-  /** A session with the first peer that takes the connection, from the `first` on. */
+  /** Opens a session with the first peer that accepts the connection, starting at `first`. */
   async #open(first: number, signal: AbortSignal): Promise<ClientHttp2Session> {
     for (let turn = first; ; turn++) {
       signal.throwIfAborted();
@@ -79,7 +78,7 @@ export class Writers {
       const socket = connect({ host: '127.0.0.1', port, ALPNProtocols: ['h2'], ...this.#identity });
       if (!(await isSecure(socket, signal))) continue;
       const session = http2.connect(`https://127.0.0.1:${port}`, { createConnection: () => socket });
-      // Its requests say it too.
+      // Its requests report the error too.
       session.on('error', () => undefined);
       return session;
     }
@@ -93,7 +92,7 @@ export class Writers {
       const [headers] = await Promise.race([once(stream, 'response'), unanswered(stream)]);
       const said = await text(stream);
       if (headers[':status'] === 201) return 'made';
-      // The release may do what it has answered like this: 0.1.0 did so when it stopped.
+      // The release may have executed a request that it postponed: 0.1.0 did so when it stopped.
       if (headers[':status'] === 409 && this.#postponed.has(name)) return 'made';
       if (headers['retry-after'] === undefined) return `${headers[':status']} ${said}`;
       const { message } = JSON.parse(said) as { message: string };
@@ -106,7 +105,7 @@ export class Writers {
   }
 }
 
-/** Node.js reports no error when a server ends the connection instead of answering. */
+/** Node.js reports no error when a server closes the connection instead of responding. */
 async function unanswered(stream: ClientHttp2Stream): Promise<never> {
   await once(stream, 'close');
   throw new Error('the connection ended without an answer');
@@ -117,7 +116,7 @@ async function isSecure(socket: TLSSocket, signal: AbortSignal): Promise<boolean
     await once(socket, 'secureConnect', { signal });
     return true;
   } catch {
-    // A peer that restarts. Nothing was sent.
+    // The peer is restarting. Nothing was sent.
     socket.destroy();
     return false;
   }

@@ -1,4 +1,4 @@
-/** A StatefulSet that appends records to its volume with fsync, and notes outside the volume which ones were acknowledged. */
+/** A StatefulSet that appends records to its volume with fsync, and logs the acknowledged ones outside the volume. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -131,7 +131,7 @@ export class Database {
     return this.#cluster.dataPath(node, 'agent', copiesDir, `${this.#volume}.ext4`);
   }
 
-  /** Copies the replica's files as an image of the node's disk would have them. Returns the function that puts them back. */
+  /** Copies the replica's files as a disk image of the node would have them. Returns a function that restores them. */
   takeImage(node: Node): () => void {
     // In this order, the state claims no more than the data has, and the marks cover all of the data.
     const files = ['.json', '', '.marks'].map((suffix) => this.replica(node) + suffix);
@@ -159,7 +159,7 @@ export class Database {
     return execFileSync('debugfs', ['-R', 'cat /records', copy], { encoding: 'utf8', stdio: 'pipe' }).split('\n');
   }
 
-  /** A failure shows the record and what `kontiki why` makes of the pod. */
+  /** A failure shows the replica record and the output of `kontiki why` for the pod. */
   async #eventually<T>(what: string, probe: () => Promise<T | undefined>, timeoutMs?: number): Promise<T> {
     try {
       return await this.#cluster.lab.eventually(`${this.#name}: ${what}`, probe, timeoutMs);
@@ -170,7 +170,7 @@ export class Database {
     }
   }
 
-  /** It is repeated because the pod's status reaches the API later than its first records reach the notes. */
+  /** Retried because the pod's status reaches the API later than its first records reach the notes. */
   #exec(...command: string[]): Promise<string> {
     return this.#eventually(command.join(' '), () => this.#cluster.lab.ok(['exec', this.pod, '--', ...command]));
   }

@@ -1,4 +1,4 @@
-/** The disks do not have what the record of the replicas says. The files of several volumes are changed during one outage of all nodes. */
+/** The disks disagree with the replica record. The files of several volumes are changed during one outage of all nodes. */
 import { rmSync, truncateSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -21,7 +21,7 @@ const damages: Record<string, (database: Database) => () => void> = {
 };
 const cases = Object.entries(damages).map(([name, damage]) => ({ name, damage, database: mirrored(name.replaceAll(' ', '-')) }));
 
-/** Both of its replicas are put back from images, so its history forks. */
+/** Both of its replicas are restored from images, so its history forks. */
 const forked = mirrored('forked');
 let firstBranch: { records: string[]; putBack(): void };
 

@@ -108,7 +108,7 @@ test('a writer whose mirror process does not answer fails over', async () => {
   const pid = cluster.mirrorPid(writer as Node);
   process.kill(pid, 'SIGSTOP');
   try {
-    // The timeout is short because nobody on this host can set up a loop device while the process is stopped.
+    // The timeout is short because no process on this host can set up a loop device while the mirror process is stopped.
     await hung.until('a new term', (copies) => copies.term > term, 120_000);
   } finally {
     trySignal(pid, 'SIGCONT');

@@ -1,6 +1,6 @@
 /**
- * The mirror processes of two nodes lose power while a volume is written, and their unsynced writes are dropped. POWER_SEED chooses the writes
- * and the moments; POWER_ROUNDS is the number of failures of each kind.
+ * The mirror processes of two nodes lose power while a volume is written, and their unsynced writes are dropped. POWER_SEED
+ * chooses the writes and their timing; POWER_ROUNDS is the number of failures of each kind.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -84,7 +84,7 @@ class Pair {
     if (outcome?.status === 'rejected' && !writerDies) throw outcome.reason;
     if (writerDies) await this.#close();
     for (const node of victims) {
-      // The kernel may write any dirty page back early: here the data, but not what describes it.
+      // The kernel may write back any dirty page early: here the data, but not its metadata.
       if (this.random.int(2) === 0) execFileSync('sync', ['--data', this.#replica(node)]);
       this.disks.get(node)!.losePower();
     }

@@ -1,4 +1,4 @@
-/** The record of the replicas is older than the disks, after the disaster procedures of docs/user/recovery.md. */
+/** The replica record is older than the disks, after the disaster recovery procedures of docs/user/recovery.md. */
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

@@ -57,7 +57,7 @@ async function* pieces(length: number, size = 65_000): AsyncGenerator<Uint8Array
   for (let left = length; left > 0; left -= size) yield Buffer.alloc(Math.min(left, size), left % 251);
 }
 
-/** Throws unless the server does it. */
+/** Throws unless the request succeeds. */
 async function put(endpoint: string, path: string, headers: Record<string, string>, body = ''): Promise<void> {
   const [md5, sha256] = [createHash('md5').update(body).digest('base64'), createHash('sha256').update(body).digest('hex')];
   const all = { ...headers, host: new URL(endpoint).host, 'content-md5': md5, 'x-amz-content-sha256': sha256 };
@@ -114,7 +114,7 @@ for (const [name, { program, args, env, port }] of Object.entries(servers)) {
     try {
       const endpoint = `http://127.0.0.1:${port}`;
       const endMs = systemClock.monotonicMs() + startMs;
-      // It first answers when it listens, and makes buckets a little later.
+      // The server responds as soon as it listens, but can create buckets only a little later.
       const made = async (): Promise<void> =>
         makeBucket(endpoint, 'open', false).catch(async (error: unknown) => {
           if (systemClock.monotonicMs() > endMs) throw error;

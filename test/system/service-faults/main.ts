@@ -1,7 +1,7 @@
 /**
- * `npm run test:long -- service-faults [--minutes M] [--seed S] [--machines N]`, as root: five machines (or N), clients on each that use every kind of
- * service, and pods that a network policy protects, while machines are killed, frozen and cut off and pods are replaced. A client may fail
- * only while it or a pod that counts as ready is cut off. Exit code 1 when something else failed.
+ * `npm run test:long -- service-faults [--minutes M] [--seed S] [--machines N]`, as root: five nodes (or N), each with clients of
+ * every kind of Service, and pods protected by a NetworkPolicy, while nodes are killed, frozen and partitioned and pods are
+ * replaced. A client may fail only while it or a ready pod is cut off. Exits with 1 on any other failure.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -29,15 +29,15 @@ if (!(minutes > 0) || !Number.isInteger(seed) || !Number.isInteger(nodeCount) ||
 }
 
 const image = 'nginx:1';
-/** The time until the others know that a machine is gone, and have changed their rules; machines under load take longer for it. */
+/** The time for the other nodes to detect a dead node and update their rules; longer under load. */
 const noticeMs = 6_000;
-/** Servers of a busy machine may take seconds to answer. What was sent to a pod that is gone is never answered. */
+/** Servers on a busy host may take seconds to respond. A request to a pod that is gone is never answered. */
 const timeoutMs = 10_000;
 
 const neighbour = "neighbour's port";
 const nextTo = (node: number) => (node % nodeCount) + 1;
 
-/** An attempt of a client that failed. */
+/** A failed client attempt. */
 interface Failure {
   machine: number;
   name: string;
@@ -46,7 +46,7 @@ interface Failure {
   toMs: number;
 }
 
-/** Pods of a busy machine may wait for seconds without a request. */
+/** On a busy host, pods without a CPU request may wait for seconds. */
 const resources = { requests: { cpu: '100m' } };
 const podOf = (app: string, command: string, more: object = {}) => ({
   metadata: { labels: { app } },
@@ -55,12 +55,12 @@ const podOf = (app: string, command: string, more: object = {}) => ({
     containers: [{ name: 'a', image, resources, command: ['sh', '-c', command], ...more }],
   },
 });
-/** Pods that end go on answering until no machine sends them anything, which takes seconds where all are busy. */
+/** Terminating pods keep serving until no node routes to them, which takes seconds under load. */
 const answering = {
   lifecycle: { preStop: { exec: { command: ['sleep', '20'] } } },
   readinessProbe: { tcpSocket: { port: 80 }, periodSeconds: 1 },
 };
-/** Its queue is long: when the one of a slow server is full, the kernel drops packets as a bad network would. */
+/** A long accept queue: when a slow server's queue is full, the kernel drops packets as a bad network would. */
 const serve = "exec nginx -g 'daemon off;'";
 const workload = (name: string, replicas: number, template: object) => ({
   apiVersion: 'apps/v1',
@@ -74,7 +74,7 @@ const service = (name: string, app: string, spec: object = {}) => ({
   metadata: { name },
   spec: { selector: { app }, ports: [{ port: 80 }], ...spec },
 });
-/** Tells in its log whenever it reaches the protected pod. */
+/** Logs whenever it reaches the protected pod. */
 const knock = 'while :; do wget -q -O /dev/null http://vault && echo reached; sleep 0.5; done';
 
 async function prepare(lab: Lab): Promise<void> {
@@ -107,7 +107,7 @@ async function prepare(lab: Lab): Promise<void> {
     await lab.ok(['rollout', 'status', `deployment/${name}`, '--timeout=120s'], { timeoutMs: 130_000 });
 }
 
-/** Starts the clients of one machine. Resolves when each has been answered. */
+/** Starts one node's clients. Resolves when each has got a response. */
 async function watchFrom(lab: Lab, node: number, ips: Record<string, string>, failures: Failure[]): Promise<ChildProcess> {
   const network = new LabNetwork(lab.state.id);
   const next = network.peer(nextTo(node)).address;
@@ -127,7 +127,7 @@ async function watchFrom(lab: Lab, node: number, ips: Record<string, string>, fa
   createInterface({ input: child.stdout }).on('line', (line) => {
     const attempt = JSON.parse(line) as Omit<Failure, 'machine' | 'problem'> & { problem?: string };
     const { name, problem } = attempt;
-    // Before all have been reached, they are only being set up.
+    // Until all targets have been reached, they are still being set up.
     if (problem === undefined) reached.add(name);
     else if (reached.size === targets.length) failures.push({ ...attempt, machine: node, problem });
     if (reached.size === targets.length) ready.resolve();
@@ -136,7 +136,7 @@ async function watchFrom(lab: Lab, node: number, ips: Record<string, string>, fa
   return child;
 }
 
-/** When which machine could not be reached; 0: all pods were being replaced, which nobody may notice. */
+/** When a node was unreachable. Node 0: all pods were being replaced, which no client may notice. */
 type Cut = { machine: number; fromMs: number; toMs: number };
 
 async function breakThings(lab: Lab, endMs: number): Promise<Cut[]> {

@@ -1,7 +1,6 @@
 /**
- * One machine's clients: connects to each target again and again, and prints a line of JSON for each attempt that failed, and for the first
- * that did not. Arguments: the DNS server, how many ms an answer
- * may take, then NAME=HOST:PORT for each target; a host that is no address is looked up each time.
+ * One node's clients: connects to each target repeatedly, and prints a JSON line for each failure and for the first success.
+ * Arguments: the DNS server, the timeout in ms, then NAME=HOST:PORT for each target. Host names are resolved on each attempt.
  */
 import { Resolver } from 'node:dns/promises';
 import { connect, isIP } from 'node:net';

@@ -27,7 +27,7 @@ export async function createService(sites: Sites): Promise<void> {
   await sites.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
 }
 
-/** Resolves when the pod of each of these nodes gets answers from exactly these nodes, and reaches the API. */
+/** Resolves when the pod of each of these nodes gets responses from exactly these nodes, and reaches the API. */
 export async function serviceAnswers(sites: Sites, nodes: readonly number[]): Promise<void> {
   const names = nodes.map((node) => `peer-${node}`).sort();
   const fromNode = (peer: number) =>

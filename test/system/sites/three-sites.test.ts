@@ -1,4 +1,7 @@
-/** Two homes behind NAT routers, with the same private subnet, and a rented server behind 1:1 NAT. The cluster begins at home. */
+/**
+ * Two homes behind NAT routers, with the same private subnet, and a rented server behind 1:1 NAT. The cluster is bootstrapped at
+ * home.
+ */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -17,7 +20,7 @@ import { createService, serviceAnswers } from './service.ts';
 const sites = new Sites();
 const [home, office, cloud] = [1, 2, 3];
 const siteOf = (node: number) => (node === home ? 'home' : 'office');
-/** The last number that the database has synced, written past its volume. */
+/** The last number that the database has synced, recorded outside its volume. */
 const saved = join(sites.dir, 'saved');
 const namespace = 'default';
 

@@ -1,4 +1,4 @@
-/** Where a case of a tutorial runs: a namespace of its own in the shared cluster, driven by the stock kubectl. */
+/** The environment of a tutorial case: its own namespace in the shared cluster, driven by the stock kubectl. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as assert from 'uvu/assert';
@@ -27,14 +27,14 @@ export class Bench {
     this.namespace = namespace;
   }
 
-  /** Makes the namespace, and waits until pods can be made in it. */
+  /** Creates the namespace, and waits until pods can be created in it. */
   async open(): Promise<this> {
-    // Its connection may be one that the server closes just now: then nobody knows whether it was made.
+    // The server may be closing the connection just now, which leaves the outcome unknown.
     await this.lab.eventually(`the namespace ${this.namespace}`, async () => {
       try {
         await this.client.create(namespaces, { metadata: { name: this.namespace } });
       } catch (error) {
-        if (!isReason(error, 'AlreadyExists')) throw error; // kube-public is there
+        if (!isReason(error, 'AlreadyExists')) throw error; // kube-public already exists.
       }
       return true;
     });
@@ -44,7 +44,7 @@ export class Bench {
     return this;
   }
 
-  /** kubectl with words as one types them; quotes are not understood. More words follow as they are. */
+  /** Runs kubectl with a command line; quotes are not parsed. `more` is appended verbatim. */
   kubectl(line: string, more: string[] = [], options: Options = {}): Promise<Outcome> {
     return this.lab.kubectl(['-n', this.namespace, ...line.split(' '), ...more], options);
   }
@@ -54,7 +54,7 @@ export class Bench {
     return this.lab.ok(['-n', this.namespace, ...line.split(' '), ...more], options);
   }
 
-  /** Resolves when a kubectl that must succeed prints all of this, or what fits the pattern. */
+  /** Resolves when the output of a kubectl that must succeed matches `wanted`. */
   prints(wanted: string | RegExp, line: string, more: string[] = []): Promise<void> {
     return this.lab.prints(wanted, ['-n', this.namespace, ...line.split(' '), ...more]);
   }
@@ -64,7 +64,7 @@ export class Bench {
     return this.ok('apply -f -', [], { input: manifest });
   }
 
-  /** What stands against it. */
+  /** Applies a manifest that must be rejected, and returns the error. */
   async refused(manifest: string, ...args: string[]): Promise<string> {
     const outcome = await this.kubectl('apply -f -', args, { input: manifest });
     assert.is(outcome.code, 1, `taken: ${outcome.stdout}`);
@@ -86,7 +86,7 @@ export class Bench {
     return this.podUntil(name, `${count} restarts`, (pod) => (pod.status?.containerStatuses?.[0]?.restartCount ?? 0) >= count);
   }
 
-  /** What `sh -c SCRIPT` prints in a container, as `kubectl exec` has it run. It must succeed. */
+  /** The output of `sh -c SCRIPT` in a container, run as by `kubectl exec`. It must succeed. */
   async sh(name: string, script: string, container?: string): Promise<string> {
     const { url, ...identity } = labAccess(this.lab.state);
     const query = new URLSearchParams({ stdout: 'true', stderr: 'true', ...(container && { container }) });
@@ -111,7 +111,7 @@ export class Bench {
     return items.map(({ metadata }) => `${resource.resource}/${metadata.name}`);
   }
 
-  /** A kubectl with a terminal, to which `input` is typed once there is a prompt; all that the terminal showed. */
+  /** Runs kubectl on a terminal, types `input` at the prompt, and returns all terminal output. */
   async terminal(line: string, input: string): Promise<string> {
     const command = `kubectl -n ${this.namespace} ${line}`;
     const env = { ...process.env, ...fewMessages, KUBECONFIG: `${this.lab.dir}/kubeconfig` };
@@ -172,7 +172,7 @@ export class Bench {
   }
 }
 
-/** Works like assert.match, but says what it saw. */
+/** Like assert.match, but prints the actual text. */
 export function shows(text: string, pattern: RegExp | string): void {
   const found = typeof pattern === 'string' ? text.includes(pattern) : pattern.test(text);
   if (!found) throw new Error(`expected ${pattern} in:\n${text}`);
@@ -180,11 +180,10 @@ export function shows(text: string, pattern: RegExp | string): void {
 
 /** One row of the table. */
 export interface SeedCase {
-  /** What the tutorial says. */
   title: string;
   /** The manifests: number of the tutorial, kind, name (`-` where it has none). */
   of: string[];
-  /** Where it is done otherwise than the text does it: because Kubernetes 1.33 does, or because the text does not run as it is. */
+  /** Why the case departs from the tutorial: Kubernetes 1.33 differs, or the text does not run as written. */
   because?: string;
   /** An existing namespace, instead of one of its own. */
   namespace?: string;

@@ -1,4 +1,4 @@
-/** The table: what the tutorials show, one row each. Slow rows first: they run side by side. */
+/** The table of tutorial cases. Slow rows come first, since the rows run concurrently. */
 import type { SeedCase } from './bench.ts';
 import { batchCases } from './cases/batch.ts';
 import { configurationCases } from './cases/configuration.ts';

@@ -1,9 +1,9 @@
-/** That the table forgets no pod and no workload of the tutorials, and has no row without its manifest. */
+/** The table covers every pod and workload of the tutorials, and has no row without its manifest. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { cases } from './cases.ts';
 
-/** The names of their manifests by tutorial and kind, as they are written there; `-` has none. */
+/** The manifest names by tutorial and kind, as written there; `-` for none. */
 const manifests = {
   '000 CronJob': ['hello'],
   '000 DaemonSet': ['fluentd-elasticsearch'],

@@ -1,6 +1,6 @@
 /**
- * The images of the tutorials, made of Debian's programs under the same names, and a registry that stands for those of the Internet.
- * What a tutorial shows of an image is all that it does: tomcat answers on 8080, geektime/sample holds a file to copy.
+ * The tutorials' images, built from Debian's programs under the same names, and a registry that stands in for the public ones.
+ * Each image does only what its tutorial shows: tomcat responds on 8080, geektime/sample holds a file to copy.
  */
 import { busyboxImage, type ImageArchive, nginxImage, programFiles, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
@@ -34,18 +34,18 @@ function seedImages(): ImageArchive[] {
   ];
 }
 
-/** What the four combinations of command and args stand against. No registry has it. */
+/** The image for the four combinations of command and args. No registry has it. */
 const entry = busyboxImage('seeds/entry:1', { entrypoint: ['echo', 'entrypoint'], cmd: ['cmd'] });
 
 const host = `${bridgeAddress}:5000`;
 const mirrors = [`http://${host}`];
 
-/** A machine with this finds `busybox` where it always is: at Docker Hub, for which a mirror stands. */
+/** With this configuration a node resolves `busybox` to Docker Hub as usual, and pulls it from a mirror. */
 export const registryConfig = {
   agent: { registryMirrors: { 'docker.io': mirrors, 'k8s.gcr.io': mirrors }, insecureRegistries: [privateHost] },
 };
 
-/** Offers the images for a cluster with that configuration. */
+/** Serves the images for a cluster with that configuration. */
 export async function offerImages(lab: Lab): Promise<LabRegistry> {
   const { bridgeFile } = new LabNetwork(lab.state.id);
   const registry = await startRegistry(lab, { netnsFile: bridgeFile, host, dir: `${lab.dir}/registry` });
@@ -60,7 +60,7 @@ export async function offerImages(lab: Lab): Promise<LabRegistry> {
   return registry;
 }
 
-/** Docker Hub keeps names without a folder below `library`. */
+/** Docker Hub keeps names without a namespace under `library`. */
 function repositoryOf(name: string): string {
   if (name.startsWith('k8s.gcr.io/')) return name.slice('k8s.gcr.io/'.length);
   return name.includes('/') ? name : `library/${name}`;

@@ -1,6 +1,6 @@
 /**
- * What tutorials show of pods and their controllers, done with the stock kubectl on a cluster of three. The
- * cases run side by side, in namespaces of their own; every test then tells of one.
+ * The tutorials' pod and controller examples, run with the stock kubectl on a three-node cluster. The cases run concurrently in
+ * their own namespaces; each test reports one.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -28,7 +28,7 @@ test.before(async () => {
     for (let next = queue.shift(); next; next = queue.shift()) {
       const [index, one] = next;
       const outcome = outcomes[index] as Deferred<void>;
-      outcome.promise.catch(() => undefined); // its test tells
+      outcome.promise.catch(() => undefined); // Its test reports the failure.
       const bench = new Bench(lab, client, one.namespace ?? `seed-${index + 1}`);
       await bench
         .open()

@@ -24,7 +24,7 @@ const states = async ({ root }: TestDisk) => (await examineVolumeDisk(root)).map
 async function overwrite(path: string): Promise<Buffer> {
   const data = randomBytes(dataBytes);
   const writing = promisify(execFile)('dd', [`of=${path}`, 'bs=1M', 'iflag=fullblock', 'conv=notrunc,fsync']);
-  // The exit code tells the failure.
+  // The exit code reports the failure.
   writing.child.stdin!.on('error', () => undefined).end(data);
   await writing;
   return data;
@@ -174,7 +174,7 @@ test("btrfs: after an administrator's snapshot, writers wait while the disk is n
     await on.disk.make('small', 8 * mebibyte);
     const [table, small] = [join(await on.mount('db'), 'table'), await on.mount('small')];
     await overwrite(table);
-    // It has its effect also after it was deleted.
+    // A snapshot still has its effect after it was deleted.
     run('btrfs', 'subvolume', 'snapshot', on.root, join(on.root, 'snapshot'));
     run('btrfs', 'subvolume', 'delete', '--commit-after', join(on.root, 'snapshot'));
     assert.equal(await states(on), ['warning']);

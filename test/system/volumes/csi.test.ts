@@ -1,4 +1,4 @@
-/** Volumes of storage drivers, with a driver that refuses every call out of order. */
+/** CSI volumes, with a driver that rejects out-of-order calls. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -40,7 +40,7 @@ test.after(async () => {
   rmSync(store, { recursive: true });
 });
 
-/** Waits until the agent knows the driver as it is now. */
+/** Waits until the agent has registered the driver's current state. */
 const registered = (drivers: number) =>
   until(
     'the machine tells its drivers',
@@ -48,7 +48,7 @@ const registered = (drivers: number) =>
   );
 const podsHere = () => (existsSync(join(kubelet, 'pods')) ? readdirSync(join(kubelet, 'pods')) : []);
 
-/** A volume, its claim, and its attachment to this machine, as the leader makes them. */
+/** A PV, its PVC, and its attachment to this node, as the controllers create them. */
 async function bound(volume: string, csi: object = {}, spec: object = {}): Promise<string> {
   const created = { name: volume, capacityRange: { requiredBytes: 1 << 20 }, volumeCapabilities: [{ accessMode: { mode: 1 } }] };
   const handle = `id-${volume}`;
@@ -115,7 +115,7 @@ test('a volume is staged once for all pods, waits for its attachment, and outliv
   await lab.running('one');
   assert.is(await lab.shell('one', 'stat -c %g /data; echo kept > /data/file'), '3000\n');
   const used = 'kubelet_volume_stats_used_bytes{namespace="default",persistentvolumeclaim="shared"} 4096\n';
-  // A driver that answers late is left out.
+  // A driver that responds late is omitted.
   await until('its use is told', async () => (await getText(lab.options.agentSocket, '/metrics')).text.includes(used));
   await lab.createPod('two', pod('shared'));
   await lab.running('two');
@@ -258,7 +258,7 @@ test('whoever is killed in the middle of a call leaves nothing that the next one
   await other.start();
   const volumes = await openDriverVolumes(dataDir, options.name);
   const program = join(import.meta.dirname, '..', 'agent', 'support', 'volume-child.ts');
-  /** Each volume has a call that is under way when the process is killed, before or after the driver has done its work. */
+  /** Each volume has a call in flight when the process is killed, before or after the driver has done its work. */
   const calls = [
     { step: 'mount', method: 'NodeStageVolume', when: 'before' },
     { step: 'mount', method: 'NodeStageVolume', when: 'after' },
@@ -314,7 +314,7 @@ test('a machine that is cut off lets attached volumes go, and its pods have them
   const handle = await bound('fenced');
   await attach(handle);
   await lab.createPod('fenced', pod('fenced'));
-  // On a machine that stands still for long the lease ends meanwhile, and the pod starts anew.
+  // If the host stalls for long, the lease expires and the pod restarts.
   const says = (script: string, text: string) => until(script, async () => (await lab.shell('fenced', script)) === text);
   await says('echo kept > /data/file; cat /data/file', 'kept\n');
   const { staged } = driver.books.volumes.get(handle)!;
@@ -327,7 +327,7 @@ test('a machine that is cut off lets attached volumes go, and its pods have them
   await end('fenced');
   const closed = once(peer, 'close');
   peer.close();
-  // The agent goes on asking, and would keep its connection.
+  // The agent keeps polling, and would keep its connection open.
   peer.closeAllConnections();
   await closed;
 });

@@ -112,7 +112,7 @@ test('a mounted volume with errors is checked when its last pod has gone, with t
     writeFileSync(`/sys/fs/ext4/${device}/trigger_fs_error`, 'test');
     await until('the error is counted', () => on.errorCount('db') > 0);
     assert.is(await refusal(on.mount('db', 'second')), 'Volume');
-    // The file that holds back its space is still mounted.
+    // The file that reserves its space is still mounted.
     run('umount', first);
     const second = await until('it is mounted', () => on.mount('db', 'second'));
     assert.is(on.errorCount('db'), 0);

@@ -1,4 +1,7 @@
-/** A disk that fills up while volumes are made, grown, copied and saved: each says so, and leaves nothing half done. */
+/**
+ * The disk fills up while volumes are created, expanded, copied and backed up: each operation reports it, and leaves nothing half
+ * done.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,12 +26,12 @@ test.before(async () => {
   root = mkdtempSync(join(tmpdir(), 'kontiki-full-'));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=24m', 'tmpfs', root]);
   dir = join(root, 'volumes');
-  // It takes the disk for much larger, as one does that others fill at the same time.
+  // It overestimates the free space, as when other programs fill the disk concurrently.
   disk = new LocalDisk({ dir, blanks: join(root, 'blanks'), executor, keepFree: (capacity) => -100 * capacity });
 });
 test.after(async () => {
   await executor.close();
-  // Containers that start elsewhere on the machine have copies of all mounts for a moment, which keep the volume's device.
+  // Containers starting elsewhere on the host briefly hold copies of all mounts, which keep the volume's device busy.
   await until('the disk is free', () => execFileSync('umount', [root], { stdio: 'pipe' }));
   rmSync(root, { recursive: true });
 });

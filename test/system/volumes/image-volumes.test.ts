@@ -1,4 +1,4 @@
-/** Volumes that are images: what is in them, who waits for them, and that their images stay as long as the pod. */
+/** Image volumes: their content, pods that wait for them, and that their images are kept as long as the pod. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';

@@ -1,4 +1,4 @@
-/** An agent that is killed at any command of its work on a volume leaves nothing that the next one cannot finish, and loses nothing. */
+/** An agent killed at any command of a volume operation loses no data, and the next agent can finish the operation. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statfsSync, writeFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ import { mountsOf, until } from '../agent/support/lab.ts';
 
 const test = suite('local disk');
 const mebibyte = 1 << 20;
-/** Sizes of a volume that takes room as it is written, and of a larger one. */
+/** The sizes of a thin-provisioned volume, before and after expansion. */
 const [before, after] = [72 * mebibyte, 96 * mebibyte];
 let executor: Executor;
 let root: string;
@@ -56,8 +56,8 @@ function take(step: Step, disk: LocalDisk, by: Executor, target: string): Promis
 }
 
 /**
- * Takes the step with an executor of its own, as an agent does, up to a command: from there on nothing of this agent goes on, and its
- * executor ends what runs, as it does when its agent is gone. Resolves with false when the step has fewer commands.
+ * Runs the step with its own executor, as an agent does, and simulates the agent's death at command `at`: nothing continues, and
+ * the executor kills what is running. Resolves with false if the step has fewer commands.
  */
 async function killedAt(dir: string, target: string, step: Step, at: number, when: string): Promise<boolean> {
   const own = await createExecutor({ logger: createLogger('test', 'error') });
@@ -85,13 +85,13 @@ async function killedAt(dir: string, target: string, step: Step, at: number, whe
   return result;
 }
 
-/** A volume grows in use only where the kernel lets the agent do it. */
+/** Online expansion works only where the kernel permits the agent to do it. */
 function busy(error: unknown): false {
   if (isAgentError(error, 'Volume') && /will be expanded when no pod uses it/.test(error.message)) return false;
   throw error;
 }
 
-/** Kills an agent at each command of a step, and has the next one take the same step. */
+/** Kills an agent at each command of a step, and has the next agent repeat the step. */
 async function cutEverywhere(step: Step, prepared: 'none' | 'made' | 'mounted'): Promise<void> {
   const cuts = await Promise.all(
     ['before', 'during'].map(async (when) => {
@@ -115,7 +115,7 @@ async function cutOnce(step: Step, prepared: 'none' | 'made' | 'mounted', at: nu
     if (prepared === 'mounted') await disk.mount('db', target);
   }
   const killed = await killedAt(dir, target, step, at, when);
-  // What pods of a former agent have mounted, the next one unmounts with them.
+  // The next agent unmounts what the previous agent's pods had mounted, along with those pods.
   if (step === 'mount') await removeTree(target, executor);
   mkdirSync(target, { recursive: true });
   await take(step, disk, executor, target).catch(busy);
@@ -135,7 +135,7 @@ async function check(disk: LocalDisk, dir: string, target: string, done: Step): 
     if (done === 'grow') assert.ok(blocks * bsize > before, `it has grown to ${blocks * bsize}`);
     assert.equal([...(await disk.used()).keys()], ['db']);
     await removeTree(target, executor);
-    // The kernel keeps the loop device while a container that is being made has a copy of its mount.
+    // The kernel keeps the loop device while a container that is being created has a copy of its mount.
     await until('it is removed', () => disk.remove('db', { type: 'command', command: 'test' }));
     assert.equal(readdirSync(dir), []);
   }

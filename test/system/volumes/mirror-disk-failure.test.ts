@@ -1,4 +1,4 @@
-/** A disk that says of a flush that it has failed, under a mirrored volume that is being written. */
+/** A disk that fails a flush, under a mirrored volume that is being written. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { MirrorNodes } from '../../support/mirror-nodes.ts';
 const file = 'pvc-1.raw';
 const bytes = 32 << 20;
 
-/** A file whose disk fails when `isBroken` is set. It forgets what was written since the last flush. */
+/** A file whose disk fails when `isBroken` is set. It loses what was written since the last flush. */
 class Disk {
   isBroken = false;
   readonly #stored = Buffer.alloc(bytes);

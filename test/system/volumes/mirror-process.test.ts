@@ -1,4 +1,4 @@
-/** The processes with mirrored volumes of two machines, without a cluster. */
+/** The mirror processes of two nodes, without a cluster. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -41,7 +41,7 @@ test('a machine that has failed as a whole can use its volume again', async ({ d
   };
   await write('first');
   mirrors.kill('a');
-  // As after a start of the machine.
+  // As after a reboot.
   unmount(join(dir, 'a', 'volumes', file));
   mirrors.change({ type: 'end', term: mirrors.copies.term, equal: false });
   await mirrors.start('a');

@@ -1,4 +1,4 @@
-/** Volumes go from one disk to another while somebody writes to them, stay where they are when that is called off, and are saved and restored. */
+/** Volumes move between disks under write load, stay in place when the move is canceled, and are backed up and restored. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -101,13 +101,13 @@ async function mounted(node: string, name: string): Promise<string> {
   return target;
 }
 
-/** A thousand lines a second: some at each moment, and most of the processor is left to who copies them. */
+/** A thousand lines a second: writes at every moment, with most of the CPU left for the copy. */
 const writes = 'while (++$i) { open F, ">>", $ARGV[0]; print F "$i\\n"; close F; select undef, undef, undef, 0.001 }';
 
-/** Appends numbers to a file until it is ended; resolves with the last one. A process of its own, since it waits while the volume is saved. */
+/** Appends numbers to a file until stopped; resolves with the last one. A separate process, since it blocks during a backup. */
 function writer(dir: string): () => Promise<number> {
   const log = join(dir, 'log');
-  // Whoever waits for the first numbers must not see those of an earlier writer.
+  // A caller that waits for the first numbers must not see those of an earlier writer.
   rmSync(log, { force: true });
   const child = spawn('perl', ['-e', writes, log], { stdio: 'ignore' });
   return async () => {
@@ -138,7 +138,7 @@ test('what is written while a volume is copied arrives, and nobody mounts it hal
       () => assert.unreachable('it must not be mounted where it was'),
       (error) => assert.match(error.message, "volume db not found on this node's disk"),
     );
-  // As the leader does it.
+  // As the controller does.
   const now = volumeNamed('db') as PersistentVolume;
   const metadata = { ...now.metadata, annotations: { [localSize]: annotations('db')[localSize] as string } };
   await client.update(persistentVolumes, { ...now, metadata, spec: { ...now.spec, nodeAffinity: onNode('two') } });
@@ -150,7 +150,7 @@ test('what is written while a volume is copied arrives, and nobody mounts it hal
 });
 
 test('a volume that is called back as soon as it has left comes back', async () => {
-  /** Gives it away, as the leader does it. */
+  /** Assigns the volume to another node, as the controller does. */
   const giveTo = async (node: string, more: Record<string, string>) => {
     const now = volumeNamed('back') as PersistentVolume;
     const metadata = { ...now.metadata, annotations: { [localSize]: annotations('back')[localSize] as string, ...more } };
@@ -225,7 +225,7 @@ test('a machine that sees an old state asks before it deletes a volume that rest
       asked.push('while it is missing');
       return volumeNamed(name);
     }) as never;
-    // The second question follows the decision about the first.
+    // The second request comes only after the decision about the first.
     for (const count of [1, 2]) {
       await annotate('late', { count: String(count) });
       await until('it has asked again', () => asked.filter((what) => what === 'while it is missing').length >= count);

@@ -1,4 +1,4 @@
-/** Volumes that outlive pods, with real file systems: their size holds, their data stays, their room comes back. */
+/** Persistent volumes with real file systems: their size is enforced, their data persists, their space is reclaimed. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,12 +31,12 @@ const loops = () =>
     .split('\n')
     .filter((line) => line.includes(lab.dataDir))
     .join();
-/** The kernel frees a device when nobody looks at it, and no container that is being made has a copy of its mount. */
+/** The kernel frees a device once no process has it open, and no container that is being created has a copy of its mount. */
 const noLoops = () => until('no loop device is left', () => loops() === '');
 const fileOf = (name: string) => join(lab.dataDir, 'volumes', `${name}.ext4`);
 const volumeNamed = (name: string) => lab.api.get<PersistentVolume>(persistentVolumes, name);
 
-/** A claim and its volume, as the leader binds them. */
+/** A PVC and its PV, as the controller binds them. */
 async function bound(name: string, source: object, storage = '32Mi', more: object = {}): Promise<void> {
   const status = { phase: 'Bound' };
   const spec = { volumeName: name, accessModes: ['ReadWriteOnce'] };
@@ -53,7 +53,7 @@ async function bound(name: string, source: object, storage = '32Mi', more: objec
   });
 }
 
-/** Makes a volume on the disk of this machine. */
+/** Creates a volume on this node's disk. */
 async function made(name: string, storage?: string, more?: object): Promise<void> {
   await bound(name, { csi: localSource(name, lab.options.nodeName) }, storage, more);
   await until('it is made', async () => (await volumeNamed(name)).metadata.annotations?.[localSize]);
@@ -71,7 +71,7 @@ async function end(pod: string): Promise<void> {
   await until('its folder is gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
 }
 
-/** Deleted after its claim, as an object that waits for its finalizers. */
+/** Deletes the PV after its PVC; it then waits for its finalizers. */
 async function release(name: string): Promise<void> {
   const patch = { metadata: { deletionTimestamp: new Date().toISOString() }, status: { phase: 'Released' } };
   await lab.api.patch(persistentVolumes, name, 'merge', patch);
@@ -110,7 +110,7 @@ test('it grows under a running pod and at rest', async () => {
   await lab.shell('user', 'chmod 700 /data; echo kept > /data/file');
   await ask('48Mi');
   if (!(await readBoundingSet()).has('CAP_SYS_RESOURCE')) {
-    // Only at rest, then: the next pod finds it larger.
+    // Then it grows only offline: the next pod finds it larger.
     const told = () => lab.events.find(({ reason }) => reason === 'VolumeResizeFailed');
     assert.match((await until('told of', told)).message, /^the volume will be expanded when no pod uses it: /);
     await end('user');

@@ -1,4 +1,4 @@
-/** Volumes without a file system, as devices in containers, under both runtimes. */
+/** Raw block volumes in containers, under both runtimes. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ const loops = (dir: string) =>
   execFileSync('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE'], { encoding: 'utf8' })
     .split('\n')
     .filter((line) => line.includes(dir));
-/** The kernel frees a device when nobody looks at it any more. */
+/** The kernel frees a device once no process has it open. */
 const noLoops = (dir: string) => until('no loop device is left', () => loops(dir).length === 0);
 
 for (const runtime of ['crun', 'runc'] as const) {
@@ -32,7 +32,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     await noLoops(lab.dataDir);
   });
 
-  /** A claim and its volume, as the leader binds them. */
+  /** A PVC and its PV, as the controller binds them. */
   async function bound(name: string, source: object, more: object = {}): Promise<void> {
     const [status, volumeMode] = [{ phase: 'Bound' }, 'Block'];
     const claim = await lab.api.create<PersistentVolumeClaim>(persistentVolumeClaims, {

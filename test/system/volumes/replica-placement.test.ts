@@ -1,4 +1,4 @@
-/** When a mirrored volume that nobody has open leaves its place. */
+/** When a mirrored volume that is not open is unmounted. */
 
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { changedReplicaRecord, initialReplicaRecord } from '../../../src/machine
 import { ManualClock, settle } from '../../support/manual-clock.ts';
 
 const file = 'pvc-1.raw';
-/** Linux's O_PATH. It holds a mount as a `stat` does for a moment, and the file system does not hear of it. */
+/** Linux's O_PATH. It pins a mount as a `stat` briefly does, without the file system noticing. */
 const pathOnly = 0o10000000;
 
 const test = suite<{ dir: string; clock: ManualClock; volume: MirroredVolume }>('the place of a mirrored volume');

@@ -1,4 +1,7 @@
-/** Two agents meet PersistentVolumes that are older than their disks, as after `kontiki snapshot restore`. Each disk is a small tmpfs. */
+/**
+ * Two agents with PersistentVolumes that are older than their disks, as after `kontiki snapshot restore`. Each disk is a small
+ * tmpfs.
+ */
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -46,7 +49,7 @@ const { signal } = stop;
 const { client } = await testRegistry();
 const agents = new Map<string, { dataDir: string; disk: LocalDisk; volumes: LocalVolumes; mirrors: Mirrors }>();
 const ended: Promise<void>[] = [];
-/** The paths that agents have asked of each other, and got an answer or an error for. */
+/** The paths of completed requests between the agents, successful or not. */
 const asked: string[] = [];
 let root: string;
 let executor: Executor;
@@ -128,7 +131,7 @@ for (const kind of ['resting', 'copied']) {
   test(`a ${kind} file stays until the volume's node confirms that it has the volume`, async () => {
     const file = fileOn('two', `${kind}.ext4.${kind}`);
     writeFileSync(file, 'the only one');
-    // This node has not joined yet, so nobody says that the volume is missing.
+    // This node has not joined yet, so the volume is not reported missing.
     await restored(kind, 'three');
     await until('it has asked twice', () => !existsSync(file) || asked.filter((path) => path.includes(kind)).length > 1);
     assert.ok((await leftOn('two')).includes(kind));

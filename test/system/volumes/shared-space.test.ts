@@ -1,4 +1,4 @@
-/** Volumes that together promise more than the disk has: writers get "no space left", and nothing else breaks, whoever fills the disk. */
+/** Overcommitted volumes: writers get "no space left", and nothing else breaks, whatever fills the disk. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
@@ -23,7 +23,7 @@ const mebibyte = 1 << 20;
 const logger = createLogger('test', 'error');
 /** Mebibytes of the disk that volumes leave free. */
 const reserve = 64;
-/** Mebibytes of the disk, and what each volume promises. */
+/** The size of the disk and of each volume, in MiB. */
 const [diskSize, volumeSize] = [640, 512];
 const names = ['one', 'two', 'three'];
 let outside: string;
@@ -53,7 +53,7 @@ async function stopAgent(): Promise<void> {
 test.before(async () => {
   executor = await createExecutor({ logger });
   outside = mkdtempSync(join(tmpdir(), 'kontiki-room-'));
-  // Not on the machine's disk, which other tests keep busy.
+  // Not on the host's disk, which other tests keep busy.
   execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${diskSize + 64}m`, 'tmpfs', outside]);
   root = join(outside, 'disk');
   mkdirSync(root);
@@ -76,7 +76,7 @@ test.after(async () => {
   await executor.close();
 });
 
-/** Writes until there is no more room, all of it to the disk. Resolves with what dd says. */
+/** Writes and syncs until no space is left. Resolves with dd's output. */
 async function fill(file: string, ...more: string[]): Promise<string> {
   const child = spawn('dd', ['if=/dev/zero', `of=${file}`, 'bs=1M', ...more], {
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -87,7 +87,7 @@ async function fill(file: string, ...more: string[]): Promise<string> {
 
 const loops = () => execFileSync('losetup', ['--list', '--noheadings', '--output', 'NAME,BACK-FILE'], { encoding: 'utf8' });
 
-/** No write to the file system has failed, and it still takes some. */
+/** Asserts that no write to the file system has failed, and that it still accepts writes. */
 function demandHealthy(name: string): void {
   const [device = ''] =
     loops()
@@ -100,7 +100,7 @@ function demandHealthy(name: string): void {
   });
 }
 
-/** The extents of a file in blocks, [start, end), as the file has them, or as its file system does. */
+/** The extents of a file in blocks, [start, end), as offsets in the file or in its file system. */
 function extentsOf(file: string, place: 'logical' | 'physical'): [number, number][] {
   const lines = execFileSync('filefrag', ['-v', '-b4096', file], { encoding: 'utf8' }).split('\n');
   return lines.flatMap((line): [number, number][] => {
@@ -110,7 +110,7 @@ function extentsOf(file: string, place: 'logical' | 'physical'): [number, number
   });
 }
 
-/** The blocks that a volume could write to although the disk has no room for them. */
+/** The blocks that a volume could write to although the disk has no space for them. */
 function unheld(name: string): number {
   const file = join(root, 'volumes', `${name}.ext4`);
   const holder = join(root, 'volumes.held', `${name}.ext4`);
@@ -143,7 +143,7 @@ test('what a volume is still waiting for is not given to the others', async () =
     clock,
   );
   const writeAll = (name: string) => fill(join(pointOf(name), 'fill'), 'oflag=append', 'conv=notrunc,fsync');
-  // So it needs more, whatever it has got by now.
+  // Makes it need more space, however much it has by now.
   await writeAll('one');
   await until('the volume waits', async () => {
     await clock.advance(pollIntervalMsMax);
@@ -155,7 +155,7 @@ test('what a volume is still waiting for is not given to the others', async () =
     await Promise.all(underWay);
     underWay = [];
   }
-  // Written while it waits: that is not for the disk to make up for.
+  // Written while the volume waits; the disk need not make up for this.
   await writeAll('one');
   gate.resolve();
   await stopAgent();
@@ -165,7 +165,7 @@ test('what a volume is still waiting for is not given to the others', async () =
 });
 
 test('writers at full speed share the disk until none can write more', async () => {
-  // A quick writer can be at the end of what its volume has before the agent has seen it.
+  // A fast writer can use up its volume's allocation before the agent notices.
   while (freeOf(root) > (reserve + 32) * mebibyte) {
     const said = await Promise.all(names.map((name) => fill(join(pointOf(name), 'fill'), 'oflag=append', 'conv=notrunc,fsync')));
     for (const each of said) assert.match(each, /No space left on device/);
@@ -194,7 +194,7 @@ test('the room of deleted files comes back', async () => {
   await until('the disk has room again', () => freeOf(root) > before + 20 * mebibyte);
   await until('another volume can have it', () => freeOf(pointOf('three')) > 10 * mebibyte);
   await stopAgent();
-  // A last change may still be under way.
+  // A last change may still be in flight.
   await until('the disk holds all that can be written', () => names.every((name) => unheld(name) === 0));
   // As Debian does each week with some file systems.
   for (const name of names) spawnSync('fstrim', [pointOf(name)]);

@@ -1,4 +1,4 @@
-/** What volumes and their mounts give to real containers: kinds of host paths, rights, parts, propagation, refusals. */
+/** Volumes and mounts in real containers: hostPath types, permissions, subPaths, propagation, rejections. */
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -24,7 +24,7 @@ type Container = Partial<PodSpec['containers'][number]>;
 
 const namespace = 'default';
 let lab: Lab;
-/** A folder on the machine; a mount of its own that others share. */
+/** A host directory that is a shared mount of its own. */
 let host: string;
 test.before(async () => {
   lab = await Lab.open();
@@ -42,7 +42,7 @@ const main = (container: Container = {}) => ({ name: 'main', image, command: ['s
 
 const run = (pod: string, script: string, container?: string) => lab.shell(pod, script, container);
 
-/** Why the pod has no volumes, as users read it; `volume` is the only one. */
+/** The message that explains why the pod's only volume failed to mount. */
 async function failedMount(pod: string, volume: Volume): Promise<string> {
   await lab.createPod(pod, { volumes: [volume], containers: [main()] });
   const event = await until(`${pod} fails to mount`, () =>
@@ -253,7 +253,7 @@ test('links that a container plants lead no part of a volume out of it', async (
   });
   assert.is(await run('planted', 'cat /part/f'), 'in\n');
   const messages = pod.status!.containerStatuses!.flatMap(({ state }) => state?.waiting?.message ?? []);
-  // The same for each: why would tell what the machine has where a link leads.
+  // The same message for each: the reason would reveal what the host has at the symlink's target.
   const refusals = [0, 1, 2, 3].map((at) => `failed to prepare subPath for volumeMount "data" of container "bad-${at}"`);
   assert.equal(messages.sort(), refusals);
   assert.not(existsSync('/etc/new'));
@@ -321,7 +321,7 @@ test('an empty volume whose making broke off is made whole: all may write, and f
       const isMounted = readFileSync('/proc/self/mountinfo', 'utf8').includes(` ${dir} `);
       return setUp({ volume: { name: 'v', emptyDir: { medium } }, pod, dir, isMounted }, AbortSignal.timeout(240_000));
     };
-    // No group has this number: a step fails.
+    // No group has this id, so a step fails.
     await make(2 ** 33).then(
       () => assert.unreachable(),
       () => undefined,

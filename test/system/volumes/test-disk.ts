@@ -1,4 +1,4 @@
-/** A small disk with a file system of its own in memory, and the volumes of an agent on it. */
+/** A small in-memory disk with its own file system, and an agent's volumes on it. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -100,7 +100,7 @@ export class TestDisk {
     return Number(readFileSync(`/sys/fs/ext4/${basename(device)}/errors_count`, 'utf8'));
   }
 
-  /** Another program takes all space but `left` bytes. */
+  /** Simulates another program that takes all space but `left` bytes. */
   fill(left = 0): void {
     const directory = join(this.root, 'others');
     mkdirSync(directory, { recursive: true });

@@ -20,7 +20,7 @@ import { wrongClock } from './events/wrong-clock.ts';
 
 export { backup };
 
-/** The events, by the names that the command line takes. */
+/** The events, by their command-line names. */
 export const events: Readonly<Record<string, YearEvent>> = {
   backup,
   'power-failure': powerFailure,

@@ -1,4 +1,4 @@
-/** What may happen to a cluster in its years. A new one is a file in `events` and a line in all.ts. */
+/** Something that may happen to a cluster over the years. A new one needs a file in `events` and a line in all.ts. */
 import type { Random } from '../../../src/lib/random.ts';
 import type { Node } from './node.ts';
 import type { Owner } from './owner.ts';
@@ -6,12 +6,12 @@ import type { Owner } from './owner.ts';
 export interface YearEvent {
   name: string;
   /**
-   * The words in docs/user that say what to do, as `dashboard.md: words; …`, or 'nothing to do'. Whoever mends it types what stands there, and
-   * nothing else.
+   * The passages in docs/user that describe the fix, as `dashboard.md: words; …`, or 'nothing to do'. The repair runs only those
+   * commands.
    */
   manual: string;
-  /** This cannot happen without backups at hand: the manual calls it hopeless then. */
+  /** Requires a backup: without one the manual calls it unrecoverable. */
   needsBackup?: true;
-  /** Breaks something and mends it by the manual. Resolves when nothing is left to type, with a remark if there is something to tell. */
+  /** Breaks something and repairs it by the manual. Resolves after the last command, with an optional remark. */
   happen(owner: Owner, victim: Node, random: Random): Promise<string | undefined>;
 }

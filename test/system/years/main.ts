@@ -1,9 +1,8 @@
 /**
- * `npm run test:long -- years [--seed 7 --events 12 --minutes 60]`: a cluster of five with applications lives through what happens to machines over
- * the years. Whoever mends it does only what docs/user says. At the end everything that was acknowledged is there, or was named as lost.
- *
- * `--only 5` repeats the fifth event of a seed, after a backup when it needs one. Names of events, such as `wrong-clock`, choose from these
- * alone. `--keep` leaves the cluster there when something fails.
+ * `npm run test:long -- years [--seed 7 --events 12 --minutes 60]`: a five-node cluster with applications goes through years of
+ * incidents, each repaired only as docs/user describes. At the end all acknowledged data exists, or was reported as lost.
+ * `--only 5` repeats a seed's fifth event, after a backup if it needs one. Event names, such as `wrong-clock`, restrict the
+ * choice. `--keep` keeps the cluster after a failure.
  */
 import { copyFileSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +21,7 @@ import { planYear } from './plan.ts';
 
 const applications = [postgres, redis, pages];
 const nodes = 5;
-/** The disk is in memory. Images and volumes take a good part of it. */
+/** The disk is in memory. Images and volumes take much of it. */
 const diskMiB = 3_000;
 const countMax = 365;
 
@@ -62,7 +61,7 @@ const repeat = (number: number) =>
   `npm run test:long -- years --seed ${seed} --events ${count} --only ${number} ${positionals.join(' ')}`.trimEnd();
 
 const lab = new Lab();
-// What is built anew meanwhile does not count.
+// Copies, so that a rebuild during the run has no effect.
 const versions = new Map([version, '0.1.1'].map((one) => [one, copyAsVersion(one, join(lab.dir, `version-${one}`))]));
 const owner = new Owner(lab, nodes, versions);
 let current = 0;

@@ -1,4 +1,4 @@
-/** One machine of the cluster as its owner knows it: it can be switched off, and has a `kontiki` command and a service manager. */
+/** A node as its administrator sees it: it can be powered off, and has a `kontiki` command and a service manager. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
 import { onPeer } from '../../../src/cli/lab/peers.ts';
@@ -9,21 +9,21 @@ import { loadConfig } from '../../../src/config/linux/load.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { execute, type Lab, type Outcome } from '../../support/lab.ts';
 
-/** The pause is as in the unit for systemd. */
+/** The restart delay of the systemd unit. */
 const restartMs = 2_000;
 const startTimeoutMs = 400_000;
 
 export class Node {
   readonly number: number;
-  /** The `kontiki` that is installed here. */
+  /** The `kontiki` installed on this node. */
   program: string;
   /** What /etc/default/kontiki adds to `kontiki up`. */
   options: string[] = [];
-  /** The environment of the daemon: a test may give it a clock of its own. */
+  /** The daemon's environment: a test may give it its own clock. */
   environment: NodeJS.ProcessEnv = {};
-  /** Why its daemon ended at the last attempt to start it. */
+  /** Why the daemon exited at the last start attempt. */
   lastFailure = '';
-  /** Whether the service manager starts the daemon whenever it has ended. */
+  /** Whether the service manager restarts the daemon when it exits. */
   #enabled = true;
   #starting: Promise<void> | undefined;
   /** Standard input of the daemon's first start. */
@@ -48,22 +48,22 @@ export class Node {
     return loadConfig(this.peer.configFile);
   }
 
-  /** Changes keys of the configuration's file, and of `agent` there. */
+  /** Changes keys of the configuration file, including those under `agent`. */
   configure({ agent, ...change }: Record<string, unknown>): void {
     const { configFile } = this.peer;
     const config = parse(readFileSync(configFile, 'utf8'));
     writeFileSync(configFile, stringify({ ...config, ...change, agent: { ...config.agent, ...(agent as object) } }));
   }
 
-  /** `kontiki …`, typed by root on this machine. */
+  /** Runs `kontiki …` as root on this node. */
   tries(words: string[]): Promise<Outcome> {
     const command = onPeer(this.#lab.state, this.peer, [this.program, ...words, '--config', this.peer.configFile]);
-    // As `kontiki dev shell` has it.
+    // As in `kontiki dev shell`.
     const env = { KUBECONFIG: pathsOf(this.peer.dataDir).kubeconfig };
     return execute('nsenter', command, { env, timeoutMs: startTimeoutMs });
   }
 
-  /** The same for what must succeed. */
+  /** Runs a `kontiki` command that must succeed. */
   async kontiki(words: string[]): Promise<string> {
     const { code, stdout, stderr } = await this.tries(words);
     if (code !== 0) throw new Error(`${this.name}# kontiki ${words.join(' ')} → ${code}: ${stderr}${stdout}`);
@@ -77,7 +77,7 @@ export class Node {
     if (isAlive(this.peer)) await this.#dev(['stop', this.name]);
   }
 
-  /** `systemctl start kontiki`: returns when the API answers, however often the daemon has to be started. */
+  /** `systemctl start kontiki`: returns when the API responds, however many starts that takes. */
   async start(): Promise<void> {
     this.#enabled = true;
     await this.#lab.eventually(
@@ -91,7 +91,10 @@ export class Node {
     );
   }
 
-  /** Types the command that `kontiki member add` has printed, ends it once the machine has joined, and leaves the rest to the service manager. */
+  /**
+   * Runs the command that `kontiki member add` printed, stops it once the node has joined, and leaves the rest to the service
+   * manager.
+   */
   async join(command: string): Promise<void> {
     const [, input, typed = ''] = /^echo (\S+) \| (.*)$/.exec(command.trim()) ?? [];
     const [program, install, ...options] = typed.split(' ');
@@ -105,7 +108,7 @@ export class Node {
     await this.start();
   }
 
-  /** One attempt of a daemon to start, of which its end is expected. Returns what it said. */
+  /** Starts the daemon once, expects it to exit, and returns its output. */
   async fails(): Promise<string> {
     this.#enabled = false;
     await this.#start();
@@ -113,7 +116,7 @@ export class Node {
     return this.lastFailure;
   }
 
-  /** The part of the service manager: starts the daemon if it has ended and should run. */
+  /** Acts as the service manager: starts the daemon if it has exited and should run. */
   async keep(): Promise<void> {
     if (!this.#enabled || isAlive(this.peer)) return this.#starting;
     this.#starting ??= this.#start().finally(() => {
@@ -128,7 +131,7 @@ export class Node {
     if (code !== 0) await new Promise((resolve) => systemClock.setTimer(restartMs, () => resolve(undefined)));
   }
 
-  /** The power fails: nothing of it runs any more, its disk stays as it was. */
+  /** Simulates a power failure: all its processes end, and its disk is unchanged. */
   async switchOff(): Promise<void> {
     this.#enabled = false;
     await this.#starting;
@@ -136,19 +139,19 @@ export class Node {
     await clearNode(this.config);
   }
 
-  /** Its address becomes another one of the same network, and `nodeIp` with it. */
+  /** Changes its address, and `nodeIp`, within the same subnet. */
   async move(host: number): Promise<void> {
     await this.#dev(['move', this.name, this.config.nodeIp.replace(/\d+$/, String(host))]);
   }
 
-  /** Its data folder is gone; what is beside it stays. */
+  /** Deletes its data directory; files beside it stay. */
   wipe(): void {
     rmSync(this.config.dataDir, { recursive: true });
   }
 
   async #dev(words: string[]): Promise<void> {
     const { code, stderr } = await this.#execute(words);
-    // To be ended it may end by itself just then.
+    // A daemon that is being stopped may exit by itself just then.
     if (code !== 0 && (isAlive(this.peer) || words[0] === 'move')) throw new Error(`kontiki dev ${words.join(' ')}: ${stderr}`);
   }
 

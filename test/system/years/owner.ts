@@ -1,4 +1,4 @@
-/** Somebody who has a cluster of five with applications, saves them, and knows when all is well. */
+/** The administrator of a five-node cluster with applications: backs them up and checks their health. */
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
 import type { ListedVolume } from '../../../src/cli/volumes/left-volumes.ts';
@@ -11,12 +11,12 @@ import { writeDebianImages } from '../applications/debian-images.ts';
 import { install, type User } from '../applications/user.ts';
 import { Node } from './node.ts';
 
-/** The time for everything that heals by itself on a busy computer. */
+/** The timeout for self-healing on a busy host. */
 const healingMs = 600_000;
 const keepingMs = 500;
-/** What fails while something is broken is no news. */
+/** Failures during an incident are expected, so they are not logged. */
 const habits = { say: () => undefined, pauseMs: 1_000 };
-/** The registry is in the network of the machines, in the place of the one on the Internet. */
+/** The registry is in the nodes' network, and stands in for a public one. */
 const registryHost = `${bridgeAddress}:5000`;
 
 interface Conditions {
@@ -31,7 +31,7 @@ export interface Backup {
   namespace: string;
   claim: string;
   file: string;
-  /** What it holds of an application's numbers: the first `count` that were acknowledged. */
+  /** The backup holds the first `count` acknowledged numbers of this application. */
   ledger?: Ledger;
   count: number;
   isReplica: boolean;
@@ -41,7 +41,7 @@ export class Owner {
   readonly lab: Lab;
   readonly versions: Map<string, string>;
   readonly machines: Node[];
-  /** Where backups are: on none of the machines. */
+  /** The backup location, outside all nodes. */
   readonly safe: string;
   readonly snapshot: string;
   readonly clusterKey: string;
@@ -50,7 +50,7 @@ export class Owner {
   #registry: LabRegistry | undefined;
   #stopKeeping: (() => void) | undefined;
 
-  /** `versions` has the programs of those that are installed in turn; the first is there from the beginning. */
+  /** `versions` has the binaries that are installed in turn, starting with the first. */
   constructor(lab: Lab, count: number, versions: Map<string, string>) {
     this.lab = lab;
     this.versions = versions;
@@ -97,7 +97,7 @@ export class Owner {
     this.users = await Promise.all(applications.map((application) => install(this.lab, application, habits)));
   }
 
-  /** The service managers of all machines. */
+  /** Runs the service managers of all nodes. */
   #keepDaemons(): void {
     const timer = setInterval(() => void Promise.all(this.machines.map((node) => node.keep())), keepingMs);
     this.#stopKeeping = () => clearInterval(timer);
@@ -109,7 +109,7 @@ export class Owner {
     await this.#registry?.stop();
   }
 
-  /** Another machine than these, which is there to type commands on. */
+  /** Another available node on which to run commands. */
   another(...than: Node[]): Node {
     return this.machines.find((node) => !than.includes(node)) as Node;
   }
@@ -118,7 +118,7 @@ export class Owner {
     return this.lab.ok(args);
   }
 
-  /** Saves the cluster's state, its key and all volumes of the applications. */
+  /** Backs up the cluster's state, its key and all application volumes. */
   async save(on: Node): Promise<{ saved: string; volumes: number }> {
     const [saved = ''] = (await on.kontiki(['backup', 'create', this.snapshot])).split('\n');
     copyFileSync(pathsOf(on.config.dataDir).clusterKey, this.clusterKey);
@@ -135,7 +135,7 @@ export class Owner {
     return { saved: saved.replace(/^.*: /, ''), volumes: this.backups.length };
   }
 
-  /** What `kontiki volume list` shows on a machine's disk. */
+  /** The volumes that `kontiki volume list` shows on a node's disk. */
   async volumesOf({ name }: Node): Promise<{ namespace: string; claim: string }[]> {
     const rows = JSON.parse(await (this.machines[0] as Node).kontiki(['volume', 'list', '-o', 'json'])) as ListedVolume[];
     return rows
@@ -147,8 +147,8 @@ export class Owner {
   }
 
   /**
-   * Types what `kontiki why` says of each claim whose volume these machines have lost: a backup takes its place. What other replicas still hold
-   * begins anew. Fails when a loss is not named.
+   * Restores each PVC whose volume these nodes have lost from a backup, with the command that `kontiki why` suggests. A volume
+   * whose data other replicas still hold starts empty. Fails if a loss is not reported.
    */
   async replaceVolumes(...lostOn: Node[]): Promise<string> {
     const lost = (await Promise.all(lostOn.map((node) => this.volumesOf(node)))).flat();
@@ -176,7 +176,7 @@ export class Owner {
     return backup;
   }
 
-  /** The command that puts a file in the place of a lost volume. */
+  /** The command that replaces a lost volume from a file. */
   #importOf(namespace: string, claim: string): Promise<string> {
     return this.lab.eventually(`kontiki why says that ${namespace}/${claim} is lost`, async () => {
       const said = await this.another().kontiki(['why', `pvc/${claim}`, '-n', namespace, '-o', 'json']);
@@ -184,7 +184,7 @@ export class Owner {
     });
   }
 
-  /** Resolves when a job of a CronJob that began after now has done its work. */
+  /** Resolves when a CronJob's Job that started after this call has completed. */
   async nightlyWork(): Promise<void> {
     const done = '{range .items[?(@.status.succeeded==1)]}{.metadata.name}{"\\n"}{end}';
     const jobs = async () => (await this.kubectl('get', 'jobs', '-A', '-o', `jsonpath=${done}`)).split('\n');
@@ -196,7 +196,7 @@ export class Owner {
     );
   }
 
-  /** Resolves when all machines and pods are ready, every application serves, and all that they have acknowledged is there. */
+  /** Resolves when all nodes and pods are ready, every application serves, and all acknowledged data exists. */
   async allIsWell(): Promise<void> {
     await this.lab.eventually('all machines and pods ready', () => this.#health(), healingMs);
     await Promise.all(this.users.map((user) => user.succeeds(2)));
@@ -209,7 +209,7 @@ export class Owner {
       await this.lab.eventually(
         `an answer of ${application.name}`,
         async () => {
-          // Whoever writes meanwhile writes more, never less.
+          // Concurrent writers only add numbers.
           const acknowledged = [...ledger.acknowledged];
           const there = new Set(await numbers(site));
           const missing = acknowledged.filter((number) => !there.has(number));
@@ -237,7 +237,7 @@ export class Owner {
     const waiting = pods.filter(
       (pod) => !['Succeeded', 'Failed'].includes(pod.status?.phase ?? '') && (!isReady(pod) || pod.metadata.deletionTimestamp),
     );
-    // Those of a CronJob come and go.
+    // CronJob pods come and go.
     const late = waiting.filter(({ metadata }) => !metadata.name.startsWith('nightly-dump'));
     if (late.length > 0) throw new Error(`not ready: ${late.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`)}`);
     return true;

@@ -1,4 +1,4 @@
-/** A web site behind an Ingress whose pages are written by WebDAV, as people at home keep one. */
+/** A home web site behind an Ingress, whose pages are written by WebDAV. */
 import { type Application, Ledger, manifestOf, type Site } from '../applications/application.ts';
 import { files } from '../applications/cases/files.ts';
 

@@ -1,4 +1,4 @@
-/** Which events a year has, without a cluster, and whether the manual still has their words. */
+/** Checks a year's event plan without a cluster, and that the manual still has each event's passages. */
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,16 +1,16 @@
-/** What happens when, decided from the seed alone. Pure. */
+/** The event schedule, derived from the seed alone. Pure. */
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { YearEvent } from './event.ts';
 
 export interface Planned<Kind> {
-  /** Counted from the first event on, which is 1. */
+  /** Numbered from 1. */
   number: number;
-  /** The day of the pretended time, from 0 on. */
+  /** The simulated day, from 0. */
   day: number;
   event: Kind;
-  /** Who is hurt first. */
+  /** The first victim. */
   machine: number;
-  /** The seed of what else the event decides. */
+  /** The seed for the event's other choices. */
   seed: number;
 }
 
@@ -18,7 +18,7 @@ type Kind = Pick<YearEvent, 'name' | 'needsBackup'>;
 
 const daysPerYear = 365;
 
-/** Every event comes once before one comes again, in an order of the seed's. `backup` comes before the first that needs it. */
+/** Every event occurs once, in seeded order, before any repeats. `backup` precedes the first event that needs it. */
 export function planYear<K extends Kind>(
   events: readonly K[],
   { seed, count, machines, backup }: { seed: number; count: number; machines: number; backup: K },

@@ -1,4 +1,4 @@
-/** Loaded into a daemon, its agent and their threads: their clock is wrong by as many milliseconds as a file says, which may change. */
+/** Preloaded into a daemon, its agent and their threads: skews their clock by the milliseconds in a file, which may change. */
 import { readFileSync } from 'node:fs';
 
 const file = process.env.CLOCK_OFFSET_FILE as string;

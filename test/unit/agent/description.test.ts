@@ -1,4 +1,4 @@
-/** The way from a pod's description to what the runtime is told: commands, variables, users, capabilities, needs, links. */
+/** From pod spec to runtime configuration: commands, variables, users, capabilities, resources, links. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { resolverOf } from '../../../src/agent/dns/pod-resolver.ts';

@@ -1,4 +1,4 @@
-/** What the agent makes of files that a power failure or a failing disk has damaged. */
+/** How the agent handles files corrupted by a power failure or a failing disk. */
 
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -50,7 +50,7 @@ test('every image counts as pinned when the file with the pins is damaged', asyn
 
 test('the record of an image is not deleted because reading it fails', async () => {
   mkdirSync(join(dataDir, 'records'));
-  // It gives an error other than invalid JSON, even to root.
+  // Causes an error other than invalid JSON, even for root.
   symlinkSync('1.json', join(dataDir, 'records/1.json'));
   assert.is(await new ImageRecords(dataDir, silentLogger).open().catch(errorCode), 'ELOOP');
   assert.equal(readdirSync(join(dataDir, 'records')), ['1.json']);

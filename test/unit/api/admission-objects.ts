@@ -1,4 +1,4 @@
-/** Objects and a registry for the tests of admission. */
+/** Objects and a registry for admission tests. */
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { groupOf } from '../../../src/machinery/kind.ts';
 import * as r from '../../../src/machinery/resources.ts';
@@ -11,7 +11,7 @@ export type Loose = KubeObject & Fields;
 
 export const namespace = 'default';
 
-/** A built-in resource by its Kind, in the newest version unless said. */
+/** A built-in resource by Kind; defaults to the newest version. */
 export function resourceOf(kindName: string, version?: string): r.Resource<Loose> {
   const kind = kinds.find((candidate) => candidate.kind === kindName);
   if (!kind) throw new Error(`no kind ${kindName}`);
@@ -28,7 +28,7 @@ export function resourceOf(kindName: string, version?: string): r.Resource<Loose
 export const container = (fields: Fields = {}) => ({ name: 'app', image: 'app:1', ...fields });
 export const withResources = (requests: Fields, limits?: Fields) => ({ resources: { requests, ...(limits ? { limits } : {}) } });
 
-/** A pod with one container of these fields. */
+/** A pod with one container that has these fields. */
 export function podOf(name: string, fields: Fields = {}, spec: Fields = {}): { metadata: { name: string }; spec: PodSpec } {
   return { metadata: { name }, spec: { containers: [container(fields)], ...spec } as PodSpec };
 }
@@ -42,7 +42,7 @@ export async function admissionWorld(options: Parameters<typeof testRegistry>[0]
   };
   const run = (pod: ReturnType<typeof podOf> & Fields, into = namespace) =>
     client.create<Pod>(r.pods, structuredClone(pod) as never, { namespace: into });
-  /** Why it was refused; the code is 403 unless said. */
+  /** Returns the rejection message. */
   const refusedWith = async (attempt: Promise<unknown>, code = 403): Promise<string> => {
     const failure = await failureOf(attempt);
     if (failure.code !== code) throw new Error(`${failure.code} instead of ${code}: ${failure.message}`);

@@ -1,4 +1,4 @@
-/** Requests that must be refused: each with the code, reason, message and causes that clients of Kubernetes know, and without any trace. */
+/** Requests that must be refused with Kubernetes' code, reason, message and causes, and leave no trace. */
 import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -45,7 +45,7 @@ function stateOf({ store }: ListeningApi): string {
   return hash.digest('hex');
 }
 
-/** The server's own uids, times and versions differ from run to run. */
+/** Server-generated UIDs, times and versions differ between runs. */
 function withoutChance(message: string): string {
   return message
     .replace(/(\\"creationTimestamp\\":\\")[^\\]+/, '$1<time>')

@@ -1,4 +1,4 @@
-/** What clients find in a cluster from its first minute, and that making it again changes nothing. */
+/** The objects that a new cluster starts with, and that bootstrapping is idempotent. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bootstrapCluster } from '../../../src/api/bootstrap.ts';
@@ -50,7 +50,7 @@ test('the class of local volumes is the default of the two, unless there is one,
   await again();
   assert.equal(await shown(), ['mirrored false']);
   await client.delete(r.storageClasses, 'mirrored');
-  // As a cluster of an earlier release, with a class of its own.
+  // Like a cluster of an earlier release, with its own StorageClass.
   const metadata = { annotations: { 'kontiki.io/storage-class-made': null, 'kontiki.io/mirrored-class-made': null } };
   await client.patch(r.namespaces, 'kube-system', 'merge', { metadata });
   const own = { name: 'own', annotations: { [defaultClassAnnotation]: 'true' } };

@@ -1,9 +1,9 @@
-/** A certificate authority for one test run, in PEM. */
+/** A CA for one test run, in PEM. */
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 
-/** Given to each call, because other libraries of the process may set another default, which does not take these keys. */
+/** Passed to each call: other libraries in the process may set a default provider that rejects these keys. */
 const crypto = webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0];
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const validMs = 3_600_000;
@@ -29,7 +29,7 @@ interface Signer {
   keys: webcrypto.CryptoKeyPair;
 }
 
-/** Signed by itself, or by the authority `above`. */
+/** Self-signed, or signed by the CA `above`. */
 export async function testCa(above?: { signer: Signer }) {
   const keys = await keyPair();
   const common = {
@@ -59,7 +59,7 @@ export async function testCa(above?: { signer: Signer }) {
         crypto,
       );
   let serial = 2;
-  /** `names`: what a server's certificate is for besides 127.0.0.1. */
+  /** `names`: the server certificate's SANs besides 127.0.0.1. */
   const issue = async (subject: string, names: string[] = []): Promise<Identity> => {
     const own = await keyPair();
     const certificate = await x509.X509CertificateGenerator.create(

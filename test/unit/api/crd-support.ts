@@ -1,4 +1,4 @@
-/** A listening API with all control loops, and what the tests of user-defined kinds share. */
+/** A listening API with all controllers, and shared helpers for CRD tests. */
 
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { type ControllerOptions, startControllers } from '../../../src/controllers/index.ts';
@@ -13,7 +13,7 @@ import { TestHealth } from './widgets.ts';
 
 export type Json = Record<string, unknown>;
 
-/** When the clusters of this process began. */
+/** Creation time of this process's clusters. */
 const nowMs = systemClock.wallMs();
 
 export async function definingApi(

@@ -1,4 +1,4 @@
-/** Encrypted kinds over the wire: every way of reading and writing a secret is as ever, and the store holds none of it. */
+/** Encrypted kinds over HTTP: every read and write of a Secret works as usual, and the store holds no plaintext. */
 import { randomBytes } from 'node:crypto';
 import { createInterface } from 'node:readline';
 import { suite } from 'uvu';

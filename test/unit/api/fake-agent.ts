@@ -1,4 +1,4 @@
-/** Agents that forward ports: a pod's port leads to a server of the test, as far as one is given for it. */
+/** Fake port-forwarding agents: a pod's port is forwarded to a test server, if one is configured. */
 import http from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import type { AgentConnector } from '../../../src/api/streams/agent-link.ts';
@@ -9,9 +9,9 @@ export interface FakeAgents {
   connector: AgentConnector;
   /** The local ports, by `NODE NAMESPACE/POD:PORT`. */
   ports: Map<string, number>;
-  /** Answers to plain requests, by path. */
+  /** Responses to plain requests, by path. */
   answers: Map<string, string>;
-  /** What was asked for, in order. */
+  /** The requests received, in order. */
   asked: string[];
   close(): void;
 }
@@ -49,7 +49,7 @@ export async function fakeAgents(): Promise<FakeAgents> {
         return new Promise((resolve, reject) => {
           const socket = connect({ port: (server.address() as AddressInfo).port, host: '127.0.0.1' });
           sockets.add(socket);
-          // The requests of a link have no header for the node: what goes by gets one.
+          // Requests on a link carry no node header, so one is added in transit.
           const write = socket.write.bind(socket) as (...values: unknown[]) => boolean;
           let first = true;
           socket.write = ((chunk: unknown, ...rest: unknown[]) => {

@@ -1,4 +1,4 @@
-/** What every new cluster has: namespaces, roles, classes, definitions, keys. A copy takes a tenth of the time that it takes to make. */
+/** A bootstrapped cluster: namespaces, roles, classes, CRDs, keys. Copying one is ten times faster than bootstrapping. */
 import { createApi } from '../../../src/api/index.ts';
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -7,12 +7,12 @@ import { serviceUnavailable } from '../../../src/machinery/status.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
-/** No test's: its new objects would get the identities of those that are there. */
+/** No test may use this seed: its new objects would get the IDs of existing ones. */
 const seed = 0xf0_0d;
 
 const made = new Map<string, Promise<MemoryCluster>>();
 
-/** The store of a cluster that began at this time. `windowRevisionsMax` is the store's. */
+/** The store of a cluster bootstrapped at this time. `windowRevisionsMax` is passed to the store. */
 export async function foundedCluster(
   startMs: number,
   {

@@ -1,6 +1,6 @@
 /**
- * Traefik's objects in a cluster to which nobody has brought them: defined, told of, and their Secrets open to agents. Then Kong's, which
- * somebody has brought.
+ * Traefik's objects where no user has installed them: CRDs, reports, and agents' access to their Secrets. Then Kong's, installed
+ * by a user.
  */
 
 import { test } from 'uvu';

@@ -1,4 +1,4 @@
-/** A whole API on a loopback port, with the built-in kinds, and what talks to it. */
+/** A whole API with the built-in kinds on a loopback port, and its clients. */
 
 import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -20,7 +20,6 @@ export interface Answer {
   code: number;
   headers: IncomingMessage['headers'];
   text: string;
-  /** The body as JSON. */
   json<T = Record<string, unknown>>(): T;
 }
 
@@ -31,10 +30,10 @@ export interface Ask {
 }
 
 interface Options extends Partial<Omit<ApiOptions, 'store'>> {
-  /** One that another API has served before. */
+  /** A store that another API has served before. */
   store?: MemoryCluster;
   authority?: Awaited<ReturnType<typeof testCa>>;
-  /** Puts something between the API and the store. */
+  /** Adds a layer between the API and the store. */
   above?: (store: MemoryCluster) => Promise<ClusterStore>;
 }
 
@@ -46,14 +45,14 @@ async function identitiesOf(ca: Awaited<ReturnType<typeof testCa>>) {
   };
 }
 
-/** One authority for all: its certificates take a fifth of the time that a new API takes. */
+/** One shared CA: issuing its certificates takes a fifth of a new API's setup time. */
 let made: ReturnType<typeof identitiesOf> | undefined;
 function ours() {
   made ??= testCa().then(identitiesOf);
   return made;
 }
 
-/** When the clusters of this process began. */
+/** Creation time of this process's clusters. */
 const nowMs = systemClock.wallMs();
 
 export async function listeningApi({ store: given, authority: known, above, ...options }: Options = {}) {
@@ -72,7 +71,7 @@ export async function listeningApi({ store: given, authority: known, above, ...o
   });
   await api.bootstrap(AbortSignal.timeout(240_000));
   const { authority, server, admin } = await (known ? identitiesOf(known) : ours());
-  // Their first use is a write, which no test expects.
+  // The first use of a certificate causes a write, which no test expects.
   const user = userIn(new X509Certificate(admin.cert).toLegacyObject());
   if (user) await api.certificates.noteUse(user, AbortSignal.timeout(240_000));
   const certificateFor = async (names: readonly string[]) => ({
@@ -87,7 +86,7 @@ export async function listeningApi({ store: given, authority: known, above, ...o
   const agents = { admin: agentOf(admin), nobody: agentOf() };
   const extra: https.Agent[] = [];
 
-  /** The answer, whole. `as` takes another client certificate. */
+  /** Returns the whole response. `as` selects another client certificate. */
   async function request(path: string, { method = 'GET', headers = {}, body }: Ask = {}, agent = agents.admin): Promise<Answer> {
     const response = await open(path, { method, headers, body }, agent);
     const chunks: Buffer[] = [];
@@ -98,7 +97,7 @@ export async function listeningApi({ store: given, authority: known, above, ...o
 
   function open(path: string, { method = 'GET', headers = {}, body }: Ask = {}, agent = agents.admin): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
-      // Node leaves it out for DELETE, which kubectl sends with a body.
+      // Node.js omits it for DELETE, which kubectl sends with a body.
       const length = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) };
       const outgoing = https.request(
         { host: '127.0.0.1', port, path, method, headers: { ...length, ...headers }, agent },

@@ -1,4 +1,4 @@
-/** Whole numbers that a double does not hold: they are stored, shown, changed and checked as 64-bit integers, in every kind and form. */
+/** Integers beyond a double's precision are stored, served, patched and validated as int64, in every kind and format. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CustomResourceDefinition } from '../../../src/machinery/custom/definition.ts';

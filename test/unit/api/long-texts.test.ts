@@ -1,6 +1,6 @@
 /**
- * Texts of a megabyte that fit nowhere. Each is answered at once: these tests end only if no check takes the square of a text's length, since
- * one such request would stop the API for hours.
+ * Megabyte strings that are valid nowhere. These tests finish only if no check is quadratic in the length; one such request would
+ * block the API for hours.
  */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** The client that control loops have in a thread of their own, with a channel in between; here both ends are in one thread. */
+/** The client that controllers use from their own thread; here both ends of the channel are in one thread. */
 import { MessageChannel, type Worker } from 'node:worker_threads';
 import { ThreadClient } from '../../../src/api/clients/thread-client.ts';
 import type { Api } from '../../../src/api/types.ts';

@@ -1,4 +1,4 @@
-/** Work over many objects: one of them is looked up by its key, and what has to walk over all gives way to others. */
+/** Work over many objects: a single one is looked up by key, and full scans yield to other work. */
 
 import { Readable } from 'node:stream';
 import { test } from 'uvu';
@@ -24,7 +24,7 @@ import { testRegistry, widgets } from './widgets.ts';
 const namespace = 'default';
 const round = () => new Promise((resolve) => setImmediate(resolve));
 
-/** Widgets with these names, and a count of the records that lists have looked at since. */
+/** Widgets with these names, and a count of the records that lists have scanned since. */
 async function withWidgets(names: string[]) {
   const cluster = await testRegistry();
   for (const name of names) await cluster.client.create(widgets, { metadata: { name, labels: { name } } }, { namespace });
@@ -41,7 +41,7 @@ async function withWidgets(names: string[]) {
   return { ...cluster, looked, target: { resolved, namespace: namespace as string | undefined, user: systemUser } };
 }
 
-/** A clock on which every look takes longer than a slice of work may last. */
+/** Makes each clock read advance time by more than a time slice. */
 function makeSlow(clock: Clock): void {
   let nowMs = 0;
   clock.monotonicMs = () => {
@@ -86,7 +86,7 @@ test('one name is one key: neither a list nor a watch looks at its neighbours', 
 
 test('of many objects only those are parsed that can match, and of those only what is asked for', async () => {
   const { store, registry, target } = await withWidgets(['fan']);
-  /** Metadata in order, and a description that no parser gets through. */
+  /** Valid metadata, and an unparsable description. */
   const put = async (name: string) => {
     const value = Buffer.from(`{"apiVersion":"test.kontiki/v1","kind":"Widget","metadata":{"name":"${name}","uid":"u"},"spec":{`);
     await store.write({

@@ -1,6 +1,6 @@
 /**
- * A cluster's store on one peer, in memory: the real state machine without a log. It can lag: what other peers have
- * committed reaches it only with a barrier, a write of its own, or a wait, as on a follower.
+ * One peer's store in memory: the real state machine without a log. Like a follower it can lag: other peers' commits reach it
+ * only with a barrier, its own write, or a wait.
  */
 import { Readable } from 'node:stream';
 import { originCondition } from '../../../src/store/origin.ts';
@@ -22,16 +22,16 @@ interface Options {
 }
 
 export class MemoryCluster implements ClusterStore {
-  /** The same here: nothing is ever held back. */
+  /** The store itself, since nothing is ever held back here. */
   readonly local = this;
   readonly #store: Store;
   readonly #elsewhere: Write[] = [];
-  /** Called before each write of this peer is applied: the place for a write that comes first. */
+  /** Called before each write of this peer is applied, to inject a competing write. */
   beforeWrite: (() => void) | undefined;
   barriers = 0;
   writes = 0;
   #cutOff = false;
-  /** What copies are made from, as long as nothing is written. */
+  /** The snapshot that copies start from, valid until the next write. */
   #image: { index: number; term: number; chunks: Uint8Array[] } | undefined;
   #waiting: { revision: number; reached: () => void }[] = [];
 
@@ -43,7 +43,7 @@ export class MemoryCluster implements ClusterStore {
     return new MemoryCluster(await Store.open(options));
   }
 
-  /** Another cluster that begins with what this one holds now. */
+  /** A new cluster that starts from this one's current state. */
   async copy(options: Options = {}): Promise<MemoryCluster> {
     if (this.#image?.index !== this.#store.applied.index) {
       const { chunks, ...position } = this.#store.snapshot();
@@ -55,7 +55,7 @@ export class MemoryCluster implements ClusterStore {
     return new MemoryCluster(store);
   }
 
-  /** The store, for what follows a store itself. */
+  /** The underlying store, for code that watches a store directly. */
   get inner(): Store {
     return this.#store;
   }
@@ -111,7 +111,7 @@ export class MemoryCluster implements ClusterStore {
     });
   }
 
-  /** Nothing that others have committed arrives from now on, whatever is asked. */
+  /** Partitions this peer: no commit of other peers arrives from now on, even on request. */
   cutOff(): void {
     this.#cutOff = true;
   }

@@ -1,4 +1,4 @@
-/** What is more than storing: addresses and ports of Services, binding and evicting Pods, and what an agent may write. */
+/** Beyond plain storage: Service IPs and ports, pod binding and eviction, and what an agent may write. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ipAddresses, nodes, pods, serviceCidrs, services } from '../../../src/machinery/resources.ts';
@@ -428,7 +428,7 @@ test('a machine gives itself only those labels of kubernetes.io that kubelets ma
   for (const options of [{}, { subresource: 'status' }])
     assert.is(await said(change({ [control]: '' }, options)), `node "n" is not allowed to modify labels: ${control}`);
   await change({ 'topology.kubernetes.io/zone': 'b' });
-  // The garbage collector would delete the Node, and the machine could make another with other taints.
+  // The garbage collector would delete the Node, and the agent could recreate it with other taints.
   const ownerReferences = [{ apiVersion: 'v1', kind: 'Namespace', name: 'gone', uid: 'u' }];
   const owned = agent.patch(nodes, 'n', 'merge', { metadata: { ownerReferences } });
   assert.is(await said(owned), 'node "n" is not allowed to modify ownerReferences');

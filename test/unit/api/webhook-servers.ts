@@ -1,4 +1,4 @@
-/** HTTPS servers that are webhooks, and the configurations that name them. */
+/** HTTPS webhook servers, and the configurations that reference them. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -40,7 +40,7 @@ export async function httpsServer(
   let connections = 0;
   const server = https.createServer({ ...identity, ca: signer.ca, requestCert: true, rejectUnauthorized: false }, handle);
   server.on('secureConnection', () => connections++);
-  // Otherwise a pause of five seconds ends a connection that is to be kept.
+  // Otherwise a keep-alive connection closes after five idle seconds.
   server.keepAliveTimeout = 0;
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
@@ -58,7 +58,7 @@ export async function httpsServer(
   };
 }
 
-/** A webhook that allows everything unless `answer` says otherwise, and remembers what it was asked. */
+/** A webhook that allows everything unless `answer` overrides it, and records its requests. */
 export async function webhookServer(answer: Answer = () => ({}), options: { authority?: Ca; names?: string[] } = {}) {
   const reviews: Review[] = [];
   const paths: string[] = [];
@@ -89,7 +89,7 @@ export function hook(server: Pick<HookServer, 'url' | 'caBundle'>, name: string,
     clientConfig: { url: `${server.url}/${name}`, caBundle: server.caBundle },
     rules: [configMapRule],
     sideEffects: 'None',
-    // A machine under load is slow, not silent.
+    // Generous, because a loaded host is slow.
     timeoutSeconds: 30,
     admissionReviewVersions: ['v1', 'v1beta1'],
     ...rest,

@@ -122,7 +122,7 @@ export class TestHealth implements NodeHealth {
   }
 }
 
-/** A registry with the namespaces of a cluster, and clients of it. */
+/** A registry with a cluster's namespaces, and clients for it. */
 export async function testRegistry(
   options: {
     /** Default: a new cluster's. */

@@ -1,4 +1,4 @@
-/** Backups of large files: each block once, whole or told as damaged, and nothing removed that another backup needs. */
+/** Backups of large files: each block is stored once, is intact or reported as corrupt, and stays while a backup needs it. */
 import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -75,7 +75,7 @@ test('encrypted blocks are stored once, too, removed by who cannot read them, an
     assert.is(stored().length, 3 + 4);
     const third = await archiveFile(forOwner(next), 3 * day, blocks('aaaabbbb____cc'), {}, 4);
     assert.is(stored().length, 3 + 4 + 3);
-    // Neither names nor lists tell what is in the blocks.
+    // Neither names nor lists reveal the blocks' content.
     for (const digest of digests)
       for (const { name } of [first, second, third]) assert.not.match(readFileSync(join(dir, name), 'utf8'), digest);
 
@@ -94,7 +94,7 @@ test('encrypted blocks are stored once, too, removed by who cannot read them, an
     await removeOldArchives(archive, 2);
     assert.is(stored().length, 3 + 3);
     assert.is(await contentOf(archive, second.name, old.secret), 'aaaaBBBB____cc');
-    // Whoever can write there exchanges two blocks.
+    // Someone with write access to the target swaps two blocks.
     const [one = '', other = ''] = (await readBlockList(archive.place, `${archive.dir}/${second.name}`)).blocks as string[];
     copyFileSync(join(dir, archive.id, one), join(dir, archive.id, other));
     assert.is(await refused(contentOf(archive, second.name, old.secret)), 'Damaged');

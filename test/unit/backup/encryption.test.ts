@@ -1,4 +1,4 @@
-/** Encrypted backups: opened with their key alone, by age's own library as well, and every changed or missing byte is noticed. */
+/** Encrypted backups: only their key opens them, also with age's own library, and every changed or missing byte is detected. */
 import { randomBytes } from 'node:crypto';
 import { inspect } from 'node:util';
 import { Decrypter, Encrypter } from 'age-encryption';

@@ -1,4 +1,4 @@
-/** What expressions cost when they run, what they are estimated at, and what keeps them from running on. */
+/** Runtime cost of expressions, cost estimates and limits. */
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -82,13 +82,13 @@ test('what is estimated follows the bounds of the schema, number by number as AP
     ['self.map.all(k, self.map[k] != "")', 24],
     ['self.on ? self.count == 1 : true', 4],
     ['self.open.all(w, w == "x")', 5_242_878],
-    // What the expression makes itself is counted as small as the object.
+    // A value that the expression builds is estimated as small as the object.
     ['(has(self.words) ? self.words : []).exists(w, w.contains("/"))', 37],
     ['(self.open + self.words).exists(w, w.contains("/"))', 5_242_906],
     ['self.name.split("/").all(w, w.contains("x"))', 171],
     ['self.ports.map(p, p.name).exists(n, n.contains("x"))', 128],
     ['self.?words.orValue([]).exists(w, w.contains("/"))', 2 ** 64],
-    // The field that was named last counts for the list: its name, a truth.
+    // The last referenced field sets the size for the list: its name, or a boolean.
     ['self.ports.all(p, p.hosts.all(h, h != p.name))', 807],
     ['self.ports.all(p, p.hosts.all(h, h != "" || p.tls))', 39],
   ];
@@ -135,7 +135,7 @@ test('one call ends at its bound, several at the budget they share', () => {
     () => run('true || text == ""', { text: '' }, new CelBudget(-1)) && run('text', { text: 'x' }, budget),
     /actual cost limit exceeded/,
   );
-  // What is out of budget is not absorbed.
+  // `||` does not absorb a budget error.
   assert.is(
     codeOf(() => run('list.all(x, x >= 0) || true', { list }, new CelBudget(100))),
     'Budget',
@@ -220,7 +220,7 @@ test('escaped names of fields come back', () => {
       const escaped = escapeFieldName(field);
       if (escaped === undefined) return /^\d/.test(field);
       assert.match(escaped, /^[a-zA-Z_][a-zA-Z0-9_]*$/);
-      // Three underscores or more can be read in two ways.
+      // Three or more underscores are ambiguous.
       if (!/___|_(?=[.\-/])|[.\-/]_/.test(field)) assert.is(unescapeFieldName(escaped), field);
       return true;
     }),

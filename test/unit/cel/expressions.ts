@@ -1,4 +1,4 @@
-/** The environment of the tables of expressions, and the check of one row. */
+/** The environment for the expression tables, and the check of one row. */
 import * as assert from 'uvu/assert';
 import {
   CelBudget,
@@ -109,7 +109,7 @@ export function checkValues(rows: readonly Row[]): void {
   }
 }
 
-/** Rows of an expression and what it fails with when it runs. */
+/** Each row is an expression and its runtime error. */
 export function checkFailures(rows: readonly [expression: string, message: string][]): void {
   for (const [text, message] of rows) {
     const program = environment.compile(text);
@@ -124,7 +124,7 @@ export function checkFailures(rows: readonly [expression: string, message: strin
   }
 }
 
-/** Rows of an expression, the column from 1 and the first complaint of the compiler. */
+/** Each row is an expression, the 1-based column, and the first compiler error. */
 export function checkProblems(rows: readonly [expression: string, column: number, message: string][]): void {
   for (const [text, column, message] of rows) {
     try {

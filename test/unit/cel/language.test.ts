@@ -1,4 +1,4 @@
-/** The language itself: operators, literals, macros, conversions, and what goes wrong. */
+/** The language itself: operators, literals, macros, conversions and errors. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CelEnvironment, celTypes, formatType, listOf } from '../../../src/cel/index.ts';

@@ -264,7 +264,7 @@ test('the authorizer is asked what the expression says', () => {
   assert.equal(asked[0], { verb: 'get', serviceAccount: undefined, ...resource, fieldSelector: '', labelSelector: '' });
   assert.equal(asked[1], { verb: 'post', serviceAccount: { namespace: 'ns', name: 'robot' }, path: '/healthz' });
   assert.throws(() => run("authorizer.group('').resource(' ').check('get').allowed()"), /resource must not be empty/);
-  // Two questions are what one expression can afford.
+  // One expression can afford two authorization checks.
   const question = "authorizer.path('/x').check('get').allowed()";
   assert.is(run(`${question} && ${question}`), true);
   assert.throws(() => run(`${question} && ${question} && ${question}`), /actual cost limit exceeded/);

@@ -1,4 +1,4 @@
-/** Each section of a Compose file, and each thing that is said to be different. */
+/** Conversion of each section of a Compose file, and each reported difference. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Job, NetworkPolicy, PersistentVolumeClaim, StatefulSet } from '../../../src/machinery/kind-types.ts';

@@ -5,10 +5,10 @@ import { type ComposeOptions, composeOptionsOf } from '../../../src/machinery/po
 import type { Deployment, KubeObject, Pod } from '../../../src/machinery/types.ts';
 
 export interface Given extends Partial<Omit<ConvertOptions, 'files'>> {
-  /** The files, by their paths below /shop, the folder of the project. */
+  /** Files by path below /shop, the project directory. */
   files?: Record<string, string | FoundFile>;
   environment?: Record<string, string>;
-  /** Which ones are merged. */
+  /** The files to merge. */
   merged?: readonly string[];
 }
 
@@ -27,7 +27,7 @@ export function converted(compose: string, { files = {}, environment = {}, merge
   );
 }
 
-/** The object `Kind/name`; fails without it. */
+/** The object `Kind/name`; throws if it is missing. */
 export function objectOf<T extends KubeObject>({ objects }: Converted, key: string): T {
   const found = objects.find(({ kind, metadata }) => `${kind}/${metadata.name}` === key);
   if (!found) throw new Error(`no ${key} among ${namesOf({ objects }).join(', ')}`);

@@ -1,4 +1,4 @@
-/** When a daemon takes another address of its machine, and when it waits for the one that it had. */
+/** When a daemon switches to another IP address of its host, and when it waits for the old one. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AddressWatch } from '../../../src/config/address-watch.ts';

@@ -1,4 +1,4 @@
-/** Which address a node takes, and which CIDRs and name go with it. */
+/** Which IP address a node picks, and the CIDRs and name that go with it. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -16,13 +16,13 @@ async function opened() {
   return { folder: dir, storage };
 }
 
-// So all that is tested of torn and damaged records holds for these, too.
+// So the tests of torn and corrupt records cover borrowed writes too.
 test('a borrower leaves the same bytes as the log itself, also in files that are used again', async () => {
   const random = seededRandom(1);
   const [own, lent] = [await opened(), await opened()];
   const seen = { borrowed: 0, inUsedFiles: 0 };
   for (let last = 1; last < 400; ) {
-    // What a log does beside its writes has ended with `close`, and gets no time from the next write on.
+    // `close` ends the log's background work, which gets no time to run from the next write on.
     for (const { storage } of [own, lent]) await storage.close();
     await lent.storage.write({});
     const loan = lent.storage.lend();

@@ -1,4 +1,4 @@
-/** What waits for the disk, for others or for the state machine is bounded, and whoever comes beyond the bound hears of it at once. */
+/** Queues for the disk, peers and the state machine are bounded, and callers beyond the bound fail at once. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bootstrapState, RaftCore } from '../../../src/consensus/core.ts';
@@ -20,7 +20,7 @@ function codeIn(action: () => unknown): string {
   }
 }
 
-/** A leader alone in its cluster, whose state machine has confirmed nothing since its election. */
+/** The leader of a single-node cluster, whose state machine has confirmed nothing since its election. */
 function lone(unappliedBytesMax: number): RaftCore {
   const core = new RaftCore({
     id: 'a',
@@ -112,7 +112,7 @@ test('a compacted log keeps a tail for slow followers, counted in entries and in
     const group = new Cluster(options);
     const { node, machine } = await group.start('a', true);
     let least = Number.POSITIVE_INFINITY;
-    // It is compacted with a tick of the clock, which many entries may be quicker than.
+    // Compaction runs on a clock tick, and many entries may arrive before one.
     while (machine.items.length < 120 || (least === Number.POSITIVE_INFINITY && machine.items.length < 2_000)) {
       await node.propose(Buffer.alloc(bytes, 'x'));
       const { firstIndex, lastIndex } = node.status();

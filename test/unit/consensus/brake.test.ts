@@ -1,4 +1,4 @@
-/** A state machine that does not get durable must not let the log grow without bound. */
+/** A state machine that stops persisting must not let the log grow without bound. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -19,7 +19,7 @@ function cluster(options: object): Cluster {
 const bytes = 1000;
 const options = { logFullBytes: 20 * bytes, logBytesMax: 5 * bytes, logEntriesMax: 5 };
 
-/** Logs are compacted once per tick only, so that the leader may refuse now and then. */
+/** Logs are compacted only once per tick, so the leader may refuse now and then. */
 async function proposeAll(node: ConsensusNode, count: number): Promise<void> {
   for (let accepted = 0; accepted < count; ) {
     const took = await node.propose(text('x'.repeat(bytes))).then(

@@ -1,4 +1,4 @@
-/** Consensus nodes in one process: a network in memory that can be cut, disks in memory that outlive their node, a list as state. */
+/** Consensus nodes in one process: a partitionable in-memory network, in-memory disks that outlive their node, and a list as state. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { decode, encode } from 'msgpackr';
 import { emptyState } from '../../../src/consensus/core.ts';
@@ -17,7 +17,7 @@ import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 
-/** Keeps what was written whole; can be told to fail once, or to take its time. */
+/** Keeps writes whole; can be made to fail once or to stall. */
 export class MemoryLogStorage implements LogStorage {
   stored: StoredLog | undefined;
   writes = 0;
@@ -94,13 +94,13 @@ export class Cluster {
   readonly #ofFounder: Partial<ConsensusNodeOptions>;
   #loses: (() => boolean) | undefined;
 
-  /** `ofFounder`: what holds for the node that makes the cluster alone. */
+  /** `ofFounder`: options for the bootstrap node only. */
   constructor(options: Partial<ConsensusNodeOptions> = {}, ofFounder: Partial<ConsensusNodeOptions> = {}) {
     this.#options = options;
     this.#ofFounder = ofFounder;
   }
 
-  /** Starts a node; with the disk and the state it had when it ran before. `own`: what holds for it alone. */
+  /** Starts a node, with its disk and state if it ran before. `own`: options for this node only. */
   async start(id: string, bootstrap = false, own: Partial<ConsensusNodeOptions> = {}): Promise<Member> {
     const before = this.members.get(id);
     const storage = before?.storage ?? new MemoryLogStorage();
@@ -120,7 +120,7 @@ export class Cluster {
       logger: silentLogger,
       onFatal: (error) => fatal.push(error),
       tickMs: 10,
-      // However slow the machine is, no leader loses its place and no call fails. Tests of elections have shorter times.
+      // Even on a slow host no leader steps down and no call fails. Election tests use shorter timeouts.
       electionTicks: 6_000,
       requestTimeoutMs: 600_000,
       ...this.#options,
@@ -138,7 +138,7 @@ export class Cluster {
     await this.members.get(id)!.node.stop();
   }
 
-  /** `ids` as voters, the first of them having made the cluster. */
+  /** Starts `ids` as voters; the first bootstraps the cluster. */
   async startVoters(...ids: string[]): Promise<Member[]> {
     const first = await this.start(ids[0]!, true);
     const all = [first];
@@ -154,7 +154,7 @@ export class Cluster {
     await Promise.all([...this.members.values()].map(({ node }) => node.stop()));
   }
 
-  /** Resolves with the member that leads and is followed by itself, not being one of `others`. */
+  /** Resolves with a running member that is leader and not in `others`. */
   async leader(...others: string[]): Promise<Member> {
     let found: Member | undefined;
     await until(() => {
@@ -166,7 +166,7 @@ export class Cluster {
     return found!;
   }
 
-  /** Loses each frame for which `loses` returns true. */
+  /** Drops each frame for which `loses` returns true. */
   lose(loses: () => boolean): { restore: () => void } {
     this.#loses = loses;
     return {
@@ -184,7 +184,7 @@ export class Cluster {
   }
 }
 
-/** Resolves when `condition` holds; it is tried in each turn of the event loop. The test runner bounds the wait. */
+/** Resolves when `condition` holds; checks it every event loop turn. The test runner bounds the wait. */
 export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await turn();
 }

@@ -1,4 +1,4 @@
-/** The driver of a peer that loses its office in the very turn in which it has to send a snapshot. */
+/** The driver of a peer that loses leadership in the same turn in which it must send a snapshot. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { startB } from './lone-node.ts';
@@ -9,7 +9,7 @@ test('a snapshot is offered in the term in which this peer led, though it follow
   const change = node.changeMembership({ type: 'addLearner', peer: 'd' });
   await until(() => node.status().lastIndex === 8, 'the change is in the log');
 
-  // In one turn: a is found to need a snapshot, the change is committed, and c turns out to lead.
+  // In one turn: a needs a snapshot, the change is committed, and c turns out to be leader.
   say({ type: 'appendResponse', from: 'a', to: 'b', term: 4, rejected: true, index: 6, hintIndex: 0, hintTerm: 0 });
   accept(8);
   say({ type: 'append', from: 'c', to: 'b', term: 5, prevIndex: 8, prevTerm: 4, commit: 8, entries: [] });

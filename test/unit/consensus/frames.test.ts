@@ -47,7 +47,7 @@ const samples: WireMessage[] = [
   { kind: 'snapshotResume', transfer: 6, bytes: 700_000, digest: bytes(4) },
 ];
 
-/** Buffers and plain byte arrays with the same content are the same here. */
+/** Buffers and plain byte arrays with the same content compare equal. */
 const plain = (value: unknown) =>
   JSON.parse(
     JSON.stringify(value, (_, item) => (item instanceof Uint8Array ? [...item] : item)),

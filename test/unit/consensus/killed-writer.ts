@@ -1,4 +1,4 @@
-/** Writes to the log in a folder until it is killed, and says what is confirmed: see log-damage.test.ts. */
+/** Writes to the log in a directory until it is killed, and prints what is confirmed: see log-damage.test.ts. */
 import { writeSync } from 'node:fs';
 import { FileLogStorage } from '../../../src/consensus/index.ts';
 import { entry, hard, meta, smallSegments } from './log-files.ts';

@@ -1,4 +1,4 @@
-/** Bugs that others found in their systems, as tests that our consensus would fail if it had them: see docs/contributing/known-bugs.md. */
+/** Regression tests for consensus bugs found in other systems: see docs/contributing/known-bugs.md. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { emptyState, type LogState, RaftCore } from '../../../src/consensus/core.ts';
@@ -7,7 +7,7 @@ import { ReadRounds } from '../../../src/consensus/read-rounds.ts';
 import type { Entry } from '../../../src/consensus/types.ts';
 import { Scenario } from './scenario.ts';
 
-/** Runs the commands; the output of the last one. */
+/** Runs the commands and returns the output of the last one. */
 function run(scenario: Scenario, ...lines: string[]): string[] {
   let output: string[] = [];
   for (const line of lines) output = scenario.run(line);
@@ -66,7 +66,7 @@ test('what a leader appended is never sent under a term that it learned meanwhil
   core.persisted(core.takeReady().sequence!);
   core.step({ type: 'voteResponse', from: 'a', to: 'b', term: 2, granted: true });
   assert.is(core.role, 'leader');
-  // Another follows closely, so that an append to it could leave at once.
+  // Another follower is caught up, so an append to it could be sent at once.
   core.persisted(core.takeReady().sequence!);
   core.step({ type: 'appendResponse', from: 'a', to: 'b', term: 2, rejected: false, index: 2, hintIndex: 0, hintTerm: 0 });
   core.takeReady();
@@ -153,7 +153,7 @@ test('asynchronous appends: the write of entries that were overwritten confirms 
   const first = core.takeReady();
   core.step({ type: 'append', from: 'c', to: 'b', term: 3, prevIndex: 1, prevTerm: 1, commit: 1, entries: [entry(2, 3)] });
   const second = core.takeReady();
-  // The old leader's entries once more, in a newer term: the same places, written three times.
+  // The old leader's entries again, in a newer term: the same indexes, written three times.
   core.step({
     type: 'append',
     from: 'a',
@@ -250,7 +250,7 @@ test('a snapshot that a former leader still has to send is of the term in which 
   const state = emptyState();
   const base = { index: 5, term: 3, membership };
   const core = follower({ ...state, hardState: { term: 3, vote: undefined, commit: 5 }, base, entries: [entry(6, 3)] });
-  /** Does what a ready asks for, with a disk that never fails. */
+  /** Processes a Ready, with a disk that never fails. */
   const ready = () => {
     const taken = core.takeReady();
     if (taken.sequence !== undefined) core.persisted(taken.sequence);
@@ -267,7 +267,7 @@ test('a snapshot that a former leader still has to send is of the term in which 
   ready();
   core.proposeMembership({ type: 'addLearner', peer: 'd' });
   ready();
-  // In one go: a is found to need a snapshot, the change is committed, and c turns out to lead.
+  // In one step: a needs a snapshot, the change is committed, and c turns out to be leader.
   core.step({ ...answer, from: 'a', rejected: true, index: 6 });
   core.step({ ...answer, from: 'c', rejected: false, index: 8 });
   core.step({ type: 'append', from: 'c', to: 'b', term: 5, prevIndex: 8, prevTerm: 4, commit: 8, entries: [] });

@@ -1,4 +1,4 @@
-/** Whatever a crash leaves of the last write, and wherever bits flip: a log is whole, as it was before that write, or refused. */
+/** After any torn last write or bit flip, a log is complete, is as it was before that write, or is refused. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -53,12 +53,12 @@ function lastRecord(files: Files): { name: string; at: number; end: number } {
   return last!;
 }
 
-/** The files after a crash during `write`: some of its sectors hold what they held before. */
+/** The files after a crash during `write`: some of its sectors keep their old content. */
 function crashed({ before, name, at, bytes }: DiskWrite, random: Random): { files: Files; isWhole: boolean } {
   const files: Files = new Map(before);
   const file = Buffer.from(files.get(name)!);
   files.set(name, file);
-  // Often only one is missing, or only one is there.
+  // Often only one sector is missing, or only one is written.
   const part = random.int(4);
   const chosen = random.int(bytes.length / sectorBytes);
   for (let sector = 0; sector < bytes.length; sector += sectorBytes) {
@@ -78,7 +78,7 @@ test('a crash at any point of a write leaves the log as before or after it, and 
     let path = newDir();
     let model: StoredLog | undefined;
     for (let round = 0; round < 25; round++) {
-      // These end well, so that files become free.
+      // These writes succeed, so that files become free.
       for (let n = random.int(4); model && n > 0; n--) {
         const batch = randomBatch(model, random);
         await written(path, batch);
@@ -87,7 +87,7 @@ test('a crash at any point of a write leaves the log as before or after it, and 
       const start = model ?? { ...emptyState(), restoring: undefined };
       const batch = roughBatch(start, random);
       const writes = await writesDuring(path, () => written(path, batch));
-      // The last one has the batch. Those before it prepare its place.
+      // The last write has the batch. Earlier ones prepare space for it.
       const write = writes[random.int(3) === 0 ? random.int(writes.length) : writes.length - 1]!;
       const { files, isWhole } = crashed(write, random);
       path = dirOf(files);
@@ -100,7 +100,7 @@ test('a crash at any point of a write leaves the log as before or after it, and 
   assert.ok(seen.whole > 30 && seen.torn > 80 && seen.usedAgain > 30, JSON.stringify(seen));
 });
 
-/** Kills a writer once it has said `lines` times what is confirmed; gives the last of that. */
+/** Kills a writer after it has printed `lines` confirmations, and returns the last one. */
 async function killWriter(path: string, lines: number): Promise<number> {
   const writer = new URL('./killed-writer.ts', import.meta.url).pathname;
   const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', writer, path], {
@@ -150,7 +150,7 @@ test('flipped bits, lost sectors, lost and shortened files never make another lo
         const kind = random.int(10);
         const last = lastRecord(files);
         const { at, end } = last;
-        // Mostly in what was written last: there it could be taken for torn.
+        // Mostly in the last write, where it could be mistaken for a torn record.
         const offset = name === last.name && random.int(2) ? at + random.int(end - at) : random.int(bytes.length);
         if (kind === 0) files.delete(name);
         else if (kind === 1) files.set(name, bytes.subarray(0, offset));

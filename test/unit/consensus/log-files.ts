@@ -1,4 +1,4 @@
-/** Logs on disk for tests: what goes in, what comes out, and what their files hold. */
+/** On-disk logs for tests: input, output and file contents. */
 import fs, { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { basename, join } from 'node:path';
@@ -24,7 +24,7 @@ export const entries = (from: number, to: number, term: number) =>
   Array.from({ length: to - from + 1 }, (_, n) => entry(from + n, term));
 export const meta = (index: number, term: number): SnapshotMeta => ({ index, term, membership: members });
 
-/** The files are in memory: nothing here hangs on when the disk syncs, and it is done thousands of times. */
+/** The files are in memory: nothing here depends on when the disk syncs, and it syncs thousands of times. */
 const place = '/dev/shm';
 const dirs: string[] = [];
 export function newDir(): string {
@@ -65,7 +65,7 @@ async function failure(work: Promise<unknown>): Promise<ConsensusError> {
 export const refusal = (path: string): Promise<ConsensusError> => failure(loaded(path));
 export const codeOf = async (work: Promise<unknown>): Promise<string> => (await failure(work)).code;
 
-/** What the files of a folder hold, by name. */
+/** The contents of a directory's files, by name. */
 export type Files = Map<string, Buffer>;
 
 export const readFiles = (path: string): Files =>
@@ -75,7 +75,7 @@ export const readFiles = (path: string): Files =>
       .map((name) => [name, readFileSync(join(path, name))]),
   );
 
-/** A new folder with these files. */
+/** A new directory with these files. */
 export function dirOf(files: Files): string {
   const path = newDir();
   for (const [name, bytes] of files) writeFileSync(join(path, name), bytes);
@@ -84,7 +84,7 @@ export function dirOf(files: Files): string {
 
 /** One write to a file of the log. */
 export interface DiskWrite {
-  /** What the folder held before. */
+  /** The directory's contents before the write. */
   before: Files;
   name: string;
   at: number;
@@ -111,7 +111,7 @@ export async function writesDuring(path: string, work: () => Promise<void>): Pro
   return writes;
 }
 
-/** A random batch that could follow on `log`. */
+/** A random batch that is valid after `log`. */
 export function randomBatch(log: StoredLog, random: Random): LogBatch {
   const last = log.base.index + log.entries.length;
   const term = log.hardState.term + random.int(2);

@@ -1,4 +1,4 @@
-/** One real node among peers that say only what the test has them say, on a clock that moves only when it must. */
+/** One real node among scripted peers, on a clock that advances only when it must. */
 import { decodeFrame, encodeFrame, type RaftMessage, type WireMessage } from '../../../src/consensus/frames.ts';
 import { ConsensusNode, type ConsensusNodeOptions } from '../../../src/consensus/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -8,7 +8,7 @@ import { ListNode, MemoryLogStorage } from './cluster.ts';
 
 const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [] };
 
-/** The peer b of a, b, c with a log that begins behind entry 5. What it sends is kept. */
+/** Peer b of a, b, c, with a log that starts after entry 5. Records what it sends. */
 export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
   const storage = new MemoryLogStorage();
   storage.stored = {
@@ -50,9 +50,9 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
   const say = (message: RaftMessage) => report(message.from, { kind: 'raft', message });
   const saidTo = (peer: string, type: RaftMessage['type']) =>
     sent.some(({ to, wire }) => to === peer && wire.kind === 'raft' && wire.message.type === type);
-  /** Time moves only as far as it must: a leader that hears nobody steps down. */
+  /** Time advances only as far as it must: a leader that hears from no peer steps down. */
   const until = (condition: () => boolean, what: string) => clock.until(condition, what, 2_000);
-  /** Makes it lead by the votes of c, in term 4. Its first entry is the seventh. */
+  /** Makes it leader with c's votes, in term 4. Its first entry has index 7. */
   const lead = async () => {
     const c = { from: 'c', to: 'b' };
     await until(() => saidTo('c', 'preVote'), 'b asks for pre-votes');

@@ -275,7 +275,7 @@ test('several members change at once, asked for on a follower; a voter is demote
   for (const { id } of added) await a!.node.changeMembership({ type: 'addLearner', peer: id });
   await b!.node.changeMembership({ type: 'set', voters: ['a', 'd', 'e'], learners: ['b'] });
   const [d] = added;
-  // What is committed now comes after the entry that leaves the joint membership.
+  // This commits after the entry that leaves the joint configuration.
   await d!.node.propose(text('settled'));
   assert.equal(statusOf(d!).membership, { voters: ['a', 'd', 'e'], votersOutgoing: [], learners: ['b'] });
   await d!.node.changeMembership({ type: 'demote', peer: 'e' });
@@ -318,7 +318,7 @@ test('what followers promise leaves them only when their disks hold it', async (
     await until(() => statusOf(a!).committed < statusOf(a!).lastIndex);
     const { lastIndex } = statusOf(a!);
     await until(() => followers.every((follower) => statusOf(follower).lastIndex === lastIndex));
-    // Promises on their way would have come before the answers to these.
+    // Acknowledgements in flight would have arrived before these responses.
     for (let round = 0; round < 3; round++) assert.is(await a!.node.readIndex(), lastIndex - 1);
     assert.is(statusOf(a!).committed, lastIndex - 1);
   } finally {

@@ -52,7 +52,7 @@ test('an overwritten place that is not committed decides nothing; the deadline e
 
 test('what was asked of the leader over a connection that broke is asked again over the next one', async () => {
   const { node, sent, report, say, until, disconnect } = await startB();
-  // It leads all the time.
+  // a stays leader throughout.
   const beat = () => say({ type: 'heartbeat', from: 'a', to: 'b', term: 3, commit: 5, round: 0 });
   const asked = () => sent.flatMap(({ to, wire }) => (to === 'a' && wire.kind === 'request' ? [wire.id] : []));
   const askedTimes = (count: number) =>

@@ -1,20 +1,20 @@
 /**
- * A small interpreter for protocol scenarios: a text file of commands, each followed by what the peers then said and did. The
- * cores are real; time, network and disks move only by command. Idea: the interaction tests of etcd-io/raft.
+ * An interpreter for protocol scenarios: a text file of commands, each followed by the peers' messages and actions. The cores are
+ * real; time, network and disks advance only by command. Modeled on etcd-io/raft's interaction tests.
  *
- *   found a b c | join d                  peers with these voters; an empty peer
+ *   found a b c | join d                  bootstraps these voters; adds an empty peer
  *   witness c                             c only votes and holds the log
  *   tick a [n]                            n ticks on a
- *   settle                                delivers everything until nothing is under way
- *   deliver a>b | drop a>b                only the messages under way from a to b ('*': any)
- *   cut a | heal a                        loses all that a sends or should receive from now on
- *   hold a | release a                    a's disk stands still; goes on
+ *   settle                                delivers messages until none is in flight
+ *   deliver a>b | drop a>b                only the in-flight messages from a to b ('*': any)
+ *   cut a | heal a                        drops all messages from and to a from now on
+ *   hold a | release a                    stalls a's disk; resumes it
  *   crash a | restart a                   loses what was not on disk
- *   forget a index                        drops the log that a had, which held everything up to index
+ *   forget a index                        drops a's log, which held everything up to index
  *   change a addLearner d | change a set b,c d   one member; all voters and all learners at once
  *   propose a text (or x*2000) | read a | transfer a b | compact a index
- *   hurry a                               something else goes to all followers, and the next heartbeat may go with it
- *   vote b>a term last-index/last-term    a request for a vote made by hand ('preVote' likewise)
+ *   hurry a                               other traffic goes to all followers, and the next heartbeat may go with it
+ *   vote b>a term last-index/last-term    a hand-made vote request ('preVote' likewise)
  *   status                                all peers
  */
 import { bootstrapState, discardedLogState, emptyState, type LogState, RaftCore } from '../../../src/consensus/core.ts';
@@ -64,7 +64,7 @@ function membershipText({ voters, votersOutgoing, learners }: Membership): strin
     .join(' ');
 }
 
-/** Long proposals are written as the letter and how often it comes: x*2000. */
+/** Long proposals are written as a letter and a repeat count: x*2000. */
 const shortened = (text: string) => (text.length > 100 ? `${text[0]}*${text.length}` : text);
 const lengthened = (text: string) =>
   text.replace(/^(\w)\*(\d+)$/, (_, letter: string, times: string) => letter.repeat(Number(times)));
@@ -272,7 +272,7 @@ export class Scenario {
     }
   }
 
-  // Until nothing changes any more, but without delivering messages.
+  // Runs until nothing changes, without delivering messages.
   #carryOut(items?: string[]): void {
     for (const peer of this.#peers.values()) {
       if (!peer.core) continue;
@@ -368,7 +368,7 @@ function foundedState(voters: string[]): LogState {
   };
 }
 
-/** Runs a scenario file: `text` with each command's output as it is now. */
+/** Runs a scenario file, and returns `text` with each command's current output. */
 export function replay(text: string): string {
   const scenario = new Scenario();
   const result: string[] = [];

@@ -1,4 +1,4 @@
-/** Replays each file of test/unit/consensus/scenarios and compares with the output recorded there. KONTIKI_REWRITE=1 records it anew. */
+/** Replays each file in test/unit/consensus/scenarios against its recorded output. KONTIKI_REWRITE=1 re-records it. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** Writes that the kernel ends early. */
+/** Short writes. */
 import fs from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';

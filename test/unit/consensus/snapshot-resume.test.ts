@@ -1,4 +1,4 @@
-/** Snapshots that stop on their way go on where they stopped, whoever sends the rest. */
+/** Interrupted snapshots resume where they stopped, regardless of which peer sends the rest. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { WireMessage } from '../../../src/consensus/frames.ts';
@@ -17,15 +17,15 @@ const chunkCount = 12;
 const image = (salt: number) => Array.from({ length: chunkCount }, (_, n) => new Uint8Array(chunkBytes).fill(n * 7 + salt));
 type Snapshotted = Extract<WireMessage, { kind: 'snapshotItem' | 'snapshotAck' | 'snapshotAbort' | 'snapshotResume' }>;
 
-/** Peers whose messages arrive at once, unless their link is cut. What each has sent of snapshots is counted. */
+/** Peers whose messages arrive at once unless their link is cut. Counts the snapshot data that each sends. */
 function world() {
   const clock = new ManualClock();
   const peers = new Map<string, ReturnType<typeof peer>>();
   const cut = new Set<string>();
   const sentBytes: Record<string, number> = {};
-  /** Changes what is under way. */
+  /** Modifies data in flight. */
   const tampering = { next: (_data: Uint8Array): Uint8Array => _data };
-  /** The link from this peer breaks after so many chunks. */
+  /** The link from this peer breaks after this many chunks. */
   const breaksAfter: Record<string, number> = {};
 
   function peer(id: string, { index, chunks }: { index: number; chunks: Uint8Array[] }) {
@@ -93,7 +93,7 @@ function world() {
       peers.set(id, made);
       return made;
     },
-    /** Time passes, in ticks of 100 ms. */
+    /** Advances time in ticks of 100 ms. */
     async pass(ms: number) {
       for (let at = 0; at < ms; at += 100) {
         await clock.advance(100);

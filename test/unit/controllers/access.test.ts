@@ -1,4 +1,4 @@
-/** What is kept up for access: aggregated roles, the root certificate in every namespace, tokens in secrets. Real API. */
+/** Access controllers against the real API: aggregated roles, the root CA in every namespace, and token Secrets. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createApi } from '../../../src/api/index.ts';
@@ -25,9 +25,9 @@ const inDefault = { namespace: 'default' };
 
 interface World {
   client: Client;
-  /** Waits, moving the clock, until `probe` gives something. */
+  /** Advances the clock until `probe` returns a value. */
   eventually<T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T>;
-  /** Returns what is to be published then. */
+  /** Returns the credentials to publish afterwards. */
   replaceKeys(): Promise<Credentials>;
 }
 
@@ -126,7 +126,7 @@ test('aggregated roles follow the roles with their label', () =>
     const has = async (name: string) =>
       (await client.get(r.clusterRoles, name)).rules?.some(({ apiGroups }) => apiGroups?.includes('example.com')) ?? false;
     await client.create(r.clusterRoles, { metadata: { name: 'widgets', labels }, rules });
-    // By way of `view` and `edit`.
+    // Through `view` and `edit`.
     await eventually('admin has it', () => has('admin'));
     assert.ok((await has('view')) && (await has('edit')));
     await client.delete(r.clusterRoles, 'widgets');

@@ -1,4 +1,4 @@
-/** A cluster in memory for tests: controllers, scheduler and machines whose agents do nothing but report, all on one clock that tests move. */
+/** An in-memory cluster: controllers, scheduler and nodes whose agents only report, all on one manual clock. */
 import type { ApiAddress } from '../../../src/controllers/context.ts';
 import { type ControllerOptions, startControllers } from '../../../src/controllers/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -66,9 +66,9 @@ export interface ClusterOptions {
   /** Default: controllers and scheduler. */
   scheduler?: boolean;
   seed?: number;
-  /** Default: a machine stands behind each node. */
+  /** Default: every Node is a cluster member. */
   isMember?: (nodeName: string) => boolean;
-  /** How storage drivers and registries are reached. Default: there are none. */
+  /** How CSI drivers and registries are reached. Default: there are none. */
   drivers?: Pick<ControllerOptions, 'callDriver' | 'driverVolumesOn' | 'keepTag' | 'movedTags'>;
 }
 
@@ -76,22 +76,22 @@ export class Cluster {
   readonly clock = new ManualClock();
   readonly client: MemoryClient;
   readonly health = new FakeHealth();
-  /** What was decided, by object, such as `pods/default/web`. */
+  /** Decisions by object, such as `pods/default/web`. */
   readonly decisions = new Map<string, Decision[]>();
   apiAddresses: ApiAddress[] = [];
   /** Images whose pods never become ready. */
   readonly brokenImages = new Set<string>();
-  /** Tells how a pod ends right after its start: with an exit code. Left out: it runs on. */
+  /** The exit code of a pod that ends right after it starts. Undefined: it keeps running. */
   exitCodeOf: (pod: Pod) => number | undefined = () => undefined;
-  /** What each pod uses. Left out: nobody has measured it. */
+  /** Each pod's usage. Undefined: no metrics. */
   usageOf: (pod: Pod) => ResourceUsage | undefined = () => undefined;
   /** See ControllerOptions. */
   extensionMetrics: (asked: { group: string; path: string }) => unknown = () => undefined;
-  /** Machines that do nothing. */
+  /** Nodes whose agents do nothing. */
   readonly silent = new Set<string>();
-  /** Machines whose disk is full. */
+  /** Nodes whose disk is full. */
   readonly full = new Set<string>();
-  /** How many volumes the disks of machines can hold. Left out: any number. */
+  /** How many volumes each node's disk can hold. Default: unlimited. */
   readonly volumesMax = new Map<string, number>();
   readonly startMs = 200;
   readonly stopMs = 300;
@@ -130,7 +130,7 @@ export class Cluster {
     this.#ended.push(agents.start(this.#abort.signal), volumes.start(this.#abort.signal));
   }
 
-  /** The control loops end where they are, and others begin. */
+  /** Stops the controllers where they are, and starts new ones. */
   changeLeader(): void {
     this.#term.abort(new Error('another leads'));
     this.#term = new AbortController();
@@ -206,7 +206,7 @@ export class Cluster {
     else if (!pod.status?.phase || pod.status.phase === 'Pending') this.#later(this.startMs, nodeName, () => this.#run(pod));
   }
 
-  /** Volumes on machines' own disks are made, grown and removed at once. */
+  /** Local volumes are created, expanded and removed at once. */
   #diskSees(volume: PersistentVolume): void {
     const node = localVolumeOf(volume)?.node;
     if (node === undefined || this.silent.has(node)) return;

@@ -1,4 +1,4 @@
-/** A cluster in memory with a storage driver on its machines, for tests of the loops for volumes. */
+/** An in-memory cluster with a CSI driver on its nodes, for tests of the volume controllers. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,12 +16,12 @@ import { Cluster } from './cluster.ts';
 export const namespace = 'default';
 export const name = 'folders.example.com';
 
-/** Two machines with the same driver. */
+/** Two nodes with the same driver. */
 export class Storage extends Cluster {
   readonly store!: string;
   readonly books!: Books;
   readonly drivers!: Map<string, CsiDriver>;
-  /** The volumes that machines have mounted. */
+  /** The volumes that nodes have mounted. */
   readonly mounted!: Map<string, Set<string>>;
 
   constructor(scheduler: boolean) {
@@ -46,7 +46,7 @@ export class Storage extends Cluster {
     Object.assign(this, { store, books, drivers, mounted });
   }
 
-  /** `max`: how many volumes the node can have; it is then also the only one that can reach its volumes. */
+  /** `max`: the node's volume limit; if set, its volumes are also reachable only from this node. */
   async addDriver(
     node: string,
     max?: number,
@@ -104,7 +104,7 @@ export class Storage extends Cluster {
     return this.client.create(r.pods, { metadata: { name: pod }, spec }, { namespace });
   }
 
-  /** `VOLUME@NODE` of each attachment that stands. */
+  /** `VOLUME@NODE` of each established attachment. */
   attached(): string[] {
     return [...this.books.volumes.values()].flatMap(({ id, attached }) => [...attached].map((node) => `${id}@${node}`));
   }

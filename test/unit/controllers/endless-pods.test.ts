@@ -1,4 +1,4 @@
-/** What would make pods for ever, or look at something for ever, goes slowly. */
+/** Loops that would create pods or reconcile forever are slowed down. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../src/machinery/resources.ts';
@@ -9,7 +9,7 @@ import { failingImage, type WholeCluster, withWholeCluster } from './whole-clust
 const test = suite('endless pods');
 const namespace = 'default';
 
-/** Names of all pods that come from now on. */
+/** Names of all pods created from now on. */
 function newPods({ pods }: WholeCluster): Set<string> {
   const names = new Set<string>();
   pods.onChange(({ object }) => names.add(object.metadata.name));
@@ -26,7 +26,7 @@ test('pods that machines refuse are replaced at once at first, and later each ti
     assert.ok(seen.size >= 6, `${seen.size} in two seconds`);
     await clock.advance(3_600_000);
     assert.ok(seen.size < 100, `${seen.size} in an hour`);
-    // Another template does not have to wait.
+    // A new template does not have to wait.
     const template = { spec: { containers: [{ name: 'web', image: 'web:2' }] } };
     await client.patch(r.deployments, 'web', 'strategic', { spec: { template } }, { namespace });
     await clock.until(() => pods.list(namespace).filter(isReady).length === 2, 'the new ones run', 10_000);

@@ -1,6 +1,6 @@
 /**
- * One more Job, service or namespace must not have the control loops look at all that are there. The tests count the objects that the loops
- * take from their copies or read from the API. `bash scripts/bench.sh growth` measures the time.
+ * One more Job, Service or namespace must not make controllers scan all existing ones. The tests count the objects that
+ * controllers read from their caches or the API. `bash scripts/bench.sh growth` measures the time.
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -12,12 +12,12 @@ import { withWholeCluster } from './whole-cluster.ts';
 
 const test = suite('growth');
 
-/** Added between the two looks. */
+/** Added between the two measurements. */
 const more = 22;
-/** What is computed from all objects of a kind together: the slices of a service, the status of a Gateway, aggregated roles. */
+/** Computed from all objects of a kind together: a Service's slices, a Gateway's status, aggregated roles. */
 const together: Record<string, string> = { 'pods-of-a-service': 'Pod', routes: 'HTTPRoute', roles: 'ClusterRole' };
 
-/** The objects that `work` has the loops look at, by kind. */
+/** The objects that controllers read during `work`, by kind. */
 async function lookedAt(work: () => Promise<void>): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   const count = <T>(objects: Iterable<T>) => {
@@ -57,7 +57,7 @@ for (const [title, { before = [], each }] of Object.entries(cases)) {
       const add = async (count: number) => {
         for (const end = present + count; present < end; present++)
           await createAll(client, `n-${present}`, await each(`n-${present}`));
-        // A pod that came before its claim was bound waits for a second.
+        // A pod created before its PVC was bound waits for a second.
         await clock.advance(2_000);
       };
       await add(2);

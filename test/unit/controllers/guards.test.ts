@@ -1,4 +1,4 @@
-/** Policies that guard objects from their users: no control loop is stopped by them where Kubernetes' own is not. */
+/** Policies that protect objects from users block no controller that they would not block in Kubernetes. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { kinds } from '../../../src/api/kinds/index.ts';
@@ -42,7 +42,7 @@ test.before.each(async (context) => {
 });
 test.after.each(({ end }) => end());
 
-/** Forbids `operations` on a resource to everybody, until the function that comes back is called. */
+/** Forbids `operations` on a resource for all users, until the returned function is called. */
 async function guard(client: Client, of: string, ...operations: string[]): Promise<() => Promise<void>> {
   const [resource = '', group = ''] = of.split('@');
   const name = `guard-${resource.replace('/', '-')}`;

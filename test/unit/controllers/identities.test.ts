@@ -1,4 +1,4 @@
-/** What operators and GitOps tools rely on when they meet the controllers: who writes, and which of their objects are left alone. */
+/** What operators and GitOps tools rely on: the identities that controllers write as, and which objects they leave alone. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../src/machinery/resources.ts';

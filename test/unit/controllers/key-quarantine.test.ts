@@ -1,4 +1,4 @@
-/** What control loops pass over, and what is known of their progress. */
+/** The keys that controllers skip, and what is known of their progress. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KeyQuarantine, versionOf } from '../../../src/controllers/key-quarantine.ts';

@@ -1,4 +1,4 @@
-/** What happens when machines come, fall silent, come back and go. */
+/** What happens when nodes join, stop responding, return and leave. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../src/machinery/resources.ts';
@@ -25,7 +25,7 @@ function postReady(cluster: Cluster, name: string): Promise<unknown> {
   return cluster.client.patch(r.nodes, name, 'merge', { status }, { subresource: 'status' });
 }
 
-/** Pods that leave an unready node after some seconds, as the API's admission gives to all. */
+/** Pods that tolerate an unready node for `seconds`, like those that admission has defaulted. */
 function withTolerations(seconds: number) {
   const deployment = deploymentNamed('web', 3);
   const podSpec = deployment.spec?.template.spec;

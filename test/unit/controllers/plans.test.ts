@@ -1,4 +1,4 @@
-/** The smaller plans, as tables. */
+/** Table tests of the smaller plans. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planEndpoints } from '../../../src/controllers/endpoints/plan.ts';
@@ -64,7 +64,7 @@ const rankTable: [why: string, goes: PodTraits, stays: PodTraits][] = [
 ];
 for (const [why, goes, stays] of rankTable) {
   test(`a ReplicaSet that shrinks deletes first ${why}`, () => {
-    // Names are against it: only the trait may decide.
+    // The names favor the opposite order, so only the trait can decide.
     const pods = [podWith('a-stays', stays), podWith('z-goes', goes)];
     const related = [...pods, podWith('x', { ...ready, node: 'full' }), podWith('y', { ...ready, node: 'full' })];
     assert.is(rankForDeletion(pods, related)[0]?.metadata.name, 'z-goes');

@@ -1,4 +1,4 @@
-/** Quotas counted again, and claims and volumes that go when nothing uses them: against the real API in this process. */
+/** Quota recalculation, and deletion of PVCs and volumes once unused, against the in-process API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planQuota } from '../../../src/controllers/resource-quota/plan.ts';
@@ -59,7 +59,7 @@ test('storage that a claim wished for in vain is given back when the storage say
     assert.is(await taken(), '5Gi 5Gi');
     await tell({ allocatedResources: { storage: '5Gi' } });
     await wish('1500Mi');
-    // Counted again after the wish, as the other quota shows: the storage may still be about to grow.
+    // Recalculated after the request, as the other quota shows: the volume may still be about to grow.
     await make('ResourceQuota', { ...quota({ 'requests.storage': '10Gi' }), metadata: { name: 'later' } });
     const later = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'later', { namespace })).status?.used;
     await check(async () => (await later())?.['requests.storage'] === '5Gi', 'what is allocated counts');
@@ -83,7 +83,7 @@ test('a PVC leaves the quota of its old VolumeAttributesClass once the volume is
     await check(async () => (await used())?.persistentvolumeclaims === '1', 'the old class counts');
     await clock.advance(5_000);
     await setCurrent('silver');
-    // Long before the periodic count.
+    // Long before the periodic recalculation.
     await clock.advance(5_000);
     assert.is((await used())?.persistentvolumeclaims, '0');
   }));

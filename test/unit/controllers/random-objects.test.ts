@@ -1,4 +1,4 @@
-/** A few seeds of `npm run test:long -- random-objects`, which runs as many as one likes. */
+/** A few seeds of `npm run test:long -- random-objects`, which runs any number. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runRandom } from './random/run.ts';

@@ -1,4 +1,4 @@
-/** Controllers and scheduler against the real API in this process: its defaults, validation, admission, deletion and watches. */
+/** Controllers and scheduler against the in-process API: its defaults, validation, admission, deletion and watches. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -32,7 +32,7 @@ test('a deployment comes, rolls, loses a machine, and goes', () =>
     await client.create(r.services, serviceNamed('web'), { namespace: 'default' });
     await client.create(r.deployments, { metadata, spec }, { namespace: 'default' });
     await clock.until(rolledOut(world, 'web:1'), 'rolled out');
-    // A write on an old copy is refused and tried again within a moment.
+    // A write from a stale cache is refused and soon retried.
     await clock.advance(1_000);
     assert.equal(new Set(pods.list('default').map(({ spec: { nodeName } = { containers: [] } }) => nodeName)).size, 3);
     const endpoints = await client.get(r.endpoints, 'web', { namespace: 'default' });
@@ -170,7 +170,7 @@ test('an autoscaler reaches whatever has a scale, and what it says is stored', (
     const { status } = await client.get(r.horizontalPodAutoscalers, 'db', { namespace });
     assert.equal([status?.currentReplicas, status?.desiredReplicas], [2, 2]);
     const found = status?.conditions?.find(({ type }) => type === 'ScalingActive');
-    // No agent tells what its pods use.
+    // No agent reports pod usage.
     assert.match(found?.message ?? '', /no metrics returned from resource metrics API$/);
     assert.equal(warnings, []);
   }));
@@ -184,7 +184,7 @@ test('a snapshot becomes ready, and takes what it holds with it', () =>
     const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
     const pod = { metadata: { name: 'db' }, spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] } };
     await client.create<Pod>(r.pods, pod, { namespace });
-    // As the machines do it.
+    // As the nodes do.
     const making = async () => {
       const { items } = await client.list(r.persistentVolumes);
       for (const { metadata } of items.filter((volume) => !isProvisioned(volume) || volume.metadata.deletionTimestamp)) {

@@ -1,4 +1,4 @@
-/** All controllers against the real API in this process, on a clock that moves as long as a test waits. */
+/** All controllers against the in-process API, on a clock that advances while a test waits. */
 import { type ControllerOptions, startControllers } from '../../../src/controllers/index.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -27,7 +27,7 @@ export async function withControllers(
   const options = { namespacedResources: resources, ownableResources: resources, apiAddresses: () => [], ...more };
   const common = { client, clock, random: seededRandom(3), logger: silentLogger };
   const ended = startControllers({ ...common, nodeHealth, clusterCidr: '10.42.0.0/16', options }, abort.signal);
-  /** Moves the clock until it is so. */
+  /** Advances the clock until the condition holds. */
   const check = async (is: () => Promise<boolean>, what: string) => {
     for (let count = 0; count < 600; count++) {
       if (await is()) return;

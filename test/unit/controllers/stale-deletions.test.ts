@@ -1,4 +1,4 @@
-/** Controllers delete data only on what the API server says now, whatever their caches show. */
+/** Controllers delete data only on the API server's current state, whatever their caches show. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { snapshotDefinitions } from '../../../src/api/snapshot-definitions.ts';

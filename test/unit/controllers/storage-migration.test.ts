@@ -1,4 +1,4 @@
-/** StorageVersionMigrations write objects in their present version, and definitions forget the former ones. */
+/** StorageVersionMigrations rewrite objects in the current version, and CRDs drop the old stored versions. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CustomResourceDefinition } from '../../../src/machinery/custom/definition.ts';

@@ -1,4 +1,4 @@
-/** Kinds that users define: what they do to control loops when they come late, or when nobody can read their objects. */
+/** How controllers handle CRDs that appear late, or whose objects cannot be read. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CustomResourceDefinition } from '../../../src/machinery/custom/definition.ts';
@@ -9,7 +9,7 @@ import { define, rings, type WholeCluster, withWholeCluster } from './whole-clus
 
 const test = suite('user-defined kinds');
 
-/** The namespace has a ring of an old version, which only a webhook that is away could convert. */
+/** Gives the namespace a ring in an old version, which only an unreachable webhook could convert. */
 async function makeUnreadable(world: WholeCluster, namespace: string): Promise<void> {
   const { client, clock } = world;
   await define(world, rings);

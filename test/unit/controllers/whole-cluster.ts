@@ -1,6 +1,6 @@
 /**
- * The real API with all control loops, in one process on a clock that tests move. The loops see it as they do on a leader: through a
- * ThreadClient, with a channel between the two. Machines are there by name, their agents start and stop pods and do nothing else.
+ * The real API with all controllers in one process, on a manual clock. As on a leader, controllers reach it through a
+ * ThreadClient over a channel. Nodes are only names; their agents just start and stop pods.
  */
 import { createApi } from '../../../src/api/index.ts';
 import { kinds } from '../../../src/api/kinds/index.ts';
@@ -30,28 +30,28 @@ export interface WholeCluster {
   /** A client that acts as an administrator. */
   client: Client;
   health: FakeHealth;
-  /** Copies for assertions. */
+  /** Informer caches for assertions. */
   pods: Informer<Pod>;
   deployments: Informer<Deployment>;
   namespaces: Informer<Namespace>;
-  /** What the control loops have warned of. */
+  /** Warnings that the controllers have logged. */
   warnings: unknown[];
-  /** Timers that the control loops have set. */
+  /** Timers that the controllers have set. */
   loopTimers(): number;
   api: Api;
-  /** All that is served now, user-defined kinds too. */
+  /** All currently served resources, including custom ones. */
   resources(): r.Resource[];
   addNode(name: string): Promise<void>;
-  /** Machines refuse no pods from now on. */
+  /** Nodes reject no pods from now on. */
   takeAllPods(): void;
-  /** The control loops end, and begin anew with what is stored then. `between` happens while nobody leads. */
+  /** Restarts the controllers from the stored state. `between` runs while there is no leader. */
   changeLeader(between?: () => Promise<unknown>): Promise<void>;
 }
 
-/** Rounds of the event loop without a message or a write after which nothing is under way. */
+/** After this many event loop rounds without a message or a write, nothing is in flight. */
 const quietRounds = 12;
 
-/** Runs all control loops beside `run`, in a cluster of three machines. */
+/** Runs all controllers beside `run`, in a three-node cluster. */
 export async function withWholeCluster(
   run: (world: WholeCluster) => Promise<void>,
   seed = 9,
@@ -69,10 +69,7 @@ const minuteMs = 60_000;
 
 const settled = new Map<number, Promise<MemoryCluster>>();
 
-/**
- * What a cluster has at this time when its control loops have run for a minute: they take half of a test's time to establish the first
- * definitions.
- */
+/** A cluster whose controllers have run for a minute at this time. Establishing the first CRDs takes half of a test's time. */
 export async function settledCluster(atMs: number): Promise<MemoryCluster> {
   const known = settled.get(atMs) ?? settle(atMs);
   settled.set(atMs, known);
@@ -81,7 +78,7 @@ export async function settledCluster(atMs: number): Promise<MemoryCluster> {
 
 async function settle(atMs: number): Promise<MemoryCluster> {
   const store = await foundedCluster(atMs - minuteMs);
-  // No test's seed: new objects would get the identities of those that are there.
+  // A seed that no test uses, or new objects would get the IDs of existing ones.
   await runOver(store, ({ clock }) => clock.advance(minuteMs), {
     startMs: atMs - minuteMs,
     seed: 0xbe_61_00,
@@ -97,7 +94,7 @@ async function runOver(
 ): Promise<void> {
   let steps = 0;
   const settled = async () => {
-    // Timers of one moment follow each other at once, as in Node.js: hundreds of watches send their bookmarks together.
+    // Timers due together fire back to back, as in Node.js: hundreds of watches send their bookmarks at once.
     const rounds = clock.isDue ? 1 : quietRounds;
     for (let quiet = 0, before = steps; quiet < rounds; quiet = steps === before ? quiet + 1 : 0) {
       before = steps;
@@ -146,7 +143,7 @@ async function runOver(
       return clock.setTimer(delayMs, callback);
     },
   };
-  /** Begins a term. Gives what ends it. */
+  /** Starts a term, and returns a function that ends it. */
   const lead = () => {
     const term = new AbortController();
     const loops = loopsClient(api, term.signal);
@@ -204,7 +201,7 @@ async function runOver(
 
 export const rings: r.Resource = { group: 'example.com', version: 'v1', resource: 'rings', kind: 'Ring', namespaced: true };
 
-/** Makes it a kind whose objects may hold anything. */
+/** Defines it as a kind whose objects may hold anything. */
 export async function define({ client, clock }: WholeCluster, resource: r.Resource): Promise<void> {
   const { group, version, resource: plural, kind, namespaced } = resource;
   const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
@@ -218,10 +215,10 @@ export async function define({ client, clock }: WholeCluster, resource: r.Resour
   await clock.advance(5_000);
 }
 
-/** Pods with it fail as soon as they are on a machine, as those that it refuses. */
+/** Pods with this image fail as soon as they are on a node, like rejected pods. */
 export const failingImage = 'failing:1';
 
-/** All machines' agents: pods run 100 ms after they were bound, those of jobs are done then, and stop when they are asked to. */
+/** All nodes' agents: pods run 100 ms after binding (Job pods complete then), and stop on request. */
 class Agents {
   refuses = true;
   readonly #client: Client;

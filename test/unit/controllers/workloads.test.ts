@@ -1,4 +1,4 @@
-/** Deployments, ReplicaSets and services from the outside: what a person does, and what the cluster looks like afterwards. */
+/** Black-box tests of Deployments, ReplicaSets and Services: a user's actions, and the resulting cluster state. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../src/machinery/resources.ts';
@@ -360,7 +360,7 @@ test('what a ConfigMap owns goes with it, also when nobody heard of its end, and
     const left = () => client.all(r.services).map(({ metadata }) => metadata.name);
     await own('first', 'its');
     await clock.advance(1_000);
-    // Heard of because it changed, and then listed.
+    // Seen because it changed, and then listed.
     await client.patch(r.configMaps, 'first', 'merge', { data: { a: 'b' } }, { namespace });
     await clock.advance(1_000);
     await missing(() => client.create(r.configMaps, { metadata: { name: 'other', namespace } }));

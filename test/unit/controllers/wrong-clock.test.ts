@@ -1,4 +1,4 @@
-/** What a clock leaves that was a year ahead for a moment: nothing waits until the time that it showed. */
+/** After a clock was briefly a year ahead, nothing waits until the time that it showed. */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

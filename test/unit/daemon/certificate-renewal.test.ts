@@ -32,7 +32,7 @@ const dayMs = 86_400_000;
 const config = { nodeName: 'one', nodeIp: '127.0.0.1', api: { port: 6443, extraNames: [] as string[] } } as NodeConfig;
 const settings = { serviceCidr: '10.43.0.0/16' } as SettingsRecord;
 
-/** Its wall time can be set, as on a machine whose clock was wrong or that slept. */
+/** Its wall time can be set, as on a host whose clock was wrong or that was suspended. */
 class SetClock extends ManualClock {
   offMs = 0;
 
@@ -61,7 +61,7 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
     cluster: async () => ({ settings, authority: ca }),
   });
   const agents = [0, 1].map(() => new https.Agent({ keepAlive: true, rejectUnauthorized: false }));
-  /** The end of the connection's certificate, and whether the connection was open before. */
+  /** The expiry of the connection's certificate, and whether the connection was reused. */
   const ask = (agent: https.Agent | undefined) =>
     new Promise<{ endMs: number; reused: boolean }>((resolve, reject) => {
       const request = https.get({ host: '127.0.0.1', port, path: '/livez', agent }, (response) => {
@@ -106,7 +106,7 @@ test("a machine's kubeconfig that was revoked is made anew within a minute, and 
     logger: silentLogger,
     cluster,
   });
-  /** The file, once it is another one. */
+  /** The file, once it has changed. */
   const next = async (before?: string): Promise<string> => {
     const now = readIfExists(paths.kubeconfig);
     if (now !== undefined && now !== before) return now;

@@ -66,7 +66,7 @@ async function eventually(what: string, holds: () => Promise<boolean>): Promise<
 
 const askHandlers = new Map<string, { id: string; answer: AskHandler }>();
 
-/** A node that joins asks by address, before it is a member. */
+/** A joining node connects by address, before it is a member. */
 function transportAt(ip: string, id: string): Transport {
   const address = `/ip4/${ip}/tcp/7420`;
   const transport = network.transport(id);

@@ -1,4 +1,4 @@
-/** When a disk counts as low, what is held back, and when the cluster therefore takes nothing new. */
+/** When disk space counts as low, what is reserved, and when the cluster therefore accepts nothing new. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -102,7 +102,7 @@ test('the reserve is a real file that takes its room', () => {
     const { low, reserveBytes, freeBytes, totalBytes, lowBytes } = room.state;
     assert.ok(totalBytes >= freeBytes);
     assert.is(lowBytes, lowBytesOf(totalBytes));
-    // On a machine whose own disk is full there is none.
+    // There is no reserve on a host whose own disk is full.
     if (low) assert.is(reserveBytes, 0);
     if (reserveBytes > 0) assert.ok(statSync(join(dir, 'data', 'reserve')).blocks * 512 >= reserveBytes);
     assert.is(existsSync(join(dir, 'data', 'reserve')), reserveBytes > 0);
@@ -142,7 +142,7 @@ asRoot(test)('a disk that something else has filled is named with what helps', a
     );
     assert.match(message, new RegExp(`^the disk of ${dir} is full: free up space`));
   } finally {
-    // Lazily: this process still holds the lock of the daemon that could not start.
+    // Lazy, since this process still holds the lock of the daemon that failed to start.
     execFileSync('umount', ['--lazy', dir]);
     rmSync(dir, { recursive: true });
   }

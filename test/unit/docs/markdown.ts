@@ -1,4 +1,4 @@
-/** The little of Markdown that the tests of the manual need. */
+/** The minimal Markdown parsing that the documentation tests need. */
 import { globSync } from 'node:fs';
 
 const fence = /^ *```.*\n([\s\S]*?)^ *```$/gm;

@@ -13,7 +13,7 @@ test.after(() => rmSync(dir, { recursive: true }));
 const socket = join(dir, 'runtime.sock');
 const endpoint = `unix://${socket}`;
 
-/** What is said of a runtime that tells this configuration and has these images. */
+/** The findings for a runtime with this configuration and these images. */
 async function examined(config: object, images: string[] = []) {
   const info = { config: JSON.stringify(config) };
   const methods: Record<string, Served> = {

@@ -60,7 +60,7 @@ test('the cause is told when pods cannot resolve names, also when nobody answers
   const failed = await examineDns(async () => ({ servers: ['10.43.0.10'], problem: 'bind EADDRNOTAVAIL 10.43.0.10' }));
   assert.equal([failed.state, failed.message.split(': ')[1]], ['problem', 'bind EADDRNOTAVAIL 10.43.0.10']);
   const server = createSocket('udp4').on('message', (query, { port, address }) => {
-    // No such name.
+    // NXDOMAIN.
     const answer = Buffer.from(query);
     answer.writeUInt16BE(0x8183, 2);
     server.send(answer, port, address);
@@ -143,7 +143,7 @@ test('addresses of members are read in both forms', () => {
 });
 
 test('a peer that nobody listens for is a problem with a cure below its line', async () => {
-  // Port 1 of this machine's own loopback: nothing listens there.
+  // Nothing listens on loopback port 1.
   const findings = await examinePeer({ ...member, addresses: ['/ip4/127.0.0.1/tcp/1'] }, { ca: '', apiPort: 1 });
   const [line, fix] = findingsText(findings).split('\n');
   assert.match(line ?? '', /^problem {3}connection to machine-2 {3}127\.0\.0\.1:1 is unreachable: .*ECONNREFUSED/);
@@ -152,7 +152,7 @@ test('a peer that nobody listens for is a problem with a cure below its line', a
 
 test('a clock that is days ahead is told as such, though the certificate of that machine is not good yet', async () => {
   const issuerCa = await createCa(linuxHost(), 'ca');
-  /** What is found about the clock of a machine with this time, by the authority that is trusted here. */
+  /** The clock findings for a node with this time, given the locally trusted CA. */
   const clockOf = async (clock: Clock, { cert: ca }: typeof issuerCa) => {
     const request = { commonName: 'two', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
     const server = createServer(await issueCertificate(issuerCa, request, hostWith(clock)), (_, response) => {
@@ -160,7 +160,7 @@ test('a clock that is days ahead is told as such, though the certificate of that
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const { port } = server.address() as AddressInfo;
-    // Its API listens at another port than the one of this machine.
+    // Its API port differs from this node's.
     const two = { ...member, addresses: [`/ip4/127.0.0.1/tcp/${port}`], apiPort: port };
     const findings = await examinePeer(two, { ca, apiPort: 1 });
     server.close();

@@ -1,4 +1,4 @@
-/** What the detector's tests share: heartbeats, and a simulated cluster with lossy paths, all from one seed. */
+/** Shared by the detector's tests: heartbeats, and a simulated cluster with lossy paths, all from one seed. */
 
 import { FailureDetector, type VerdictChange } from '../../../src/gossip/failure-detector.ts';
 import type { Heartbeat } from '../../../src/gossip/types.ts';
@@ -66,7 +66,7 @@ export class SimulatedCluster {
     this.#peer(name).alive = false;
   }
 
-  /** Its detector knows nothing any more, as after a restart of the daemon. */
+  /** Resets the peer's detector, as after a daemon restart. */
   forget(name: string): void {
     const peer = this.#peer(name);
     peer.detector = new FailureDetector({ self: name, heartbeatIntervalMs: this.#heartbeatMs });
@@ -76,7 +76,7 @@ export class SimulatedCluster {
     );
   }
 
-  /** Its daemon starts anew: it knows nothing, and counts from one again. */
+  /** Restarts the peer's daemon: it has no state, and counts from one again. */
   restart(name: string): void {
     const peer = this.#peer(name);
     peer.incarnation++;
@@ -85,7 +85,7 @@ export class SimulatedCluster {
     this.forget(name);
   }
 
-  /** It goes on as it was, like a process that had been stopped. */
+  /** Resumes the peer unchanged, like a stopped process. */
   revive(name: string): void {
     this.#peer(name).alive = true;
   }

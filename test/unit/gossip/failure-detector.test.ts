@@ -4,7 +4,7 @@ import { FailureDetector } from '../../../src/gossip/failure-detector.ts';
 import type { Heartbeat } from '../../../src/gossip/types.ts';
 import { heartbeat, SimulatedCluster } from './cluster.ts';
 
-/** A detector that has seen enough heartbeats to know that none get lost. */
+/** A detector that has seen enough heartbeats to assume no loss. */
 function experienced(): FailureDetector {
   const detector = new FailureDetector({ self: 'a' });
   for (let sequence = 1; sequence <= 600; sequence++) detector.receive(heartbeat('z', sequence), 0);
@@ -95,7 +95,7 @@ test('without a majority of the other observers a silent peer stays suspect', ()
     }
   };
   for (let second = 0; second < 6; second++) {
-    // c, d and e report the same old hearing; only c calls it silence.
+    // c, d and e report the same last contact; only c calls it silence.
     const silence = second * 1000;
     beat(second, { c: silence, d: Math.min(silence, 1400), e: Math.min(silence, 1400) });
     ticks(detector, second * 1000, second * 1000 + 750);
@@ -106,7 +106,7 @@ test('without a majority of the other observers a silent peer stays suspect', ()
 test('old reports of others are no accusation, however long ago a peer was heard', () => {
   const detector = experienced();
   for (const observer of ['b', 'c', 'd', 'e']) detector.receive(heartbeat(observer, 1), 0);
-  // When they said so it was no silence yet; they may have heard it since.
+  // At the time of their reports it was not yet silence; they may have heard from it since.
   for (const observer of ['c', 'd', 'e']) detector.receive(heartbeat(observer, 2, { heardMs: { b: 1250 } }), 1250);
   assert.equal(ticks(detector, 0, 2750), ['1750 b suspect']);
 });
@@ -157,7 +157,7 @@ test('a peer that was itself paused does not blame the others', () => {
     if (nowMs % 1000 === 0) detector.receive(heartbeat('b', ++sequence), nowMs);
     assert.equal(detector.tick(nowMs), []);
   }
-  // Thirty seconds of nothing, then a tick comes before the messages that have waited.
+  // After thirty seconds of nothing, a tick comes before the queued messages.
   assert.equal(detector.tick(40_000), []);
   detector.receive(heartbeat('b', sequence + 30), 40_010);
   for (let nowMs = 40_250; nowMs <= 60_000; nowMs += 250) {
@@ -236,7 +236,7 @@ test('two heartbeats a second: a detector that started ten seconds ago finds the
   }
 });
 
-/** What happens at the end of a span of time is still in it. */
+/** Events at the very end of an interval still belong to it. */
 const lastStepMs = 50;
 
 for (const size of [3, 5, 15]) {
@@ -297,7 +297,7 @@ test('two heartbeats a second: a peer that was paused itself does not take what 
     }
   };
   live(0, 30_000);
-  // Six seconds of pause; what waited in the socket was only a part. It is read before the first tick.
+  // A six-second pause, with only part of the messages queued in the socket. They are read before the first tick.
   sequence += 12;
   for (const peer of ['b', 'c']) detector.receive(heartbeat(peer, sequence), 36_010);
   live(36_250, 43_000);

@@ -1,4 +1,4 @@
-/** What a peer does about machines that gossip calls dead. */
+/** What a peer does about nodes that gossip declares dead. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GossipLoop } from '../../../src/gossip/gossip-loop.ts';
@@ -10,7 +10,7 @@ import type { GossipHandler, Transport } from '../../../src/transport/types.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { heartbeat } from './cluster.ts';
 
-/** A loop whose links say that these peers are connected, and that hears nobody. */
+/** A loop whose links report these peers as connected, and that receives no heartbeats. */
 function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentReady: boolean[] = []) {
   const clock = new ManualClock();
   const again: string[] = [];
@@ -140,7 +140,7 @@ test('what voters say of how long they would wait counts while they are heard, a
   assert.is(gossip.shortestWaitMs(['b', 'c']), earlierWaitMs, 'nobody has heard c');
   heard('c', 1, {});
   assert.is(gossip.shortestWaitMs(['b', 'c']), earlierWaitMs, 'c has an earlier release');
-  // An earlier release calls nobody dead for 2.5 s, and then waits for 4 s.
+  // An earlier release declares no node dead for 2.5 s, and then waits for 4 s.
   await pass(1_500);
   assert.is(gossip.shortestWaitMs(['b']), 5_000, 'b may have started anew with an earlier release, right after it was heard');
   await pass(2_000);

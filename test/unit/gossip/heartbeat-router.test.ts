@@ -1,4 +1,4 @@
-/** Which way heartbeats go. */
+/** How heartbeats are routed. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { HeartbeatRouter } from '../../../src/gossip/heartbeat-router.ts';

@@ -1,4 +1,4 @@
-/** Who hears the workers of a large cluster, as the machines that judge them tell each other. */
+/** How the nodes that monitor the workers of a large cluster share which of them they hear. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FailureDetector } from '../../../src/gossip/index.ts';

@@ -7,7 +7,7 @@ import { abortable } from '../../../src/lib/deferred.ts';
 import { RepeatingTask } from '../../../src/lib/repeating-task.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
 
-/** Peers a (leads) and b, with a network and a quorum that the test controls. One clock: the keepers only measure durations. */
+/** Peers a (the leader) and b, with a test-controlled network and quorum. One clock: the leases only measure durations. */
 function pair() {
   const clock = new ManualClock();
   const world = {
@@ -215,7 +215,7 @@ test('fencing counts from the coming of a request, like the lease, however long 
 
 test('a machine that is away for three seconds, and found again within two more, keeps its lease', async () => {
   const { clock, world, b, end } = pair();
-  // Cut off just before it would have asked again.
+  // Partitioned just before it would have renewed.
   await clock.advance(10_499);
   world.network = false;
   await clock.advance(5_000);
@@ -240,7 +240,7 @@ test('machines of earlier releases take the grant that they know, and theirs is 
   const receive = b.receive.bind(b);
   b.receive = (from, frame) => {
     sent.push(frame);
-    // Theirs have five bytes.
+    // Their grants have five bytes.
     if (frame.byteLength === 5) receive(from, frame);
   };
   await clock.advance(10_000);
@@ -271,7 +271,7 @@ test('after an absence the last leader is asked, and answers as soon as it can s
   Object.assign(world, { isKnown: false, dead: true });
   await clock.advance(leaseMs - 100);
   assert.ok(b.remainingMs() <= 100);
-  // The machine is heard again before the leader has a link to it.
+  // The node's heartbeats arrive again before the leader has a link to it.
   Object.assign(world, { dead: false, network: false });
   a.revived('b');
   await settle();
@@ -321,7 +321,7 @@ test('a leader that was cut off asks each voter that it meets again, while littl
   assert.not.ok(a.mayNeed('b', true), 'it leads');
   Object.assign(world, { network: false, quorum: false });
   await clock.advance(leaseMs - 500);
-  // The other one has been elected meanwhile, which this machine does not know.
+  // The other node has been elected meanwhile, which this one does not know.
   Object.assign(world, { network: true, quorum: true, leader: 'b', term: 6, isKnown: false });
   assert.not.ok(a.mayNeed('w', false), 'a worker never leads');
   assert.ok(a.mayNeed('b', true));
@@ -388,7 +388,7 @@ test('the lease counts from the asking, and an unknown grant or strange frame co
   b.receive('a', Uint8Array.of(2, 0));
   b.receive('a', Uint8Array.of(9, 0, 0, 0, 1));
   assert.is(b.remainingMs(), 0);
-  // The answer to the first request, which was made at the very start.
+  // The response to the first request, which was sent at the very start.
   b.receive('a', Uint8Array.of(2, 0, 0, 0, 1));
   assert.is(b.remainingMs(), 0);
   b.receive('c', Uint8Array.of(2, 0, 0, 0, 2));

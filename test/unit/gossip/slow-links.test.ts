@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type MeasuredLink, SlowLinks } from '../../../src/gossip/index.ts';
 
-/** What is found after so many measurements of one connection, of which each adds 200 packets. */
+/** The result after `rounds` measurements of one connection, each adding 200 packets. */
 function after(rounds: number, link: (round: number) => { id?: string; loss?: number; roundTripMs?: number } | undefined) {
   const links = new SlowLinks();
   let lost = 0;

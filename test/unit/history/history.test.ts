@@ -17,7 +17,7 @@ import { MemoryDirectory } from './memory-directory.ts';
 const shown = (records: readonly StoreRecord[]) =>
   records.map(({ key, value, createRevision, modRevision }) => `${key}=${Buffer.from(value)} ${createRevision} ${modRevision}`);
 
-/** A store under random writes, with the state as of each revision as it was seen then. */
+/** A store under random writes, with the state as observed at each revision. */
 class Busy {
   readonly dir = new MemoryDirectory();
   readonly log: LogEntry[] = [];

@@ -7,7 +7,7 @@ import { abortable } from '../../../src/lib/deferred.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { RepeatingTask } from '../../../src/lib/repeating-task.ts';
 
-/** Time that moves only when told. */
+/** Time that advances only on request. */
 class ManualClock implements Clock {
   #nowMs = 0;
   #timers: { atMs: number; callback: () => void }[] = [];
@@ -82,7 +82,7 @@ test('a timer of months does not end at once', async () => {
   const timer = systemClock.setTimer(2 ** 40, () => {
     ended = true;
   });
-  // setTimeout makes one millisecond of what is too long for it.
+  // setTimeout treats an overlong delay as one millisecond.
   await delay(systemClock, 2);
   timer.cancel();
   assert.is(ended, false);

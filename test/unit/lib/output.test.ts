@@ -1,4 +1,4 @@
-/** Where commands write: files whole or not at all, everything else as it is. Devices and pipes here are the test's own. */
+/** Command output: files are written atomically, other targets directly. Devices and pipes here are the test's own. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -30,7 +30,7 @@ async function* bytes(content: string, problem?: string): AsyncGenerator<Uint8Ar
   if (problem) throw new Error(problem);
 }
 
-/** Writes, as commands do it. */
+/** Writes as commands do. */
 async function write(target: string, content: AsyncIterable<Uint8Array>): Promise<void> {
   const output = await outputAt(target);
   if ('file' in output) await replaceFile(output.file, content, async () => undefined);

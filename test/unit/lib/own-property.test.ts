@@ -1,4 +1,4 @@
-/** Names that every object of JavaScript has, where strangers choose the key. */
+/** Names that every JavaScript object inherits, used as untrusted keys. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podField } from '../../../src/agent/pod-facts/pod-fields.ts';

@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 
-/** Tells how the kernel schedules it and what it starts: the 41st field of /proc/PID/stat (proc(5)). */
+/** Reports its own scheduling policy and that of what it starts: field 41 of /proc/PID/stat (proc(5)). */
 const thread = `
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runProgram } from '../../../src/lib/run-program.ts';
 
-// One for each program that runs here; elsewhere a process runs two.
+// One listener for each program that runs here; elsewhere a process runs two.
 process.setMaxListeners(32);
 let dir = '';
 test.before.each(() => {
@@ -25,7 +25,7 @@ const write = (answer: string) =>
 const kept = async () => {
   while (!existsSync(compiled())) await new Promise((resolve) => setTimeout(resolve, 5));
 };
-/** A timer without a reference does not keep the test alive. */
+/** An unreferenced timer does not keep the test alive. */
 const awake = async (work: () => Promise<void>) => {
   const timer = setInterval(() => undefined, 1_000);
   await work().finally(() => clearInterval(timer));
@@ -37,7 +37,7 @@ test('a program runs as it is now, whatever was compiled of it before', () =>
     assert.equal(await runProgram(entry(), 0), { said: 'one', url: entry(), sep: '/' });
     await kept();
     assert.is((await runProgram(entry())).said, 'one');
-    // As long as before, which is all that V8 looks at.
+    // The same length as before, which is all that V8 checks.
     write('two');
     assert.is((await runProgram(entry())).said, 'two');
   }));
@@ -53,7 +53,7 @@ test('the first starts add to the compiled code what they were the first to need
     for (const part of parts.keys()) {
       const program = (await runProgram(entry(), 1)) as unknown as (() => unknown[])[];
       assert.equal(program[part]!(), [`part ${part}`, 6, entry()]);
-      // Timers of the same length expire in their order.
+      // Timers of the same length fire in order.
       await new Promise((resolve) => setTimeout(resolve, 1));
       sizes.push(statSync(compiled()).size);
     }

@@ -7,7 +7,7 @@ const minute = 60_000;
 test('a clock that is ahead counts only when it has been for half an hour', () => {
   let [aheadMs, nowMs] = [0, 0];
   const settled = new SettledClock({ wallMs: () => 1e12 + nowMs + aheadMs, monotonicMs: () => nowMs });
-  /** How much the settled time is ahead of the right one, after so many minutes. */
+  /** How far the settled time is ahead of the true time after `minutes`. */
   const after = (minutes: number) => {
     for (let passed = 0; passed < minutes; passed++) {
       nowMs += minute;

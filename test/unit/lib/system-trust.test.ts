@@ -1,4 +1,4 @@
-/** Whom TLS clients trust, in processes of their own: the machine's store is read once in the life of one. */
+/** Which CAs TLS clients trust. Uses separate processes, because the host's trust store is read once per process. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import https from 'node:https';
@@ -27,7 +27,7 @@ test.after(() => {
   rmSync(dir, { recursive: true });
 });
 
-/** What a process with this environment gets from the server, by fetch and by node:https, and how many authorities it trusts. */
+/** What a process with this environment gets from the server by fetch and by node:https, and how many CAs it trusts. */
 async function asked(environment: Record<string, string>): Promise<{ texts: string[]; trusted: number }> {
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const program = `

@@ -12,10 +12,10 @@ test.after.each(() => {
   mock.timers.reset();
 });
 
-/** Unhurried messages leave by themselves after a while, and a busy machine may keep this process waiting for that long. */
+/** Deferred messages are flushed by a timer, and a busy host may stall this process for that long. */
 const stopTime = () => mock.timers.enable({ apis: ['setTimeout'] });
 
-/** Two ends; `arrivals` counts what wakes the first one. */
+/** Two ends; `arrivals` counts the wakeups of the first. */
 function connected(handlers: Record<string, (argument: never) => unknown>, unhurried: string[]) {
   const { port1, port2 } = new MessageChannel();
   let arrivals = 0;

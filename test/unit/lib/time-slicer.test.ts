@@ -1,9 +1,9 @@
-/** Long work gives way, slice by slice. */
+/** Long work yields between time slices. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
 
-/** Time moves by `stepMs` with every look at it. */
+/** Each clock read advances time by `stepMs`. */
 function turnsWith(stepMs: number): TimeSlicer {
   let nowMs = 0;
   const monotonicMs = () => {
@@ -13,7 +13,7 @@ function turnsWith(stepMs: number): TimeSlicer {
   return new TimeSlicer({ wallMs: () => 0, monotonicMs, setTimer: () => ({ cancel: () => undefined }) });
 }
 
-/** What each has done in which round of the event loop. */
+/** What each task did in which event loop round. */
 async function worked(turns: TimeSlicer, names: string[]): Promise<string[]> {
   const log: string[] = [];
   let round = 0;
@@ -62,7 +62,7 @@ test('several that are quick share a slice', async () => {
 test('time counts that those who were let in have taken, also after they have waited for a promise', async () => {
   let nowMs = 0;
   const turns = new TimeSlicer({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) });
-  // A slice that is used up: all have to wait.
+  // The slice is used up, so all must wait.
   turns.over();
   nowMs = 10;
   let round = 0;
@@ -96,7 +96,7 @@ test('lanes take turns, so that one caller does not wait for all of another lane
   assert.equal(log, ['a0', 'a1', 'b1', 'c1', 'a2', 'b2', 'a3', 'a4']);
 });
 
-/** The most tasks of 1 ms that were done in one round, when other work takes `othersMs` of each. */
+/** The most 1 ms tasks done in one round, when other work takes `othersMs` per round. */
 async function mostInRound(othersMs: number, options?: { keepsUp: boolean }): Promise<number> {
   let nowMs = 0;
   const turns = new TimeSlicer(

@@ -67,7 +67,7 @@ test('a pause of the one who watches is no silence of the other', async () => {
   const clock = new ManualClock();
   let silent = 0;
   let fire = () => {};
-  // A timer of a process that was stopped comes once, however long that was.
+  // A timer of a stopped process fires once, however long the stop was.
   const paused = { ...clock, monotonicMs: () => clock.monotonicMs(), wallMs: () => clock.wallMs() };
   const setTimer = (_: number, callback: () => void) => {
     fire = callback;

@@ -1,4 +1,4 @@
-/** Import this first in tests that need the generated types: makes them when the checkout is fresh. */
+/** Import this first in tests that need the generated types: it generates them in a fresh checkout. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { generateSchemas } from '../../../scripts/generate-schemas.ts';

@@ -11,7 +11,7 @@ const pairs: [a: unknown, b: unknown, same: boolean][] = [
   [[1, 2], [1], false],
   [{ 0: 1 }, [1], false],
   [{ a: 0 }, { a: '0' }, false],
-  // Names that every object inherits something for.
+  // Names that every object inherits.
   [{ constructor: 'a' }, {}, false],
 ];
 for (const [a, b, same] of pairs) {

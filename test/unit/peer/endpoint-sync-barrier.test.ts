@@ -1,4 +1,4 @@
-/** Machines tell each other when they lead the clients of services by a certain revision of the state. */
+/** Nodes notify each other when their Service rules have reached a given revision. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay } from '../../../src/lib/clock.ts';
@@ -7,7 +7,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 
 const everybody = (_one: string, _other: string) => true;
 
-/** Each machine reaches a revision at its time. */
+/** Each node reaches a revision at its given time. */
 function nodes(reachesMs: Record<string, number>, hears = everybody, answersFor: (id: string) => string[] = () => []) {
   const clock = new ManualClock();
   const world = { dead: new Set<string>(), lost: 0 };
@@ -51,7 +51,7 @@ test('the slowest living machine decides, and a lost frame is sent again', async
 });
 
 test('a machine that does not hear the others learns of them from the one that answers for them', async () => {
-  // a and c hear b only.
+  // a and c reach only b.
   const world = nodes(
     { a: 0, b: 0, c: 600 },
     (one, other) => [one, other].includes('b'),

@@ -1,4 +1,4 @@
-/** A process whose main thread hangs, and whose other thread watches it as the peer thread does, on a clock that it moves itself. */
+/** A process whose main thread hangs, while another thread watches it as the peer thread does, on a manual clock. */
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { createLogger } from '../../../src/lib/logger.ts';
 import { ThreadRpc } from '../../../src/lib/thread-rpc.ts';
@@ -24,7 +24,7 @@ if (isMainThread) {
     clock,
     logger,
   });
-  // The watch has its first answer, too.
+  // The watchdog has then received its first reply, too.
   await rpc.call('alive', null);
   rpc.notify('hang', null);
   const hangs = workerData as Int32Array;

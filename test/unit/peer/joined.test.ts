@@ -1,4 +1,4 @@
-/** Streams through the peer thread end on every side when one side has gone. */
+/** Streams through the peer thread close on every side when one side is gone. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
@@ -33,7 +33,7 @@ test('a stream to another machine is closed when the client has gone, also with 
       there.resume();
       client.destroy();
       await once(there, 'end');
-      // Also with an error, as of a write that nobody takes any more.
+      // Also on an error, such as a write to a closed peer.
       const closed = Promise.all([here, socket].map((stream) => new Promise((resolve) => stream.once('close', resolve))));
       there.end(late);
       await closed;

@@ -1,4 +1,4 @@
-/** The watch of the peer thread over the main thread, and the other way round. */
+/** The peer thread's watchdog for the main thread, and the reverse. */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { Session } from 'node:inspector';
@@ -37,7 +37,7 @@ test('a main thread that hangs is told of with its stack, the office is handed o
   assert.is(after?.code, 'LeadershipTransferred');
 });
 
-/** What follows when the main thread does not answer and is seen so. */
+/** The outcome when the main thread is unresponsive and its stack is `seen`. */
 async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false): Promise<string[]> {
   const clock = new ManualClock();
   const steps: string[] = [];
@@ -100,7 +100,7 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
   }
 });
 
-/** Lets the only other thread of this process run for ever, before it answers anybody again. */
+/** Makes the process' only other thread spin forever, before it replies again. */
 async function hang(): Promise<void> {
   const session = new Session();
   session.connect();

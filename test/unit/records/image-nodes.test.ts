@@ -1,4 +1,4 @@
-/** Which machines a pod's machine may ask for an image. */
+/** Which nodes a pod's node may fetch an image from. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { imageNodes } from '../../../src/records/image-nodes.ts';

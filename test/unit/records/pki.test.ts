@@ -1,4 +1,4 @@
-/** The cluster's certificates as others read them. */
+/** The cluster's certificates as other parsers read them. */
 import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -55,7 +55,7 @@ test('requests for certificates are those of the library with which earlier rele
   const name = [{ CN: ['n2'] }];
   const theirs = await Pkcs10CertificateRequestGenerator.create({ name, keys, signingAlgorithm: algorithm }, webcrypto as never);
   assert.equal(requestedKey(theirs.toString('pem')), Buffer.from(theirs.publicKey.rawData));
-  // The last byte is of the signature.
+  // The last byte belongs to the signature.
   const bytes = Buffer.from(theirs.rawData);
   bytes[bytes.length - 1]! ^= 1;
   assert.is(requestedKey(new Pkcs10CertificateRequest(bytes).toString('pem')), undefined);

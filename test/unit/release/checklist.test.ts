@@ -1,4 +1,4 @@
-/** The release checklist names only what exists, so that a release does not fail after hours on a typing error. */
+/** The release checklist names only what exists, so that a typo cannot fail a release after hours. */
 import { existsSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

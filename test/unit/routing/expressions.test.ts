@@ -1,4 +1,4 @@
-/** Which regular expressions routes can have. One that haproxy refused would stop all changes for everybody. */
+/** Which regular expressions routes may use. One that haproxy refused would block changes to all routes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { literalPrefixOf, problemIn } from '../../../src/routing/expressions.ts';

@@ -1,4 +1,4 @@
-/** Sign-in by another server, as those servers document it for ingress-nginx. */
+/** External auth, as auth servers document it for ingress-nginx. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kind-types.ts';

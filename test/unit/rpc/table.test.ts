@@ -1,4 +1,4 @@
-/** What the type checker refuses. A broken assertion here fails the type check. */
+/** What the type checker rejects. A broken assertion here fails the type check. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { authorize } from '../../../src/rpc/authorize.ts';

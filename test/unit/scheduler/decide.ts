@@ -1,4 +1,4 @@
-/** Pods, nodes, and one decision about them. */
+/** Pods, nodes, and one scheduling decision about them. */
 import type { Namespace, Node, Pod, PodSpec } from '../../../src/machinery/types.ts';
 import { ClusterCache } from '../../../src/scheduler/cluster-cache.ts';
 import { needsOf } from '../../../src/scheduler/pod-needs.ts';

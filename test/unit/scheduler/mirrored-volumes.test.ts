@@ -1,4 +1,4 @@
-/** Where a pod can have a mirrored volume, and what it is told when it must wait. */
+/** Where a pod can use a replicated volume, and the message when it must wait. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Unplaced } from '../../../src/machinery/decisions.ts';
@@ -18,7 +18,7 @@ const since = '2026-12-23T12:00:00Z';
 function decide(copies: Partial<ReplicaRecord>, away: string) {
   const record = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behind: {}, line: 1, ...copies };
   const metadata = { name: 'v', annotations: { [replicaRecordAnnotation]: replicaRecordText(record) } };
-  // The affinity is of a moment ago: the record counts.
+  // The affinity is stale: the record decides.
   const spec = {
     csi: localSource('v', 'a'),
     nodeAffinity: onNode('a', 'b', 'c'),

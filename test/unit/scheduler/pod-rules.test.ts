@@ -1,4 +1,4 @@
-/** Rules between pods: affinity, anti-affinity and topology spread, with the words of their refusals. */
+/** Inter-pod rules: affinity, anti-affinity and topology spread, with their failure messages. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Namespace, Pod, PodSpec } from '../../../src/machinery/types.ts';
@@ -53,7 +53,7 @@ const [noneNear, unwantedNear, unwelcome, uneven, unlabelled] = [
   "node(s) didn't match pod topology spread constraints (missing required label)",
 ];
 
-/** `fits` names the nodes that can take the pod; where it is none, the words follow. */
+/** `fits` names the nodes that can take the pod; if there are none, the message follows. */
 const table: [why: string, pod: Pod, placed: [Pod, string][], fits: string, words?: string][] = [
   ['near a pod, same node', podWith('p', 'x', near(termFor('web', hostname))), [[web('w'), 'a']], 'a'],
   ['near a pod, same zone', podWith('p', 'x', near(termFor('web', zone))), [[web('w'), 'a']], 'ab'],

@@ -1,4 +1,4 @@
-/** Who goes so that a pod of higher priority gets a place: the choice as a table, its words, and a running cluster. */
+/** Preemption: table tests of victim selection, its messages, and a running cluster. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PodDisruptionBudget } from '../../../src/machinery/kind-types.ts';

@@ -1,4 +1,4 @@
-/** Which pods go to a machine that has come, as a pure plan. */
+/** Which pods move to a node that has joined, as a pure plan. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Pod, PodSpec } from '../../../src/machinery/types.ts';

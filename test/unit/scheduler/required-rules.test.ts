@@ -1,4 +1,4 @@
-/** Random clusters and pods: what the scheduler says of each node is what the rules say when they are read one by one, pod by pod. */
+/** Random clusters and pods: the scheduler's verdict on each node matches a naive evaluation, rule by rule and pod by pod. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
@@ -18,7 +18,7 @@ const spaces = ['default', 'other'];
 
 function randomNode(name: string, random: Random): Node {
   return nodeOf(name, ({ metadata, spec }) => {
-    // A label may be empty, and then it is there all the same.
+    // A label with an empty value still exists.
     if (random.int(5) > 0) metadata.labels = { ...metadata.labels, zone: `${random.int(3) || ''}` };
     if (spec && random.int(5) === 0) spec.taints = [{ key: 'k', effect: 'NoSchedule' }];
   });

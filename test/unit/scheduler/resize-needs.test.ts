@@ -1,4 +1,4 @@
-/** While a pod is resized, nodes hold the larger of what it asks and what it has. */
+/** While a pod is resized, nodes reserve the larger of what it requests and what it has. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { needsOf } from '../../../src/scheduler/pod-needs.ts';

@@ -1,4 +1,4 @@
-/** Decisions as pure functions: filters and scores as tables, and the sentences. */
+/** Decisions as pure functions: table tests of filters and scores, and the messages. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -277,7 +277,7 @@ test('the cache counts assumed pods, takes them back, and keeps pods of nodes th
   assert.equal([state()?.podCount, state()?.requested.cpuMilli], [0, 0]);
 });
 
-/** What is decided on three nodes about a pod with this claim, which waits for its pod. */
+/** The decision, on three nodes, for a pod with this PVC, which waits for its first consumer. */
 function decisionForClaim(more: object, stored: object) {
   const claim = { metadata: { name: 'db', namespace: 'default', uid: '1' }, spec: { storageClassName: 'disks', ...more } };
   const disks = { metadata: { name: 'disks' }, provisioner: 'example.com/disks', volumeBindingMode: 'WaitForFirstConsumer' };
@@ -287,7 +287,7 @@ function decisionForClaim(more: object, stored: object) {
   return schedule(needsOf(pod), cache.snapshot(), () => 0);
 }
 
-/** The nodes that are possible when there is a volume on each, and that on `b` is kept for the claim. */
+/** The feasible nodes when each has a volume, and the one on `b` is reserved for the PVC. */
 function nodesForClaim(more: object): string[] {
   const volumeOn = (node: string, claimRef?: object) => ({
     metadata: { name: node },

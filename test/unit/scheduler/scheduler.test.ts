@@ -1,4 +1,4 @@
-/** The running scheduler against a cluster in memory: binding, refusal, waking up, and what goes wrong in between. */
+/** The running scheduler against an in-memory cluster: binding, unschedulable pods, requeuing, and failures in between. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -16,7 +16,7 @@ import { inZone } from './decide.ts';
 interface World {
   clock: ManualClock;
   client: MemoryClient;
-  /** What was decided on a pod, in order. */
+  /** The decisions on a pod, in order. */
   decisionsOn(name: string): Decision[];
   /** How many decisions there were. */
   decided(): number;
@@ -291,7 +291,7 @@ test('thousands of pods that fit nowhere leave room for timers and messages', ()
   withScheduler(async ({ client, decided }) => {
     await settle();
     client.hold(r.pods);
-    // They say so already: nothing is written about them, which would take its time.
+    // Already marked unschedulable, which avoids slow status writes.
     const message = 'no nodes available to schedule pods';
     const conditions = [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message }];
     for (let count = 0; count < 3_000; count++) {

@@ -1,4 +1,4 @@
-/** What the scheduler reads and writes, as the real API has it: priorities by class, nominated nodes, conditions, rules between pods. */
+/** The scheduler against the real API: priority classes, nominated nodes, conditions and inter-pod rules. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseConfig } from '../../../src/config/linux/load.ts';

@@ -7,7 +7,7 @@ const testsOf = (file: string) =>
 
 test('the test at the path of a file comes first, and a file without one has those that reach it', () => {
   assert.match(testsOf('src/lib/time-slicer.ts'), /^test\/unit\/lib\/turns\.test\.ts\n/);
-  // Only a thread that tests start has this file.
+  // Only a thread that tests start loads this file.
   assert.match(testsOf('src/peer/linux/peer-thread.ts'), /\.test\.ts\n/);
 });
 

@@ -1,4 +1,4 @@
-/** Changes a store's folder behind its back, as failing hardware would; what is there stays readable. */
+/** Corrupts a store's directory as failing hardware would; the data stays readable. */
 import { Level } from 'level';
 import { Packr, Unpackr } from 'msgpackr';
 
@@ -6,8 +6,8 @@ const packer = new Packr({ useRecords: false });
 const unpacker = new Unpackr({ useRecords: false, int64AsType: 'number' });
 
 /**
- * Replaces `from` by `to`, of the same length, in the first record that holds it. `silently`: takes away the hash that was
- * written with the state too, so that only other peers can tell. Gives the key of the record.
+ * Replaces `from` by `to`, of the same length, in the first record that holds it, and returns its key. `silently` also removes
+ * the stored state hash, so that only other peers can detect the change.
  */
 export async function damageRecord(dir: string, from: string, to: string, silently = false): Promise<string> {
   const db = new Level<string, Buffer>(dir, { keyEncoding: 'utf8', valueEncoding: 'buffer' });

@@ -76,7 +76,7 @@ test('much that waits for the disk is written at once, and settled waits for it'
   });
 });
 
-/** Runs a child that applies the same random log, tells each durable index, and is killed at once after the n-th. */
+/** Runs a child that applies the same random log, prints each durable index, and is killed right after the n-th. */
 async function killWriter(dir: string, seed: number, reports: number): Promise<number> {
   const child = spawn(process.execPath, [new URL('./killed-writer.ts', import.meta.url).pathname, dir, String(seed)], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -148,7 +148,7 @@ test('a large batch is put together over several rounds of the event loop', asyn
 test('after kill -9 the disk holds the state of some applied index, which the log then continues', async () => {
   await withDir(async (dir) => {
     const seed = 40;
-    // Two writers of 10,000, and something for afterwards.
+    // Two writers of 10,000 entries, and some for afterwards.
     const entries = randomEntries(seed, 20_100);
     for (const reports of [1, 4]) {
       const durable = await killWriter(dir, seed, reports);

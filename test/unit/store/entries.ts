@@ -1,4 +1,4 @@
-/** What the store's tests share: entries of the log, written short. */
+/** Concise builders of log entries for the store's tests. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Run by disk.test.ts: goes on with the random log from what is on disk, telling each durable index, until it is killed. However slow the
- * disk is, it tells ten of them, and however late it is killed, it leaves entries for the next one.
+ * Run by disk.test.ts: continues the random log from the state on disk, printing each durable index, until it is killed. It
+ * prints ten however slow the disk is, and leaves entries for the next run however late it is killed.
  */
 import { Store } from '../../../src/store/store.ts';
 import { randomEntries } from './entries.ts';

@@ -1,4 +1,4 @@
-/** Bugs that others found in their stores, as tests that ours would fail if it had them: see docs/contributing/known-bugs.md. */
+/** Regression tests for bugs found in other stores: see docs/contributing/known-bugs.md. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** A copy in which changes are tried: the present neither sees them, nor does what happens there show here. */
+/** An overlay for trial changes: the live state does not see them, and the overlay does not see live changes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { OverlayState } from '../../../src/store/overlay-state.ts';

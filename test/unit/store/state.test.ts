@@ -202,7 +202,7 @@ test('stored values hold on to little more memory than their own, whatever was a
     assert.is(text(kept), value);
     memory.add((kept as Uint8Array).buffer);
     valueBytes += value.length;
-    // As requests and answers do.
+    // Allocates a buffer, as requests and responses do.
     Buffer.from('y'.repeat(3_000));
   }
   const heldBytes = [...memory].reduce((sum, { byteLength }) => sum + byteLength, 0);

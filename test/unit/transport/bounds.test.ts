@@ -1,4 +1,4 @@
-/** What strangers and members may ask of a peer at most. */
+/** Limits on what non-members and members may request of a peer. */
 import { yamux } from '@chainsafe/libp2p-yamux';
 import type { Connection } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
@@ -14,7 +14,7 @@ import { readFrame } from '../../../src/transport/duplex-frame.ts';
 import { encodeFrame } from '../../../src/transport/frames.ts';
 import { errorCodeOf, never, withPeers } from './peers.ts';
 
-/** A connection as far as its place in the books matters; `aborted` tells whether it was ended. */
+/** A stub with what connection tracking needs; `aborted` shows whether it was closed. */
 function connectionOf(peer: string) {
   const connection = {
     remotePeer: { toString: () => peer },
@@ -105,7 +105,7 @@ test('a question of more than 64 KiB is not taken in, though the asker sends it'
       lengths.push(request.length);
       return Buffer.from('yes');
     });
-    // Without the bound that our own askers keep.
+    // A client without the limit that our own callers keep.
     const stranger = await createLibp2p({ transports: [tcp()], connectionEncrypters: [tls()], streamMuxers: [yamux()] });
     const ask = async (length: number) => {
       const connection = await stranger.dial(multiaddr(peer!.addresses()[0]!));

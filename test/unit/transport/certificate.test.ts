@@ -1,4 +1,4 @@
-/** Who has proven nothing by a certificate is nobody. */
+/** A peer has no identity unless its certificate proves one. */
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -11,7 +11,7 @@ const someone = async () => readIdentity((await generateIdentity()).privateKey);
 const certificateOf = async ({ key }: Awaited<ReturnType<typeof someone>>) =>
   new X509Certificate((await identityCertificate(key)).cert).raw;
 
-/** The certificate with another body, signed anew by `key`, and another own key if that is given. */
+/** The certificate with another body, re-signed by `key`, and with another key of its own if one is given. */
 function forged(raw: Uint8Array, change: (parts: Buffer[], ownKey: Buffer) => Buffer[]): Buffer {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const [certificate] = readDer(raw);

@@ -85,7 +85,7 @@ test('gossip goes on after a peer was restarted', async () => {
   let b = await startPeer(identity);
   try {
     introduce([a, b, c]);
-    // Gossip may come before a link is complete, and only a complete one can be lost.
+    // Gossip may arrive before a link is established, and only an established link can be lost.
     await Promise.all([connectedTo(a, [b.id]), connectedTo(c, [b.id])]);
     await untilAllHeard([a, b, c]);
     const lost = [lostConnection(a, b.id), lostConnection(c, b.id)];

@@ -1,4 +1,4 @@
-/** Peers without a link that a third one has introduced to each other. */
+/** Peers without a link that a third peer has introduced to each other. */
 import { text } from 'node:stream/consumers';
 import { setImmediate as turn } from 'node:timers/promises';
 import { test } from 'uvu';
@@ -79,7 +79,7 @@ test('who is no longer a guest loses what is open, too', async () => {
     const cut = new Promise((resolve) => stream.once('close', resolve));
     host.dismiss(guest.id);
     await cut;
-    // At first the connection may seem to be there.
+    // At first the connection may still seem open.
     for (let code = ''; code !== 'NotMember'; code = await errorCodeOf(asks(guest, host))) {
       assert.is.not(code, 'resolved');
       await turn();

@@ -1,4 +1,4 @@
-/** Run by silent.test.ts: a member in a process of its own, which tells its id and address, and takes the other's. */
+/** Run by silent.test.ts: a member in its own process, which reports its ID and address and takes the other's. */
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { generateIdentity } from '../../../src/transport/identity.ts';
 import { createTransport } from '../../../src/transport/libp2p-transport.ts';

@@ -1,4 +1,4 @@
-/** Our TLS beside libp2p's own: they must understand one another, and ours must take nobody for someone else. */
+/** Our TLS and libp2p's must interoperate, and ours must never mistake one peer for another. */
 import { X509Certificate } from 'node:crypto';
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { identify } from '@libp2p/identify';
@@ -60,7 +60,7 @@ test('a peer is not taken for a member whose address it has', async () => {
     const [impostor, member] = [await startPeer(), await generateIdentity()];
     try {
       peer!.setMembers([{ id: member.id, addresses: impostor.addresses() }]);
-      // Each question is a round trip; meanwhile the link dials the address, again and again.
+      // Each request is a round trip; meanwhile the link keeps dialing the address.
       impostor.onAsk(async () => Buffer.alloc(0));
       for (let asked = 0; asked < 8; asked++) await roundTrip(peer!, impostor);
       assert.is(peer!.connected().includes(member.id), false);

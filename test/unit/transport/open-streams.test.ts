@@ -51,7 +51,7 @@ test('one that the other side reads no more is closed', async () => {
   assert.is(connection.closed, 1);
 });
 
-/** A node whose gossip tells who was heard. */
+/** A node whose gossip reports the senders that it received from. */
 async function gossiping(introductions: (() => void)[]) {
   const { privateKey } = await generateIdentity();
   const key = readIdentity(privateKey).key;
@@ -71,7 +71,7 @@ test('peers hear one another again when one has let go of the other though their
   const introductions: (() => void)[] = [];
   const peers = [await gossiping(introductions), await gossiping(introductions)] as const;
   const [a, b] = peers;
-  /** Resolves when `to` hears what `from` says over and over, while the peers are introduced as the transport does it. */
+  /** Resolves when `to` receives what `from` keeps publishing, while the peers are introduced as the transport does. */
   const heard = (from: typeof a, to: typeof a, text: string) =>
     new Promise<void>((resolve) => {
       const saying = setInterval(() => {
@@ -87,7 +87,7 @@ test('peers hear one another again when one has let go of the other though their
   try {
     await a.node.dial(b.node.getMultiaddrs());
     await Promise.all([heard(a, b, 'one'), heard(b, a, 'two')]);
-    // What gossipsub is told when the last connection to a peer has ended, also when that comes after the beginning of the next one.
+    // How gossipsub is notified that the last connection to a peer has ended, even if the next one has already begun.
     (a.pubsub as unknown as { onPeerDisconnected(peer: PeerId): void }).onPeerDisconnected(b.node.peerId);
     await Promise.all([heard(a, b, 'three'), heard(b, a, 'four')]);
     assert.equal(a.pubsub.getSubscribers('news').map(String), [b.node.peerId.toString()]);

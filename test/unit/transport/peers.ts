@@ -1,4 +1,4 @@
-/** What the transport's tests share: peers on loopback, and waiting for what they tell. */
+/** Shared by the transport's tests: peers on loopback, and waits for their events. */
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { generateIdentity, type Identity } from '../../../src/transport/identity.ts';
@@ -18,7 +18,7 @@ export async function startPeer(
 
 export const addressOf = (peer: Transport): PeerAddress => ({ id: peer.id, addresses: peer.addresses() });
 
-/** Starts peers, makes them members of one another, waits until all are connected, and closes all of them in the end. */
+/** Starts peers that are members of one another, waits until all are connected, and closes them at the end. */
 export async function withPeers(count: number, run: (peers: Transport[]) => Promise<void>): Promise<void> {
   const peers = await Promise.all(Array.from({ length: count }, () => startPeer()));
   try {
@@ -61,7 +61,7 @@ export function lostConnection(peer: Transport, other: PeerId): Promise<void> {
   });
 }
 
-/** Resolves when a question was answered, on a connection of its own. One that a stalled machine had no time for is asked again. */
+/** Resolves when a request is answered on its own connection. Retries one that timed out on a stalled host. */
 export async function roundTrip(asker: Transport, asked: Transport): Promise<void> {
   let outcome: string;
   do outcome = await errorCodeOf(asker.ask(asked.addresses()[0]!, Buffer.from('?'), never));

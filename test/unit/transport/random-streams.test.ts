@@ -1,6 +1,6 @@
 /**
- * Streams between two machines under random sizes, pauses, half-closes and resets, several at a time over one connection. Whatever
- * happens, each reader gets the bytes in order and to their end, or an error.
+ * Concurrent streams between two nodes over one connection, with random sizes, pauses, half-closes and resets. Each reader gets
+ * all bytes in order, or an error.
  */
 
 import type { Duplex } from 'node:stream';
@@ -25,7 +25,7 @@ function bytesFrom(at: number, length: number): Buffer {
 interface Plan {
   bytes: number;
   chunkBytesMax: number;
-  /** The reader lets the event loop turn this often after each chunk. */
+  /** Event loop turns that the reader waits after each chunk. */
   pauseTurns: number;
   /** The writer destroys the stream when it has written this much. */
   writerCuts?: number;
@@ -47,7 +47,7 @@ function planOf(random: Random): Plan {
   return plan;
 }
 
-/** Resolves with what became of the stream at this side: 'whole' once everything is written and the end was sent. */
+/** Resolves with the outcome on this side: 'whole' once everything is written and the end was sent. */
 async function write(stream: Duplex, plan: Plan, random: Random): Promise<string> {
   for (let at = 0; at < plan.bytes; ) {
     if (plan.writerCuts !== undefined && at >= plan.writerCuts) return stream.destroy() && 'cut';
@@ -92,7 +92,7 @@ for (const seed of [1, 2, 3]) {
         const isCut = [there, back].some((plan) => plan.writerCuts !== undefined || plan.readerCuts !== undefined);
         const story = JSON.stringify({ there, back, ends });
         for (const end of ends) assert.match(end, isCut ? /^(whole|error|cut)$/ : /^whole$/, story);
-        // A side that has cut the stream off knows it; the other one must learn it, unless it was through with everything.
+        // The side that cut the stream knows it; the other must learn it, unless it had already finished.
         if (ends.includes('cut'))
           assert.ok(
             ends.filter((end) => end !== 'whole').length > 1 || ends.filter((end) => end === 'whole').length === 3,

@@ -189,7 +189,7 @@ test('a peer that cannot be dialed is asked over the connection that it opens, a
 test('a relay takes no more from a source than its target reads', async () => {
   await withUnlinked(3, async (peers) => {
     const [a, b, relay] = peers as [Transport, Transport, Transport];
-    // The target's connection to the relay passes here, and can be stalled.
+    // The target's connection to the relay passes through here, and can be stalled.
     let fromRelay: Socket | undefined;
     const proxy = createServer((socket) => {
       fromRelay = connect(Number(relay.addresses()[0]!.split('/').at(-1)), '127.0.0.1');

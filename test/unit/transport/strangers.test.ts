@@ -58,7 +58,7 @@ test('a stranger gets no frames, no streams and no gossip, although it believes 
       return new Uint8Array();
     });
     stranger.setMembers([addressOf(a!)]);
-    // Each answered question is a round trip on a connection of its own; meanwhile the link tries and is refused.
+    // Each answered request is a round trip on its own connection; meanwhile the link dials and is refused.
     for (let i = 0; i < 30; i++) {
       await roundTrip(stranger, a!);
       assert.is(stranger.send(a!.id, 'consensus', Buffer.from('vote for me')), false);

@@ -43,7 +43,7 @@ function accepted(peer: Transport, service: string): Promise<Duplex> {
   return new Promise((resolve) => peer.handleStream(service, (_from, stream) => resolve(stream)));
 }
 
-/** What the other side sends. The stream stays open for what goes the other way. */
+/** What the other side sends. The stream stays open in the other direction. */
 const received = (stream: Duplex) => stream.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
 
 async function readAll(stream: Duplex): Promise<string> {
@@ -84,7 +84,7 @@ test('a reader that does not read stops the writer, and loses nothing', async ()
     for await (const block of blocks(1000)) {
       written += block.length;
       if (!near.write(block)) {
-        // Stalled for good: nobody reads, so no drain comes before the reader begins.
+        // Stalled: nothing reads, so no drain comes before the reader starts.
         if (near.writableLength > 1_000_000) break;
       }
     }

@@ -1,4 +1,4 @@
-/** What `kontiki why cluster` and the web page's first sentence count as broken. */
+/** What `kontiki why cluster` and the dashboard's headline count as broken. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';

@@ -1,4 +1,4 @@
-/** What keeps namespaces and definitions after their deletion, and that the named commands end it. */
+/** What blocks the deletion of namespaces and CRDs, and that the suggested commands unblock it. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { listed } from '../../../src/daemon/leader/run-controllers.ts';
@@ -50,7 +50,7 @@ async function sea() {
   return { it, client, ask, until, gone };
 }
 
-/** What the command of a cure would send. */
+/** The patch that a fix's command would send. */
 const patchIn = (fixes: readonly string[]) => JSON.parse(/ -p '(.+?)'/.exec(fixes.join('\n'))?.[1] ?? 'null') as object;
 
 test('a conversion webhook that is gone keeps a definition and its namespace, and the command lets both go', async () => {

@@ -1,4 +1,4 @@
-/** The words of each reason: what stands in the cluster, what was decided, and what `kontiki why` makes of it. */
+/** The message for each reason: the cluster state, the decisions, and what `kontiki why` makes of them. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { dnsService } from '../../../src/agent/dns/dns-service.ts';
@@ -36,7 +36,7 @@ function world() {
     const decision = decided.get(key);
     return decision ? [{ atMs: nowMs - 5_000, decision }] : [];
   };
-  /** The ports at which programs listen; undefined: nobody can be asked. */
+  /** The listening ports; undefined if they cannot be queried. */
   const open: { ports?: number[] } = {};
   const probePort = async (_: string, port: number) => open.ports && (open.ports.includes(port) ? 'open' : 'refused');
   const create = client.create.bind(client) as (...args: unknown[]) => Promise<unknown>;
@@ -61,7 +61,7 @@ function world() {
   return { client, decided, ask, add, open, usage, troubles: problems };
 }
 
-/** An event about an object in `default`. Without a finding it is one of an earlier release. */
+/** An event about an object in `default`. Without a finding, it is from an earlier release. */
 const eventOf = (kind: string, name: string, { finding, fieldPath, ...event }: EventFacts) =>
   ({
     metadata: {

@@ -13,7 +13,7 @@ my ($volumes, $replicas, $pause, $resume, @program) = @ARGV[0 .. 6];
 my $statfs = $program[1];
 my $paused = "$volumes.paused";
 my ($freeze, $thaw) = (0xC0045877, 0xC0045878);
-# The next check comes before a writer at this many bytes a second can reach PAUSE.
+# The next check comes before a writer at this rate, in bytes per second, can reach PAUSE.
 my $write_rate = 2 << 30;
 my ($interval_min, $interval_max) = (0.02, 1);
 

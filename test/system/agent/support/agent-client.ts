@@ -1,4 +1,4 @@
-/** Speaks to an agent's socket as the API does. */
+/** A client of the agent's socket, as the API server uses it. */
 import http from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Status } from '../../../../src/machinery/status.ts';
@@ -23,7 +23,6 @@ async function textOf(response: http.IncomingMessage): Promise<string> {
   return text;
 }
 
-/** A streamed answer, read as it comes. */
 export function openStream(socketPath: string, path: string): Promise<http.IncomingMessage> {
   return new Promise((resolve, reject) => {
     http.get({ socketPath, path, agent: false }, resolve).on('error', reject);

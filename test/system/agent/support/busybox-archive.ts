@@ -1,4 +1,4 @@
-/** A Docker archive of one image made of the machine's static busybox: what `docker save` would write. */
+/** A Docker archive of one image with the host's static busybox, as `docker save` would write it. */
 
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -43,7 +43,7 @@ const programs = [
   'wc',
 ];
 
-/** Writes the archive into `dir` and gives its path. The image is `reference`. */
+/** Writes the archive into `dir` and returns its path. */
 export function busyboxArchive(dir: string, reference: string): string {
   const root = join(dir, 'root');
   for (const dir of ['bin', 'etc', 'tmp', 'proc', 'sys', 'dev', 'var', 'home']) mkdirSync(join(root, dir), { recursive: true });

@@ -1,4 +1,4 @@
-/** Debian's containerd with folders, socket and configuration of its own, and an image for the sandboxes. */
+/** Debian's containerd with its own directories, socket and configuration, and a sandbox image. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ export class Containerd {
     const containerd = new Containerd(dir);
     mkdirSync(join(dir, 'cni/bin'), { recursive: true });
     writeFileSync(join(dir, 'config.toml'), containerd.#configuration());
-    // containerd itself brings up the loopback device by a plugin.
+    // containerd brings up loopback with a CNI plugin.
     execFileSync('ln', ['-s', '/usr/lib/cni/loopback', join(dir, 'cni/bin')]);
     await containerd.start();
     const scratch = mkdtempSync(join(dir, 'image-'));
@@ -41,7 +41,7 @@ export class Containerd {
     await until('containerd answers', () => this.ctr('version'));
   }
 
-  /** Containers go on. */
+  /** Containers keep running. */
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     const ended = once(this.#process!, 'exit');
     this.#process!.kill(signal);
@@ -56,7 +56,7 @@ export class Containerd {
     this.ctr('images', 'import', archive);
   }
 
-  /** What pods have left. */
+  /** Containers left behind by pods. */
   containers(): string[] {
     return this.ctr('containers', 'list', '--quiet').split('\n').filter(Boolean);
   }

@@ -1,4 +1,4 @@
-/** The volumes of one storage driver as an agent handles them, without the rest of the agent. */
+/** One CSI driver's volumes as an agent handles them, without the rest of the agent. */
 import { createExecutor } from '../../../../src/agent/host/executor.ts';
 import { DriverVolumes } from '../../../../src/agent/volumes/csi/driver-volumes.ts';
 import { Drivers } from '../../../../src/agent/volumes/csi/drivers.ts';
@@ -24,7 +24,7 @@ export async function openDriverVolumes(dataDir: string, driver: string) {
   await client.create(csiDrivers, { metadata: { name: driver }, spec: { attachRequired: false } });
   const volumes = new DriverVolumes({ ...{ drivers, dir, client, executor, clock }, nodeName: 'n', signal: stop.signal });
   return {
-    /** Mounts a volume for a pod of its name. */
+    /** Mounts a volume for a pod of the same name. */
     async mount(name: string): Promise<void> {
       const csi = { driver, volumeHandle: `id-${name}`, volumeAttributes: { made: name } };
       const spec = { accessModes: ['ReadWriteOnce'], csi };

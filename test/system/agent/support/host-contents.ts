@@ -1,6 +1,6 @@
 /**
- * What a machine holds of its pods, and what it should hold by the API: two lists of lines of one form, made from different
- * sources, so that a test can ask for no more and no less.
+ * Lists what a host holds for its pods, and what it should hold according to the API. Both lists have the same format but
+ * independent sources, so a test can compare them exactly.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -11,20 +11,20 @@ import { containerId, pauseName } from '../../../../src/agent/pod-facts/record.t
 import type { ContainerStatus, Pod } from '../../../../src/machinery/types.ts';
 
 export interface Host {
-  /** The agent's data folder. */
+  /** The agent's data directory. */
   dataDir: string;
   cgroupRoot: string;
-  /** File of the machine's network namespace. */
+  /** The file of the node's network namespace. */
   netnsFile: string;
 }
 
-/** A container of a pod that runs by the API. */
+/** A container that is running according to the API. */
 export interface RunningContainer {
   id: string;
   pod: Pod;
   name: string;
   restarts: number;
-  /** Numbers of the mounts that have a sub-path. */
+  /** Indexes of the mounts that have a subPath. */
   subPaths: number[];
 }
 
@@ -45,7 +45,7 @@ export function runningContainers(pod: Pod): RunningContainer[] {
   }));
 }
 
-/** `unwatched`: containers whose monitor was killed. One whose creation broke off then has another, or none. */
+/** `unwatched`: containers whose monitor was killed. If that interrupted their creation, they have a new one or none. */
 export function wantedOnHost(host: Host, pods: readonly Pod[], unwatched: ReadonlySet<string>): string[] {
   const lines: string[] = [];
   for (const pod of pods) {
@@ -78,9 +78,8 @@ export function wantedOnHost(host: Host, pods: readonly Pod[], unwatched: Readon
   return lines.sort();
 }
 
-/** The state folders of the runtimes. */
 const stateDirs = ['runtime', 'runtime-crun'];
-/** Newer versions of crun keep a folder `.cache` beside them. */
+/** Newer versions of crun keep a `.cache` directory beside them. */
 const isContainer = (name: string) => !name.startsWith('.');
 
 export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set()): string[] {
@@ -109,7 +108,7 @@ export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set
   return lines.filter((line) => !(line.startsWith('monitor ') && unwatched.has(line.slice('monitor '.length)))).sort();
 }
 
-/** The cgroups of every hierarchy, each once: those of pods, those of containers, and the containers in which processes live. */
+/** The cgroups of all hierarchies, deduplicated: pods, containers, and containers that have processes. */
 function cgroups(root: string): string[] {
   const found = new Set<string>();
   const look = (dir: string, depth: number) => {
@@ -128,7 +127,7 @@ function cgroups(root: string): string[] {
   return [...found];
 }
 
-/** Monitors below a data folder, and the runtime's own processes that should have ended. */
+/** Monitors below a data directory, and runtime processes that should have exited. */
 function monitors(dataDir: string): string[] {
   return processes(dataDir).flatMap(({ command }) => {
     if (command[0] === 'conmon') return [`monitor ${command[command.indexOf('-c') + 1]}`];
@@ -137,7 +136,7 @@ function monitors(dataDir: string): string[] {
   });
 }
 
-/** Every process that names the data folder. */
+/** Every process whose command names the data directory. */
 export function processes(dataDir: string): { pid: number; command: string[] }[] {
   return readdirSync('/proc').flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];
@@ -145,12 +144,12 @@ export function processes(dataDir: string): { pid: number; command: string[] }[]
       const text = readFileSync(`/proc/${name}/cmdline`, 'utf8');
       return text.includes(dataDir) ? [{ pid: Number(name), command: text.split('\0') }] : [];
     } catch {
-      return []; // It ended meanwhile.
+      return []; // The process has exited.
     }
   });
 }
 
-/** What is only in one of two sorted lists; empty: they are the same. */
+/** The symmetric difference of two sorted lists. */
 export function difference(wanted: readonly string[], found: readonly string[]): string[] {
   const [left, right] = [new Set(wanted), new Set(found)];
   const twice = found.filter((line, at) => line === found[at - 1]);

@@ -1,6 +1,6 @@
 /**
- * A machine for tests: data folder, cgroup tree, executor, image store and a real agent on them, with a cluster in memory and a
- * pod network that only brings the loopback up. `close` fails when anything is left.
+ * A test node: data directory, cgroup tree, executor, image store and a real agent, with an in-memory cluster and a loopback-only
+ * pod network. `close` fails if anything leaks.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -31,7 +31,7 @@ import { busyboxArchive } from './busybox-archive.ts';
 
 export const image = 'docker.io/library/kontiki-test:1';
 
-/** What the first machine of this process has made of the image. To unpack it takes half a second, so others begin with a copy. */
+/** The first node's unpacked image. Unpacking takes half a second, so later nodes start from a copy. */
 let firstImages: string | undefined;
 
 async function importFirst(images: OwnImageStore, dataDir: string): Promise<string> {
@@ -43,7 +43,10 @@ async function importFirst(images: OwnImageStore, dataDir: string): Promise<stri
   return copy;
 }
 
-/** RTM_NEWLINK of rtnetlink(7), with NLM_F_REQUEST and NLM_F_ACK, which sets IFF_UP of device 1. To start `ip` for it in each pod takes longer. */
+/**
+ * RTM_NEWLINK of rtnetlink(7), with NLM_F_REQUEST and NLM_F_ACK, that sets IFF_UP on device 1. Faster than spawning `ip` in each
+ * pod.
+ */
 const loopbackUp = new Uint8Array(new Uint32Array([32, 16 | (5 << 16), 0, 0, 0, 1, 1, 1]).buffer);
 
 export interface RecordedEvent {
@@ -58,7 +61,7 @@ export class Lab {
   readonly events: RecordedEvent[] = [];
   readonly dataDir: string;
   readonly options: AgentOptions;
-  /** What the agent is given instead of the usual; set before it starts. */
+  /** Overrides for the agent's dependencies; set before it starts. */
   parts: Partial<AgentParts> = {};
   readonly executor: Executor & { readonly pid: number | undefined };
   readonly cgroups: Cgroups;
@@ -144,7 +147,7 @@ export class Lab {
     this.#agent = undefined;
   }
 
-  /** Ends the pods, as before the machine is switched off. */
+  /** Terminates the pods as in a graceful node shutdown. */
   async endPods(): Promise<void> {
     await this.#agent?.endPods();
   }
@@ -170,8 +173,8 @@ export class Lab {
   }
 
   /**
-   * The pod, when its container `main` has said `set`: a signal that comes before a shell has set its trap would be handled by the
-   * runtime's own start-up code.
+   * Waits until container `main` has printed `set`. A signal before the shell has set its trap would be handled by the runtime's
+   * startup code.
    */
   async trapped(name: string): Promise<Pod> {
     const pod = await this.running(name);
@@ -179,7 +182,6 @@ export class Lab {
     return pod;
   }
 
-  /** The pod once `test` holds for it. */
   async podUntil(name: string, what: string, test: (status: PodStatus, pod: Pod) => unknown): Promise<Pod> {
     let last: Pod | undefined;
     try {
@@ -192,7 +194,7 @@ export class Lab {
     }
   }
 
-  /** Resolves when `test` holds for the condition Ready of this machine's Node. */
+  /** Resolves when `test` holds for the Node's Ready condition. */
   async nodeUntil(what: string, test: (ready: Partial<NodeCondition>) => boolean): Promise<void> {
     await until(`the node ${what}`, async () => {
       const { status } = await this.api.get(nodes, this.options.nodeName);
@@ -208,7 +210,7 @@ export class Lab {
     );
   }
 
-  /** What a script says in a container, on either of its outputs. */
+  /** Runs a script in a container and returns its stdout and stderr. */
   async shell(pod: string, script: string, container = 'main'): Promise<string> {
     const query = ['sh', '-c', script].map((part) => `command=${encodeURIComponent(part)}`).join('&');
     const path = `/exec/default/${pod}/${container}?${query}&stdout=true&stderr=true`;
@@ -221,7 +223,7 @@ export class Lab {
     await this.api.delete(pods, name, { namespace: 'default', gracePeriodSeconds });
   }
 
-  /** Deletes every pod, waits until the machine is clean, then gives everything back. */
+  /** Deletes every pod, waits until the host is clean, then releases everything. */
   async close(): Promise<void> {
     for (const { metadata } of (await this.api.list(pods)).items) {
       await this.api.delete(pods, metadata.name, { namespace: metadata.namespace, gracePeriodSeconds: 0 });
@@ -234,7 +236,7 @@ export class Lab {
           ...(await this.cgroups.list()),
           ...this.#attached.keys(),
           ...readdirSync(join(this.dataDir, 'pods')),
-          // Those of containers live on for a moment after they have told the end.
+          // Container monitors live on briefly after reporting the exit.
           ...(await this.cgroups.monitors()).filter((pid) => pid !== this.executor.pid),
         ];
         return left.length === 0;
@@ -279,12 +281,12 @@ export function mountsOf(dir: string): string[] {
     .filter((line) => line.includes(` ${dir}/`));
 }
 
-/** Much longer than anything takes, however busy the machine is; longer still on an emulated one. */
+/** Far longer than anything takes on a busy host; longer still under emulation. */
 const untilMs = Number(process.env.KONTIKI_TEST_UNTIL_MS ?? 240_000);
 
 /**
- * Looks again and again until `look` gives something. It waits twice as long as it has looked, so that one that runs a command in a pod leaves
- * most of a processor to what it waits for.
+ * Polls until `look` returns a value. Sleeps twice as long as each poll took, so that a poll that runs a command in a pod leaves
+ * most of a CPU free.
  */
 export async function until<T>(what: string, look: () => Promise<T> | T): Promise<NonNullable<T>> {
   const deadline = performance.now() + untilMs;

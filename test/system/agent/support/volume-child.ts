@@ -1,4 +1,7 @@
-/** Mounts and releases a driver's volumes at the same time, in a process that the test kills: DATA-DIR DRIVER ["mount NAME"|"release NAME"]… */
+/**
+ * Mounts and releases a driver's volumes concurrently, in a process that the test kills: DATA-DIR DRIVER ["mount NAME"|"release
+ * NAME"]…
+ */
 import { openDriverVolumes } from './driver-volumes.ts';
 
 const [dataDir = '', driver = '', ...steps] = process.argv.slice(2);

@@ -1,6 +1,6 @@
 /**
- * A cluster for volumes of the class `local`: the real API and control loops in this process, and two machines whose agents are processes of
- * their own, which can be killed at any time and start again at once.
+ * A cluster for `local` volumes: the real API server and controllers in this process, and two nodes whose agents are separate
+ * processes that can be killed at any time and restart at once.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,7 +32,6 @@ export type NodeName = (typeof nodeNames)[number];
 export class VolumeCluster {
   readonly root = mkdtempSync(join(tmpdir(), 'kontiki-volume-cluster-'));
   readonly client: Client;
-  /** What users were told. */
   readonly events: { type: string; reason: string; message: string }[] = [];
   kills = 0;
   readonly #api: ReturnType<typeof createApi>;
@@ -47,7 +46,7 @@ export class VolumeCluster {
     this.client = api.client();
   }
 
-  /** `believes`: agents take the disk for empty, so that they meet the end of it only when they write. */
+  /** `believes`: agents treat the disk as empty, so they find it full only when they write. */
   static async open({ believes = false } = {}): Promise<VolumeCluster> {
     const api = createApi({
       store: await MemoryCluster.open(),
@@ -77,7 +76,6 @@ export class VolumeCluster {
     return join(this.root, node, 'volumes');
   }
 
-  /** What is on a machine's disk. */
   filesOn(node: NodeName): string[] {
     return readdirSync(this.dirOf(node)).sort();
   }
@@ -88,7 +86,6 @@ export class VolumeCluster {
     this.#loops = startControllers({ ...common, clusterCidr: '10.42.0.0/16' }, this.#term.signal);
   }
 
-  /** Another leader follows. */
   async changeLeader(): Promise<void> {
     this.#term.abort(new Error('the term is over'));
     await this.#loops;
@@ -110,8 +107,8 @@ export class VolumeCluster {
   }
 
   /**
-   * Kills an agent whenever its disk has changed some times, up to `killsMax` in all, and now and then the leader's loops with it. Gives what
-   * ends that.
+   * Kills an agent after every few changes of its disk, at most `killsMax` times, sometimes with the leader's controllers.
+   * Returns a function that stops this.
    */
   strike(random: Random, killsMax: number): () => void {
     const watchers = nodeNames.map((node) => {
@@ -128,7 +125,7 @@ export class VolumeCluster {
     };
   }
 
-  /** A claim for a volume on a machine, once it is bound. */
+  /** Creates a PVC on a node and waits until it is bound. */
   async claim(name: string, storage: string, node: NodeName, more: object = {}): Promise<PersistentVolume> {
     const spec = {
       accessModes: ['ReadWriteOnce'],
@@ -145,13 +142,13 @@ export class VolumeCluster {
     return this.client.get(r.persistentVolumeClaims, name, { namespace });
   }
 
-  /** Undefined while the claim is not bound. */
+  /** Undefined while the PVC is unbound. */
   async volumeOf(claim: string): Promise<PersistentVolume | undefined> {
     const { spec, status } = await this.claimed(claim);
     return status?.phase === 'Bound' ? this.client.get(r.persistentVolumes, spec?.volumeName ?? '') : undefined;
   }
 
-  /** Mounts the volume of a claim where it is, as a pod would have it. */
+  /** Mounts a PVC's volume on its node, as for a pod. */
   async mount(claim: string): Promise<string> {
     const { handle, node } = localVolumeOf((await this.volumeOf(claim))!)!;
     const target = join(this.root, `mount-${claim}`);
@@ -167,7 +164,7 @@ export class VolumeCluster {
     rmSync(target, { recursive: true });
   }
 
-  /** Asks an agent, as the API does. Rejects when it answers with an error or breaks off. */
+  /** Sends a request to an agent, as the API server does. Rejects on an error response or a broken connection. */
   async ask(node: string, method: string, path: string, body?: Readable): Promise<Buffer> {
     const call = request({ socketPath: join(this.root, `${node}.sock`), method, path });
     if (body) body.on('error', (error) => call.destroy(error)).pipe(call);

@@ -1,4 +1,4 @@
-/** The part of an agent that looks after volumes, in a process that tests can kill: NODE ROOT [BYTES that its disk says are free]. */
+/** The volume part of an agent, in a process that tests can kill: NODE ROOT [BYTES that its disk reports as free]. */
 import { rmSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { join } from 'node:path';

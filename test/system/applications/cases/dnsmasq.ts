@@ -1,6 +1,6 @@
 import { type Application, manifestOf, type Site } from '../application.ts';
 
-/** What a device at home learns from the DNS server at this address. */
+/** Queries the DNS server at this address as a LAN client. */
 async function ask(site: Site, address: string): Promise<void> {
   const answer = await site.atHome('busybox', ['nslookup', '-type=a', 'nas.home', address]);
   if (!answer.includes('192.168.1.50')) throw new Error(answer);
@@ -13,7 +13,7 @@ export const dnsmasq: Application = {
   manifest: manifestOf('dnsmasq'),
   use: async (site) => {
     await ask(site, await site.machine());
-    // Its pods are in the machine's network, but ask the cluster for names.
+    // Its pods use the host network, but cluster DNS.
     await site.shell(await site.readyPod('app=dnsmasq'), 'getent hosts kubernetes.default.svc.cluster.local');
   },
   check: async (site) => {

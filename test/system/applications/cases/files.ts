@@ -11,11 +11,11 @@ const settings = `DavLockDB /var/lock/apache2/dav
   Options Indexes
 </Directory>
 `;
-/** The sum of each file that has arrived, by its name. */
+/** The checksum of each uploaded file, by name. */
 const sums = new Map<string, string>();
 let uploads = 0;
 
-/** Curl at home; the file goes through a pipe, since its size need not be known. */
+/** Runs curl in the LAN. The file is piped, since its size need not be known. */
 async function curl(site: Site, path: string, options: string, before = '', after = ''): Promise<string> {
   const address = await site.machine();
   const command = `${before} curl -sSf --max-time 300 --resolve files.example:80:${address} ${options} http://files.example/${path} ${after}`;
@@ -42,7 +42,7 @@ export const files: Application = {
     sums.delete(name);
     const content = `{ openssl enc -aes-128-ctr -nosalt -K ${number.toString(16).padStart(32, '0')} -iv 0 -in /dev/zero 2>/dev/null || true; } | head -c ${bytes}`;
     const sum = (await site.atHome('bash', ['-c', `${content} | sha256sum`])).slice(0, 64);
-    // Every second one tells its size.
+    // Every second upload sends its length.
     const length = number % 2 ? '' : `-H 'Content-Length: ${bytes}' -H 'Transfer-Encoding:'`;
     await curl(site, name, `-T - ${length}`, `${content} |`);
     sums.set(name, sum);

@@ -13,9 +13,9 @@ chmod 755 /var/lib/git
 exec /usr/sbin/sshd -D -e -o UsePAM=no -o HostKey=/var/lib/git/ssh/ssh_host_ed25519_key
 `;
 
-/** Git of this computer, as somebody at home who has the key. */
+/** Runs the host's git as a LAN user who has the key. */
 async function git(site: Site, ...args: string[]): Promise<string> {
-  // Without signs of life a client waits for two hours for an answer through a machine that has died.
+  // Without keepalives a client waits two hours for a response through a dead node.
   const alive = '-o ConnectTimeout=10 -o ServerAliveInterval=5 -o ServerAliveCountMax=2';
   const ssh = `ssh -i ${site.lab.dir}/git-key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null ${alive} -o LogLevel=ERROR`;
   return site.atHome('env', [`GIT_SSH_COMMAND=${ssh}`, 'git', '-c', 'user.name=a', '-c', 'user.email=a@example.com', ...args]);

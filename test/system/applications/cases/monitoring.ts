@@ -18,7 +18,7 @@ export const monitoring: Application = {
   outlivesMachine: false,
   manifest: manifestOf('monitoring'),
   use: async (site) => {
-    // What a dashboard shows of this very pod.
+    // What a dashboard shows for this pod.
     const memory = await query(site, 'container_memory_working_set_bytes{namespace="monitoring", container="prometheus"}');
     const architecture = await query(
       site,

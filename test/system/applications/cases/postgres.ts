@@ -20,7 +20,7 @@ const sql = (site: Site, text: string, database = 'postgres') =>
 const numbers = async (site: Site, database = 'postgres') =>
   (await sql(site, 'select number from log;', database)).trim().split('\n').map(Number);
 const dumps = '{range .items[?(@.status.succeeded==1)]}{.metadata.name}{"\\n"}{end}';
-/** Runs a command where the dumps are, as somebody does who needs one. */
+/** Runs a command beside the dumps, as a user who needs one would. */
 const beside = {
   apiVersion: 'v1',
   kind: 'Pod',
@@ -74,7 +74,7 @@ export const postgres: Application = {
     const before = new Set((await jobs()).split('\n'));
     await site.lab.eventually('a dump that began after the last write', async () => {
       const fresh = (await jobs()).split('\n').filter((name) => !before.has(name));
-      // The first one may have begun before.
+      // The first dump may have started earlier.
       return fresh.length >= 2 ? true : undefined;
     });
     await sql(site, 'create database restored;');

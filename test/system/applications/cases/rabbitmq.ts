@@ -10,7 +10,7 @@ chown -R rabbitmq:rabbitmq /var/lib/rabbitmq /etc/rabbitmq
 export HOME=/var/lib/rabbitmq RABBITMQ_LOGS=-
 exec setpriv --reuid=rabbitmq --regid=rabbitmq --clear-groups /usr/lib/rabbitmq/bin/rabbitmq-server
 `;
-/** Queues on a majority of the servers; what is sent counts when the majority has it. */
+/** Quorum queues: a message counts as sent once a majority of the servers has it. */
 const open = `import pika, sys
 def channel():
     connection = pika.BlockingConnection(pika.ConnectionParameters('rabbitmq', heartbeat=10, blocked_connection_timeout=20, socket_timeout=10))
@@ -22,7 +22,7 @@ def channel():
 def send(opened, name, body):
     opened.basic_publish('', name, body, pika.BasicProperties(delivery_mode=2), mandatory=True)
 `;
-/** Takes one piece of work at a time, and gives it back by its death. */
+/** Takes one job at a time; the job is requeued if the worker dies. */
 const work = `#!/usr/bin/python3
 import sys, time
 sys.path.insert(0, '/')
@@ -56,7 +56,7 @@ export const rabbitmq: Application = {
   secrets: async (site) => {
     await site.kubectl(['create', 'secret', 'generic', 'erlang-cookie', '--from-literal=cookie=only-for-this-test']);
   },
-  // A queue has its copies on the servers that were there when it was declared, which may have been one.
+  // A queue has replicas only on the servers that existed when it was declared, possibly just one.
   prepare: async (site) => {
     const servers = [0, 1, 2].map((ordinal) => `rabbit@rabbitmq-${ordinal}.rabbitmq-headless.rabbitmq.svc.cluster.local`);
     await site.shell('rabbitmq-0', `rabbitmqctl await_online_nodes ${servers.length}`);

@@ -16,7 +16,7 @@ export const redis: Application = {
   manifest: manifestOf('redis'),
   use: (site) =>
     ledger.write(async (number) => {
-      // Redis answers before others have the value; WAIT says how many have it.
+      // Redis responds before its replicas have the value; WAIT returns how many do.
       const out = await site.shell(
         await site.readyPod('app=redis'),
         `printf 'sadd numbers ${number}\\nwait 1 5000\\n' | (${toMaster('')})`,

@@ -8,7 +8,7 @@ storage: { filesystem: { rootdirectory: /var/lib/registry } }
 http: { addr: ":5000" }
 `;
 
-/** Calls `use` with an address at which the registry answers, as at a developer's own computer. */
+/** Calls `use` with a port-forwarded address of the registry, as on a developer's computer. */
 async function forwarded<T>(site: Site, use: (address: string) => Promise<T>): Promise<T> {
   const forward = site.lab.start(['-n', site.namespace, 'port-forward', 'service/registry', ':5000']);
   try {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { type Application, manifestOf } from '../application.ts';
 
-/** The server has a file for those who come through the tunnel. */
+/** The server serves a file to clients of the tunnel. */
 const start = `#!/bin/sh
 set -e
 wireguard-go wg0
@@ -34,7 +34,7 @@ export const wireguard: Application = {
       return { key, publicKey: (await site.atHome('wg', ['pubkey'], key)).trim() };
     };
     const [server, laptop] = [await pair(), await pair()];
-    // From the second machine's address the way leads to the pod wherever it runs.
+    // The second node's address routes to the pod wherever it runs.
     const endpoint = `${site.machines.at(-1)}:51820`;
     const serverConfig = `[Interface]\nPrivateKey = ${server.key}\nListenPort = 51820\n[Peer]\nPublicKey = ${laptop.publicKey}\nAllowedIPs = 10.13.13.2/32\n`;
     const laptopConfig = `[Interface]\nPrivateKey = ${laptop.key}\n[Peer]\nPublicKey = ${server.publicKey}\nAllowedIPs = 10.13.13.0/24\nEndpoint = ${endpoint}\nPersistentKeepalive = 5\n`;

@@ -35,7 +35,7 @@ fi
 exec apachectl -D FOREGROUND
 `;
 
-/** A request of a browser at home, for the site's name. */
+/** A request from a browser in the LAN, for the site's host name. */
 async function curl(site: Site, path: string, ...args: string[]): Promise<string> {
   const address = await site.machine();
   return site.atHome('curl', [
@@ -51,7 +51,7 @@ async function curl(site: Site, path: string, ...args: string[]): Promise<string
 
 const value = (text: string) => `<param><value><string>${text}</string></value></param>`;
 const member = (name: string, text: string) => `<member><name>${name}</name><value><string>${text}</string></value></member>`;
-/** A post, as phones' programs for WordPress write it. */
+/** A post as WordPress mobile apps send it. */
 const post = (title: string) => `<?xml version="1.0"?><methodCall><methodName>wp.newPost</methodName><params>
 ${value('1')}${value('owner')}${value(password)}
 <param><value><struct>${member('post_title', title)}${member('post_status', 'publish')}${member('post_content', 'words')}</struct></value></param>

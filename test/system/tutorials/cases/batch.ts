@@ -45,7 +45,7 @@ const once: SeedCase = {
     assert.equal(spec?.selector?.matchLabels, { 'batch.kubernetes.io/controller-uid': metadata.uid });
     assert.is((await bench.names(pods, { labelSelector: `controller-uid=${metadata.uid}` })).length, 4);
 
-    // Never: another pod each time. OnFailure: the same one again. Too long: it is ended.
+    // Never: a new pod each time. OnFailure: the same pod restarts. Past its deadline: it is terminated.
     const anew = job('anew', '["false"]', '  backoffLimit: 1');
     const again = job('again', '[sh, -c, "test -e /tmp/x/a || ! touch /tmp/x/a"]', '', 'OnFailure').replace(
       'containers: [{',
@@ -93,7 +93,7 @@ spec:
     await bench.ok(`wait --for=condition=Complete ${first} --timeout=180s`);
     shows(await bench.ok(`logs ${first}`), /\nHello from the Kubernetes cluster\n$/);
     const minute = Number(first.replace(/.*-/, ''));
-    // On a slow machine the next minute may have come.
+    // On a slow host the next minute may have begun.
     const last = Date.parse((await bench.get(cronJobs, 'hello')).status?.lastScheduleTime ?? '');
     assert.ok(last % 60_000 === 0 && last >= minute * 60_000, `${last}, ${minute}`);
     const shown = /\nhello +\*\/1 \* \* \* \* +<none> +False +0 +\S+ +\S+\n$/;

@@ -47,7 +47,7 @@ spec:
       ' +Normal +Created +\\S+ +kubelet +Created container: test-secret-volume',
       ' +Normal +Started +\\S+ +kubelet +Started container test-secret-volume',
     ];
-    // The certificate of a new namespace may come a moment late.
+    // The CA certificate of a new namespace may arrive a moment late.
     const next = '\n(?: +Warning +FailedMount .*\n)?';
     await bench.lab.eventually('the events, in their order', async () => {
       const described = await bench.ok('describe pod test-projected-volume');
@@ -231,7 +231,7 @@ spec:
   volumes: [{name: cache-volume, emptyDir: {}}]
 `,
     });
-    // Pods get what the machine knows that takes them, and a read waits until it knows the newest.
+    // Admission uses the presets that the serving node knows, and a read waits until that node is up to date.
     const { namespace } = bench;
     for (const { number } of bench.lab.state.peers)
       await bench.lab.ask((client) => client.get(presets, 'allow-database', { namespace }), number);

@@ -1,4 +1,4 @@
-/** DaemonSets of the tutorials. peer-3 is cordoned, which holds up no daemon. */
+/** DaemonSets of the tutorials. peer-3 is cordoned, which does not block DaemonSet pods. */
 import * as assert from 'uvu/assert';
 import { pods } from '../../../../src/machinery/resources.ts';
 import { type Bench, type SeedCase, shows } from '../bench.ts';

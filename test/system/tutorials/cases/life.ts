@@ -1,4 +1,4 @@
-/** How pods begin, live and end: hooks, probes, restarts, phases, init containers, deletion. */
+/** The pod lifecycle: hooks, probes, restarts, phases, init containers, deletion. */
 import * as assert from 'uvu/assert';
 import { type SeedCase, shows } from '../bench.ts';
 
@@ -41,7 +41,7 @@ spec:
     try {
       await follow.until('start worker process');
       await bench.ok('delete pod lifecycle-demo --wait=false');
-      // From preStop, since pods are ended by SIGTERM. That follows at once, so a worker may have no time to say that it ends in order.
+      // SIGQUIT comes from preStop. SIGTERM follows at once, so a worker may have no time to log its graceful shutdown.
       await follow.until('signal 3 (SIGQUIT) received');
     } finally {
       await follow.end();
@@ -86,7 +86,7 @@ const probes: SeedCase = {
   of: [],
   because: 'fragments of 000 and 001, put into a pod; delays belong beside httpGet, not into it, and are shortened',
   async run(bench) {
-    // One write: httpd looks for headers in the first bytes that it gets.
+    // One write: httpd expects headers in the first bytes that it gets.
     const answer = `
 apiVersion: v1
 kind: ConfigMap
@@ -149,7 +149,7 @@ const phases: SeedCase = {
     for (const name of ['onfailure-0', 'never-0'])
       assert.is((await bench.phase(name, 'Succeeded')).status?.containerStatuses?.[0]?.restartCount, 0);
     assert.is((await bench.phase('never-1', 'Failed')).status?.containerStatuses?.[0]?.restartCount, 0);
-    // One of two has failed: the pod goes on, and READY counts the other.
+    // One of two has failed: the pod keeps running, and READY counts the other.
     const two = await bench.podUntil('never-two', 'has one that ended', ({ status }) =>
       status?.containerStatuses?.some(({ state }) => state?.terminated),
     );
@@ -201,7 +201,7 @@ apiVersion: v1
 kind: Pod
 metadata: {name: ${name}}
 spec: {containers: [{name: a, image: "${image}"${more}}]}`;
-    // Nothing listens on that port of any machine.
+    // Nothing listens on that port of any node.
     const absent = '127.0.0.1:1/absent';
     await bench.apply(
       pod('untagged', absent) +
@@ -262,7 +262,7 @@ spec:
     assert.is(waiting.status?.phase, 'Pending');
     shows(JSON.stringify(waiting.status?.conditions), '"message":"containers with incomplete status: [first second]"');
     shows(await bench.ok('get pod ordered'), /ordered +0\/1 +Init:0\/2 +0 /);
-    // The container may end before this command does, which kills it.
+    // The container may exit before this command does, which kills it.
     await bench.kubectl('exec ordered -c first -- touch /d/go');
     await bench.ready('ordered', 'again');
     await bench.prints('one\ntwo\n', 'logs ordered -c app');

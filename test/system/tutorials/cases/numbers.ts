@@ -1,4 +1,4 @@
-/** What keeps or changes the number of pods, besides ReplicaSets and Deployments: ReplicationControllers and HorizontalPodAutoscalers. */
+/** Scaling besides ReplicaSets and Deployments: ReplicationControllers and HorizontalPodAutoscalers. */
 import { pods } from '../../../../src/machinery/resources.ts';
 import { type SeedCase, shows } from '../bench.ts';
 

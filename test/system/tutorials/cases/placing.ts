@@ -1,4 +1,4 @@
-/** Where pods go and where they do not: selectors, affinity, tolerations, a node that is named, claims. peer-3 is cordoned. */
+/** Scheduling: selectors, affinity, tolerations, nodeName, claims. peer-3 is cordoned. */
 import * as assert from 'uvu/assert';
 import { type SeedCase, shows } from '../bench.ts';
 
@@ -14,7 +14,7 @@ spec:
 const nowhere =
   /^FailedScheduling: 0\/3 nodes are available: 1 node\(s\) were unschedulable, 2 node\(s\) didn't match Pod's node affinity\/selector\./;
 
-/** The tutorial's pod of many fields, put right. */
+/** The tutorial's pod with many fields, corrected. */
 const everything = (node: string) => `
 apiVersion: v1
 kind: Pod
@@ -119,7 +119,7 @@ const affinity: SeedCase = {
     await bench.ok('label node peer-2 metadata.name=node-geektime');
     await bench.ready('with-node-affinity');
     assert.is((await bench.phase('with-node-affinity', 'Running')).spec?.nodeName, 'peer-2');
-    // Ignored during execution: it stays although the label goes.
+    // IgnoredDuringExecution: the pod stays after the label is removed.
     await bench.ok('label node peer-2 metadata.name-');
     assert.is((await bench.phase('with-node-affinity', 'Running')).spec?.nodeName, 'peer-2');
   },

@@ -1,11 +1,11 @@
-/** An image of a registry that wants a name and a password: Debian's docker-registry on peer-2. */
+/** An image from a registry that requires a user name and password: Debian's docker-registry on peer-2. */
 import { busyboxImage, writeImageArchive } from '../../../../scripts/image-archive.ts';
 import { LabNetwork } from '../../../../src/cli/lab/network.ts';
 import { pods } from '../../../../src/machinery/resources.ts';
 import { exampleAccount, startRegistry } from '../../../support/registry.ts';
 import { type SeedCase, shows } from '../bench.ts';
 
-/** The registry is on loopback in the network namespace of peer-2, which speaks HTTP with it. */
+/** The registry is on loopback in the network namespace of peer-2, which uses plain HTTP for it. */
 export const privateHost = '127.0.0.1:5000';
 
 export const privateImages: SeedCase = {

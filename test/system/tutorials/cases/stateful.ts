@@ -1,4 +1,4 @@
-/** StatefulSets of the tutorials: names and volumes that outlive pods, the order of things, and who gets a new template when. */
+/** StatefulSets of the tutorials: stable names and volumes, ordering, and when each pod gets a new template. */
 import * as assert from 'uvu/assert';
 import { pods, statefulSets } from '../../../../src/machinery/resources.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
@@ -42,7 +42,7 @@ ${spec}
 `;
 
 const rolledOut = (bench: Bench) => bench.ok('rollout status statefulset/web --timeout=180s');
-/** The pods by name, without those that leave. */
+/** The pods by name, without terminating ones. */
 async function living(bench: Bench): Promise<Map<string, Pod>> {
   const { items } = await bench.client.list(pods, { namespace: bench.namespace, labelSelector: 'app=nginx' });
   return new Map(items.filter(({ metadata }) => !metadata.deletionTimestamp).map((pod) => [pod.metadata.name, pod]));
@@ -81,7 +81,7 @@ const identity: SeedCase = {
     assert.is.not(await address(), before);
     await showsPage();
 
-    // Down from the highest ordinal; claims stay, also when the whole set goes, and are taken again.
+    // Scales down from the highest ordinal. PVCs stay, even when the set is deleted, and are reused.
     await bench.ok('scale statefulset web --replicas=1');
     await bench.gone('web-1');
     assert.equal([...(await living(bench)).keys()], ['web-0']);
@@ -113,7 +113,7 @@ const updates: SeedCase = {
     const strategy = (of: object) => bench.ok('patch statefulset web -p', [JSON.stringify({ spec: { updateStrategy: of } })]);
     const partition = (from: number) => strategy({ type: 'RollingUpdate', rollingUpdate: { partition: from } });
 
-    // Parallel concerns scaling alone: all start at once.
+    // Parallel affects only scaling: all pods start at once.
     await bench.apply(service + web(2, '  podManagementPolicy: Parallel', 'nginx:1.7.9'));
     await rolledOut(bench);
     await partition(3);
@@ -123,7 +123,7 @@ const updates: SeedCase = {
       return status?.updateRevision !== status?.currentRevision || undefined;
     });
     await bench.ok('delete pod web-1');
-    // Below the partition a pod comes back as it was.
+    // Below the partition a pod is recreated with the old template.
     await become('1.7.9 1.7.9');
     await rolledOut(bench);
     await partition(1);

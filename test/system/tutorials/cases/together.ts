@@ -1,4 +1,4 @@
-/** What the containers of a pod share with one another, and with the machine. */
+/** What the containers of a pod share with each other, and with the host. */
 import { existsSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { LabNetwork } from '../../../../src/cli/lab/network.ts';
@@ -116,7 +116,7 @@ spec:
     const processes = await bench.sh('together', 'ps', 'b');
     shows(processes, / 1 .*pause/);
     shows(processes, / httpd -f/);
-    // A process left behind becomes a child of the first, which takes its end: no zombie stays.
+    // An orphan is reparented to PID 1, which reaps it: no zombie stays.
     await bench.sh('together', '(sleep 0.05 &) ; true', 'b');
     await bench.lab.eventually('no zombie', async () =>
       /\[sleep\]|sleep 0\.05/.test(await bench.sh('together', 'ps', 'b')) ? undefined : true,

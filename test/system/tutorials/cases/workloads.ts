@@ -28,7 +28,7 @@ const replicas: SeedCase = {
       const now = await bench.names(pods);
       return now.length === 3 && !now.includes(first as string) ? true : undefined;
     });
-    // One more with the same label is one too many.
+    // An extra pod with the same label is surplus.
     await bench.ok('run extra --image=nginx:1.7.9 --labels=app=nginx');
     await bench.lab.eventually('three again', async () => ((await bench.names(pods)).length === 3 ? true : undefined));
     await bench.ok('delete rs nginx-set');
@@ -104,7 +104,7 @@ const rolling: SeedCase = {
       'revision 5',
       async () => (await deployment()).metadata.annotations?.[revision] === '5' || undefined,
     );
-    // A change before the last one is done: it does not wait for it.
+    // A change during a rollout does not wait for it to finish.
     await bench.ok('annotate deployment.v1.apps/nginx-deployment --overwrite', [
       'kubernetes.io/change-cause=image updated to 1.9.1',
     ]);

@@ -1,6 +1,6 @@
 import type { YearEvent } from '../event.ts';
 
-/** The time until others have taken over what can run elsewhere. */
+/** The time for other nodes to take over what can run elsewhere. */
 const repairMs = 15_000;
 
 export const deadNode: YearEvent = {

@@ -7,7 +7,7 @@ export const newAddresses: YearEvent = {
   happen: async (owner) => {
     await Promise.all(owner.machines.map((node) => node.stop()));
     const old = owner.machines.map(({ config }) => config.nodeIp);
-    // Within the network of local clusters; the next time they go back.
+    // Stays within the local cluster's subnet; the next occurrence moves them back.
     for (const node of owner.machines) await node.move(node.number + (old.includes('10.77.0.1') ? 100 : 0));
     for (const node of owner.machines) node.options = ['--join', `${owner.another(node).config.nodeIp}:${peerPort}`];
     await Promise.all(owner.machines.map((node) => node.start()));

@@ -2,7 +2,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { YearEvent } from '../event.ts';
 
-/** Parts of the data folder: what the cluster stores there, but no volumes. */
+/** The cluster's state in the data directory, without volumes. */
 const parts = ['raft', 'store', 'identity.json', 'members.json'];
 
 export const oldImage: YearEvent = {

@@ -6,7 +6,7 @@ export const upgrade: YearEvent = {
   happen: async (owner) => {
     const { program, version } = owner.otherVersion();
     for (const node of owner.machines) {
-      // What the package does.
+      // The same steps as a package upgrade.
       await node.stop();
       node.program = program;
       await node.start();

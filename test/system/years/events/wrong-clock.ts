@@ -6,7 +6,7 @@ const wrongMs = 30_000;
 const hourMs = 3_600_000;
 const offsetsHours = [-72_000, -2, 0.025, 3, 9_600];
 
-/** The daemon and its agent get their time by set-clock.ts. */
+/** The daemon and its agent get their time from set-clock.ts. */
 export const wrongClock: YearEvent = {
   name: 'a machine starts with a wrong clock, which is right again only after a while',
   manual: 'nothing to do',

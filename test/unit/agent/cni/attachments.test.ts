@@ -1,4 +1,4 @@
-/** Calls of CNI plugins, against some that insist on the specification and fail in every way. */
+/** CNI plugin calls, against strict fakes that enforce the specification and fail in every way. */
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** What people write: network configurations, and the annotation by which pods choose networks. */
+/** User input: network configurations, and the annotation that selects a pod's networks. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -24,7 +24,7 @@ test('each network gets a device of its own, which the device plugin has given t
       detach: async () => undefined,
     } as never as PodNetwork,
     client,
-    // The pod has no routes to arrange.
+    // The pod has no routes to set up.
     executor: { run: async () => ({ exitCode: 0, stdout: '[]', stderr: '' }) } as never as Executor,
     plugins: strict.plugins,
     networks: new NetworkDir(join(strict.dir, 'net.d')),

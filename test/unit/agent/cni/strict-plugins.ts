@@ -1,7 +1,4 @@
-/**
- * CNI plugins that insist on the specification: they refuse calls that a runtime must not make. They run in this process, and fail as a test
- * wants. For tests only.
- */
+/** In-process fake CNI plugins that reject calls the specification forbids, and fail on demand. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -30,13 +27,13 @@ export class StrictPlugins {
   readonly dir = mkdtempSync(join(tmpdir(), 'kontiki-cni-'));
   /** `COMMAND TYPE INTERFACE` */
   readonly calls: string[] = [];
-  /** The configurations with which they were to connect pods. */
+  /** The configurations received for attaching pods. */
   readonly configs: Config[] = [];
-  /** What plugins have made and not undone. */
+  /** What plugins have created and not yet deleted. */
   readonly made = new Map<string, { runtimeConfig: Json | undefined }>();
-  /** `TYPE COMMAND` → `crash`, `hang`, `wait` (until it is aborted), `babble`, or any other text, which is the plugin's error. */
+  /** `TYPE COMMAND` → `crash`, `hang`, `wait` (until aborted), `babble`, or any other text as the plugin's error. */
   readonly faults = new Map<string, string>();
-  /** What the last GC named as valid. */
+  /** The valid attachments of the last GC. */
   valid: unknown;
   readonly plugins: Plugins;
 

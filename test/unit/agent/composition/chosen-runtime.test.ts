@@ -11,7 +11,7 @@ import { silentLogger as logger } from '../../../../src/lib/logger.ts';
 const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-choice-'));
 test.after(() => rmSync(dataDir, { recursive: true }));
 
-/** Nobody listens there. */
+/** Nothing listens there. */
 const endpoint = `unix://${dataDir}/missing.sock`;
 const choose = (runtimeEndpoint?: string) => {
   const options = { dataDir, nodeName: 'here', insecureRegistries: [], agentSocket: '', runtimeEndpoint };

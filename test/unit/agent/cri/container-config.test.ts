@@ -1,4 +1,4 @@
-/** What a CRI runtime is told of a container. */
+/** The container configuration passed to a CRI runtime. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { containerConfig, type TranslationContext } from '../../../../src/agent/cri/container-config.ts';

@@ -17,7 +17,7 @@ test('a runtime repeats why the agent could not connect a pod; what it is about 
   const client = {
     async call(name: string) {
       if (name !== 'RunPodSandbox') return {};
-      // The runtime asks the agent for the pod's network meanwhile.
+      // Meanwhile the runtime asks the agent for the pod's network.
       sandboxes.notConnected('u', refusal);
       throw new GrpcError('Unknown', 'plugin type="kontiki" failed (add): there is none');
     },

@@ -1,6 +1,6 @@
 /**
- * No device is ever in two containers that run, whatever fails and wherever an agent is killed. Each seed is a machine with two plugins whose
- * devices come and go, and pods that start, restart and end; every wait of the agent is a point where it may be killed.
+ * No device is ever in two running containers, whatever fails and wherever the agent is killed. Each seed is a node with two
+ * plugins whose devices come and go, and pods that start, restart and exit. The agent may be killed at every await.
  */
 import { tmpdir } from 'node:os';
 import { suite } from 'uvu';
@@ -19,11 +19,11 @@ const resources = ['example.com/gpu', 'example.com/tuner'];
 const steps = 250;
 
 class Node {
-  /** What survives an agent: the pods of the API, their records on disk, and what runs. */
+  /** What survives an agent crash: the pods in the API, their records on disk, and the running containers. */
   readonly #pods = new Map<string, Pod>();
   readonly #disk = new Map<string, string>();
   readonly #running = new Map<string, Record<string, string[]>>();
-  /** Init containers that have ended well, and do not run again beside the sidecars after them. */
+  /** Init containers that have succeeded, and do not rerun alongside later sidecars. */
   readonly #done = new Set<string>();
   readonly #healthy = new Map(resources.map((resource) => [resource, new Set(['a', 'b', 'c'])]));
   readonly #random: Random;
@@ -50,10 +50,10 @@ class Node {
     assert.equal(taken, [...new Set(taken)], 'a device is in two containers');
   }
 
-  /** Whoever waits here goes on at some time, unless the agent is killed before. */
+  /** Resumes the caller at some later step, unless the agent is killed first. */
   readonly #turn = (): Promise<void> => new Promise((resolve) => this.#waiting.push(resolve));
 
-  /** The one before, if any, is killed where it stands. */
+  /** Kills the previous agent, if any, wherever it is. */
   #startAgent(): void {
     this.#waiting = [];
     const manager = new DeviceManager({
@@ -113,7 +113,7 @@ class Node {
     void this.#live(pod, undefined);
   }
 
-  /** What a pod's worker does, as far as devices are concerned. */
+  /** The device-related part of a pod worker. */
   async #live(pod: Pod, known: DeviceHolder | undefined): Promise<void> {
     const manager = this.#manager;
     const { uid = '' } = pod.metadata;
@@ -144,7 +144,7 @@ class Node {
       if (this.#running.delete(`${uid} ${name}`)) this.#done.add(`${uid} ${name}`);
     };
     const plain = initContainers.filter((container) => !isSidecar(container));
-    // Those that ran when the agent before was killed.
+    // The containers that were running when the previous agent was killed.
     plain.forEach(end);
     do {
       if (!this.#running.has(`${uid} main`)) {

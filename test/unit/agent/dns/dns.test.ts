@@ -1,4 +1,4 @@
-/** The cluster's DNS: its names, and what it does with those of others. */
+/** Cluster DNS: its own names, and the forwarding of external ones. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server } from 'node:net';
@@ -140,7 +140,7 @@ test('nobody else is asked about addresses of pods and services', () => {
 
 test('while the servers outside are silent, questions fail soon, and those that somebody answers are answered', async () => {
   const clock = new ManualClock();
-  // As a home's router does without the internet.
+  // Like a home router without internet access.
   const router = createSocket('udp4').on('message', (query, { port, address }) => {
     const { id, questions = [] } = decode(query);
     const [{ name = '' } = {}] = questions;
@@ -152,7 +152,7 @@ test('while the servers outside are silent, questions fail soon, and those that 
   const forwarder = new Forwarder({ clock, port: router.address().port, serversFor: async () => ['127.0.0.1'] });
   const parts = { zone: new Zone('cluster.local'), hosts: new Map(), cache: new AnswerCache(clock), random: seededRandom(1) };
   const resolver = new Resolver({ ...parts, forwarder });
-  /** The code and address, and how long it took. */
+  /** Returns the code, the address and the latency. */
   const ask = async (name: string) => {
     const startMs = clock.monotonicMs();
     let answer: Packet | undefined;
@@ -179,7 +179,7 @@ test('while the servers outside are silent, questions fail soon, and those that 
   }
 });
 
-/** A server of others: tells each name one address, long ones many, and counts the questions. */
+/** An upstream server: returns one address per name, many for long names, and counts the queries. */
 async function upstream(): Promise<{ port: number; asked: string[]; close: () => void }> {
   const asked: string[] = [];
   const reply = (query: Buffer, tcp: boolean) => {
@@ -315,7 +315,7 @@ test('a repeated question gets its own id, and the new address as soon as the se
 
 test('an answer that cannot be sent harms nobody else', async () => {
   let asked = 0;
-  // Whatever the socket refuses at once, as it does port 0, which no ordinary client can send from.
+  // Stands for any synchronous send error, such as for port 0, which no ordinary client can send from.
   const answer = async (query: Buffer) => (asked++ === 0 ? (1 as unknown as Buffer) : query);
   const server = new DnsServer({
     address: '127.0.0.1',

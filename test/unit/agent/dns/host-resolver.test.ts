@@ -1,4 +1,4 @@
-/** Whom pods ask for names on machines whose own programs ask a resolver on the loopback. */
+/** The nameservers of pods on hosts that use a loopback resolver. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ const etc = join(dir, 'etc');
 const behind = ['resolved', 'network-manager', 'dnsmasq'].map((name) => join(dir, name));
 const stub = 'nameserver 127.0.0.53\noptions edns0 trust-ad\nsearch lan\n';
 
-/** What a new pod gets as its resolver file. */
+/** A new pod's resolv.conf. */
 async function resolve(spec: Partial<PodSpec> = {}) {
   const pod = { metadata: { name: 'p' }, spec: { containers: [], dnsPolicy: 'Default', ...spec } } as unknown as Pod;
   return resolverOf(pod, await hostResolver(etc, { hostNetwork: spec.hostNetwork, behind }), []);

@@ -1,4 +1,4 @@
-/** What the cluster's DNS answers about services. */
+/** Cluster DNS answers for Services. */
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -45,7 +45,7 @@ const resolver = new Resolver({
   hosts: new Map([['printer.example', ['10.0.0.9']]]),
   searches: () => ['home.example'],
   cache: new AnswerCache(systemClock),
-  // Whatever is asked outside fails here.
+  // Any forwarded query fails.
   forwarder: undefined as never,
   random: seededRandom(1),
 });

@@ -1,4 +1,4 @@
-/** Which pod has to go, when, and what is said of it: tables over the pure parts, and the loop with played measurements. */
+/** Which pod is evicted, when, and with which message: table tests of the pure parts, and the loop on fake measurements. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { evaluatePressure, isRelieved, noPressure, type PressureState } from '../../../../src/agent/eviction/decide.ts';
@@ -31,7 +31,7 @@ const settings = (...thresholds: Threshold[]): EvictionSettings => ({
   pollIntervalMs: 10_000,
 });
 
-/** What is due and which conditions hold at each time. */
+/** The eviction that is due, and the conditions, at each step. */
 function play(of: EvictionSettings, ...steps: [atSeconds: number, seen: Observations][]): string[] {
   let state: PressureState = noPressure;
   return steps.map(([at, seen]) => {
@@ -221,7 +221,7 @@ test('new pods are refused while the machine runs short: of memory the careless,
   assert.is(take(critical, 'DiskPressure', 'PIDPressure'), undefined);
 });
 
-/** The loop on a clock that stands still, with pods that end when told. */
+/** The loop on a manual clock, with pods that exit on demand. */
 function node(of: EvictionSettings, pods: EvictablePod[], reclaimDisk?: () => Promise<void>) {
   const clock = new ManualClock();
   const events: string[] = [];

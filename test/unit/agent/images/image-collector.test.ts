@@ -1,4 +1,4 @@
-/** When images that nobody needs are removed, and what is said of it. */
+/** When unused images are garbage-collected, and what is reported. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AgentError } from '../../../../src/agent/errors.ts';
@@ -12,7 +12,7 @@ const minuteMs = 60_000;
 const never = new AbortController().signal;
 const policy: GarbagePolicy = { highPercent: 85, lowPercent: 80, minimumAgeMs: 2 * minuteMs, maximumAgeMs: 0 };
 
-/** Images on a disk of 100,000 bytes, some of which are others'. An image in `guarded` refuses to go when it comes to it. */
+/** Images on a disk of 100,000 bytes, part of which holds other data. An image in `guarded` refuses removal. */
 function node(change: Partial<GarbagePolicy> = {}) {
   const clock = new ManualClock();
   const state = {

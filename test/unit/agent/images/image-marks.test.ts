@@ -1,4 +1,4 @@
-/** Who may use an image that is on the machine already. */
+/** Who may use an image that is already on the node. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

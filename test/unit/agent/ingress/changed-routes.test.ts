@@ -1,4 +1,4 @@
-/** What haproxy is told when routes change, with and without a reload. */
+/** The commands sent to haproxy when routes change, with and without a reload. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { changesBetween, interimState } from '../../../../src/agent/ingress/haproxy-changes.ts';
@@ -36,7 +36,7 @@ test('new backends are served by spare ones until haproxy reloads', () => {
     'add map /f/prefix.map 80|bb.test/ spare_1',
     'add map /f/prefix.map 443|bb.test/ spare_1',
   ]);
-  // It keeps its spare one when another comes, whatever their order.
+  // The backend keeps its spare when another is added, whatever their order.
   const second = interimState(first, state(ingress('aaa'), ingress('a'), ingress('bb')), lent);
   assert.equal(
     commands(first, second, none, settings)?.map((text) => text.split(' ').slice(0, 3).join(' ')),

@@ -1,4 +1,4 @@
-/** What haproxy is told when pods come and go. */
+/** The commands sent to haproxy when pods come and go. */
 
 import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
@@ -38,7 +38,7 @@ test('a backend that keeps clients by a cookie gets pods of both families withou
   );
 });
 
-/** Takes the place of haproxy: a process that does nothing, and a socket that says yes and keeps the commands. */
+/** A fake haproxy: an idle process, and a socket that accepts and records commands. */
 async function standIn(dir: string) {
   const commands: string[] = [];
   const child = spawn('sleep', ['60'], { stdio: 'ignore' });
@@ -122,7 +122,7 @@ test('a new agent serves nothing before it knows the Gateways, whose clients wou
   await client.create(gatewayClasses, view([]).classes[0]!);
   await client.create(gateways, gateway('gw', [{ port: 8_080 }]));
   await client.create(httpRoutes, route('shop', 'gw', [to('shop')], { hostnames: ['shop.test'] }));
-  // Their kinds are read after each other, so the last of them comes long after the Ingresses.
+  // The Gateway kinds are listed sequentially, so the last arrives long after the Ingresses.
   client.intercept = ({ resource }) => (/gateway|route/.test(resource) ? settle() : undefined);
   const services = new Informer({ ...common, client, resource: r.services });
   const slices = new Informer({ ...common, client, resource: r.endpointSlices });
@@ -153,7 +153,7 @@ test('a new agent serves nothing before it knows the Gateways, whose clients wou
   }
 });
 
-/** A machine that serves an Ingress of the service `web` while it has the label `edge`. */
+/** A node that serves an Ingress for the Service `web` while it has the label `edge`. */
 async function withEdge(use: (node: Awaited<ReturnType<typeof edgeIn>>) => Promise<void>) {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
   const node = await edgeIn(dir);
@@ -181,7 +181,7 @@ async function edgeIn(dir: string) {
   slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
   const labels: Record<string, string> = {};
   const looks = new EventEmitter();
-  /** What it has looked at, in order. */
+  /** What it has synced, in order. */
   const looked: string[] = [];
   const server = new IngressServer({
     ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }), executor },

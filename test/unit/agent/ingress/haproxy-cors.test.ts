@@ -1,4 +1,4 @@
-/** Which origins may read answers, as haproxy is told. */
+/** The allowed CORS origins in haproxy's configuration. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { corsLines } from '../../../../src/agent/ingress/haproxy-cors.ts';

@@ -1,4 +1,4 @@
-/** The kubelet port: who may see what there, and what happens when another program has it. */
+/** The kubelet port: authorization, and conflicts with another process. */
 import { once } from 'node:events';
 import https from 'node:https';
 import { createServer } from 'node:net';

@@ -1,4 +1,4 @@
-/** Which machine announces which names, and what happens to one that somebody else has. */
+/** Which node announces which names, and how name conflicts are handled. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Executor } from '../../../../src/agent/host/types.ts';
@@ -35,7 +35,6 @@ const service = (name: string, ...ips: string[]): Service => ({
 });
 const all = ['192.0.2.1', '192.0.2.2', '192.0.2.3', 'fd00::1'];
 
-/** Who announces what. */
 const shares = (names: ReturnType<typeof routedNames>, hosts = nodes) =>
   hosts.flatMap(({ metadata }) =>
     namesOf(metadata.name, names, hosts).map(({ name, addresses }) => [metadata.name, name, ...addresses]),

@@ -1,4 +1,4 @@
-/** Names by multicast DNS in a simulated network: who has a name, and what askers hear. */
+/** Multicast DNS on a simulated network: who owns a name, and what queriers receive. */
 import { type Answer, decode, encode, type Packet } from 'dns-packet';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -9,12 +9,12 @@ import { ManualClock } from '../../../support/manual-clock.ts';
 
 const name = 'photos.local';
 
-/** All hear what one says to all, themselves included, as on a real wire. */
+/** Multicast reaches every node, including the sender, as on a real network. */
 class Network {
   readonly clock = new ManualClock();
   readonly said: { packet: Packet; to: Endpoint | undefined }[] = [];
   readonly #responders: Responder[] = [];
-  /** Each hears only itself. */
+  /** Each node receives only its own packets. */
   isCut = false;
 
   join(seed: number): Responder {
@@ -36,7 +36,7 @@ class Network {
     return responder;
   }
 
-  /** What is said in answer to a question from that port. */
+  /** The replies to a query from that port. */
   async ask(type: 'A' | 'AAAA', port = mdnsPort, answers: Answer[] = []): Promise<typeof this.said> {
     const before = this.said.length;
     const packet = decode(encode({ type: 'query', id: 7, questions: [{ name: 'Photos.local', type }], answers }));

@@ -1,4 +1,4 @@
-/** Time that goes from one event to the next. */
+/** A discrete-event clock. */
 import type { Clock } from '../../../../src/lib/clock.ts';
 
 interface Event {
@@ -10,7 +10,7 @@ interface Event {
 export class EventClock implements Clock {
   #nowMs = 0;
   #order = 0;
-  /** A heap: the next event is first. */
+  /** A min-heap by time. */
   readonly #events: Event[] = [];
 
   wallMs(): number {
@@ -37,7 +37,7 @@ export class EventClock implements Clock {
     };
   }
 
-  /** The next event, and everything that follows from it at once. */
+  /** Runs the next event, and everything it triggers immediately. */
   async next(): Promise<void> {
     const event = this.#take();
     if (!event) throw new Error('nothing will ever happen');

@@ -1,4 +1,4 @@
-/** Copies that other machines write to leave the disk its room, and files give room back. */
+/** Follower replicas respect the disk's reserve, and files release their space. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** What the agent does about a writer, given the record in the cluster. The replica process only remembers. */
+/** How the agent handles a writer, given the record in the cluster. The replica process is a recording fake. */
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

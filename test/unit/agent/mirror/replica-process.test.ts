@@ -1,4 +1,4 @@
-/** The real process with a node's replicas, without serving a volume. */
+/** The real replica process, without serving a volume. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -43,7 +43,7 @@ test.after(async () => {
 test('a replica is opened once, although it is made while somebody asks for it', async () => {
   const file = 'raced.ext4';
   writeFileSync(join(copies, file), 'data');
-  // Like `look`, a scrub opens a replica without making one. It then fails, since the volume is not served.
+  // Like `look`, a scrub opens a replica without creating one. It then fails, since the volume is not served.
   await Promise.all([rpc.call('scrub', { file }).catch(() => undefined), rpc.call('adopt', { file, line: 1 })]);
   assert.equal(await rpc.call('look', file), { term: 0, line: 1, common: 1 });
   const opened = readdirSync(`/proc/${child.pid}/fd`).map((fd) => readlinkSync(`/proc/${child.pid}/fd/${fd}`));

@@ -1,4 +1,4 @@
-/** Connections of the simulation: messages arrive in order. While the way is cut they wait, as those of TCP do. */
+/** Simulated connections: messages arrive in order, and wait during a partition, as with TCP. */
 import type { Channel } from '../../../../src/agent/mirror/messages.ts';
 import { type Clock, delay } from '../../../../src/lib/clock.ts';
 import type { Random } from '../../../../src/lib/random.ts';
@@ -33,13 +33,13 @@ class Way<T> {
   }
 }
 
-/** One of the two machines: when it stops, it takes its end of the connection with it, and the other one hears that later. */
+/** One of the two nodes. When it stops, its end of the connection closes, and the other node notices later. */
 interface End {
   signal: AbortSignal;
   clock: Clock;
 }
 
-/** `clock`: that of the network. */
+/** `clock`: the network's clock. */
 export function channelPair<Sent, Received>(
   clock: Clock,
   random: Random,
@@ -66,7 +66,7 @@ export function channelPair<Sent, Received>(
   return [end(there, back, ends[0]), end(back, there, ends[1])];
 }
 
-/** A machine that has crashed does nothing more. */
+/** A crashed node does nothing more. */
 async function* until<T>(signal: AbortSignal, messages: AsyncGenerator<T>): AsyncGenerator<T> {
   for await (const message of messages) {
     if (signal.aborted) return;

@@ -1,4 +1,4 @@
-/** A copy on a disk that forgets, in a crash, any part of what was not synced. */
+/** A replica on a disk that loses any part of its unsynced writes in a crash. */
 import type { ReplicaState } from '../../../../src/agent/mirror/history.ts';
 import { Regions } from '../../../../src/agent/mirror/regions.ts';
 import type { VolumeReplica } from '../../../../src/agent/mirror/volume-replica.ts';
@@ -25,21 +25,21 @@ export class SimulatedDisk implements VolumeReplica {
   regions!: Regions;
   readonly #random: Random;
   readonly #clock: Clock;
-  /** What is read, and what survives a crash. */
+  /** What reads return, and what survives a crash. */
   #content = Buffer.alloc(this.size);
   readonly #stored = Buffer.alloc(this.size);
   #unsynced: { at: number; data: Uint8Array; write: number }[] = [];
   #writes = 0;
   #state: ReplicaState;
   readonly #marks = new Uint32Array(blocks / regionBlocks);
-  /** Then some writes fail. */
+  /** While set, some writes fail. */
   isFull = false;
-  /** The next sync loses a part of what it should store, and says so. */
+  /** The next sync loses part of its data, and reports an error. */
   isFailing = false;
-  /** Nothing is answered before this time. */
+  /** No request completes before this time. */
   hangsUntilMs = 0;
   #failures = 0;
-  /** Counts the crashes: what was asked for before one is never answered. */
+  /** Counts crashes: a request made before a crash never completes. */
   #life = 0;
 
   constructor(random: Random, clock: Clock, isFirst: boolean) {
@@ -72,12 +72,12 @@ export class SimulatedDisk implements VolumeReplica {
     this.#content = Buffer.from(this.#stored);
   }
 
-  /** The writes that its blocks hold. */
+  /** The write numbers in its blocks. */
   get numbers(): Uint32Array {
     return numbersIn(this.#content);
   }
 
-  /** The same after a power failure. */
+  /** The write numbers that survive a power failure. */
   get storedNumbers(): Uint32Array {
     return numbersIn(this.#stored);
   }
@@ -99,7 +99,7 @@ export class SimulatedDisk implements VolumeReplica {
     return this.#content.equals(other.#content);
   }
 
-  /** Damages a block without a trace, and leaves its number readable. */
+  /** Silently corrupts a block, and leaves its number readable. */
   flip(block: number): void {
     for (const bytes of [this.#content, this.#stored]) bytes[(block + 1) * blockBytes - 1]! ^= 1;
   }
@@ -108,7 +108,7 @@ export class SimulatedDisk implements VolumeReplica {
     return { stored: Buffer.from(this.#stored), state: this.#state, marks: this.#marks.slice() };
   }
 
-  /** This and the next two happen while the node is down. */
+  /** This and the next two methods apply while the node is down. */
   putBack({ stored, state, marks }: DiskImage): void {
     this.#stored.set(stored);
     this.#content = Buffer.from(stored);
@@ -116,7 +116,7 @@ export class SimulatedDisk implements VolumeReplica {
     this.#marks.set(marks);
   }
 
-  /** What FileReplica makes of a replica whose data file is gone. */
+  /** Mimics FileReplica when the data file is missing. */
   loseFile(): void {
     const { term, line } = this.#state;
     this.putBack({ stored: Buffer.alloc(this.size), state: { term, line, common: 0 }, marks: this.#marks });

@@ -7,7 +7,7 @@ const test = suite('mirrored volumes in a simulation');
 test('no acknowledged write is lost silently, whatever fails or is put back', async () => {
   const sum: Record<string, number> = {};
   const untried = () => Object.keys(sum).filter((what) => sum[what] === 0 && what !== 'unrecoverable');
-  // Any change of the protocol changes what each seed does, so it goes on until each fault and each reaction was seen.
+  // A protocol change alters what each seed does, so seeds run until every fault and reaction has occurred.
   for (let seed = 1; seed <= 60 || (untried().length > 0 && seed <= 1_500); seed++) {
     for (const [what, count] of Object.entries(await simulate(seed))) sum[what] = (sum[what] ?? 0) + count;
   }

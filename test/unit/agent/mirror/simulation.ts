@@ -1,7 +1,7 @@
 /**
- * Nodes with replicas of one volume under simulated time, while programs write. They crash, freeze, lose contact with each other and with the
- * record, and have slow, full and failing disks. Each run also draws some of the `disasters`. Nobody is stopped when another node takes over, so
- * the protocol alone keeps the data. A run is repeated by its seed.
+ * Simulates nodes with replicas of one volume while clients write. Nodes crash, freeze, are partitioned from each other and from
+ * the record, and have slow, full and failing disks. Each run also draws some `disasters`. No node is fenced on failover, so the
+ * protocol alone protects the data. A seed reproduces its run.
  *
  * Until a disk or the record is put back, whoever begins to write must find each acknowledged write, and nothing that the writer before did not
  * see. After an accepted loss it must find what a disk may hold after a power failure. Replicas that are called equal must be, and none may be
@@ -41,7 +41,7 @@ type Disaster = (typeof disasters)[number];
 const reactions = ['corrections', 'conflicts', 'orphans', 'hangFailovers', 'differencesFound', 'unrecoverable'] as const;
 const counted = ['writes', 'flushes', 'terms', 'joins', 'losses', ...disasters, ...reactions] as const;
 
-/** How often each thing has happened, so that a run that tries nothing shows. */
+/** Event counts, to detect a run that exercises nothing. */
 export type Outcome = Record<(typeof counted)[number], number>;
 
 /** The time for the volume to recover after the last fault has ended. */
@@ -72,21 +72,21 @@ class Simulation {
   readonly #clocks = new Map<string, NodeClock>();
   readonly #disks = new Map<string, SimulatedDisk>();
   readonly #lives = new Map<string, Life>();
-  /** Pairs without a connection; `cluster` is where the record is. */
+  /** Partitioned pairs; `cluster` is where the record is. */
   readonly #cuts = new Set<string>();
-  /** The last write of each block that was acknowledged. */
+  /** The last acknowledged write of each block. */
   #promised = new Uint32Array(blocks);
-  /** What its writer had promised when each write was begun. */
+  /** What the writer had acknowledged when each write began. */
   readonly #promisedAt: Uint32Array[] = [new Uint32Array(blocks)];
   /** What the last writer found. */
   #found = { term: 0, line: 1, numbers: new Uint32Array(blocks) as Uint32Array, upTo: 0 };
   readonly #ledger = new Ledger(blocks);
   readonly #orphans: Uint32Array[] = [];
-  /** Earlier states to put back. */
+  /** Earlier states to roll back to. */
   readonly #pasts: { record: ReplicaRecord; disks: Map<string, DiskImage> }[] = [];
-  /** `restored`: the record was put back. `blind`: something was put back that only a replica which is down may reveal. */
+  /** `restored`: the record was rolled back. `blind`: a rollback that only a replica which is down may reveal. */
   #putBack: 'nothing' | 'restored' | 'blind' = 'nothing';
-  /** Counts what people have decided about the replicas. */
+  /** Counts operator decisions about the replicas. */
   #decisions = 0;
   #isHealing = false;
   #isDone = false;
@@ -117,11 +117,11 @@ class Simulation {
       await this.#clock.next();
     }
     if (this.#failure) throw this.#failure;
-    // Node.js keeps a combined signal that has listeners until it is aborted, and the whole run with it.
+    // Node.js retains a combined signal with listeners, and so the whole run, until it is aborted.
     for (const name of names) this.#crash(name);
   }
 
-  /** Ends the run when all replicas are in sync and a scrub finds them the same, or when no usable one is left. */
+  /** Ends the run when all replicas are in sync and a scrub finds them equal, or when no usable one is left. */
   async #recover(): Promise<void> {
     for (;;) {
       await delay(this.#clock, 500);
@@ -131,7 +131,7 @@ class Simulation {
       if (this.#lives.size < names.length || usable.some((name) => !replicaNodesOf(record).includes(name))) continue;
       if (!isOnHold(record) && !usable.some((name) => current.includes(name) || !behind[name]!.mixed)) {
         this.outcome.unrecoverable++;
-        // The volume is reported as lost. What an incomplete replica has of it must still be there.
+        // The volume is reported as lost. An incomplete replica's data must still be there.
         return this.#finish(names);
       }
       const running = this.#lives.get(writer)?.writer;
@@ -145,7 +145,7 @@ class Simulation {
         continue;
       }
       const [first, ...others] = current.map((name) => this.#disks.get(name)!);
-      // Writes may be on their way.
+      // Writes may be in flight.
       if (others.every((other) => other.hasSameBytes(first!))) return this.#finish([writer]);
     }
   }
@@ -166,7 +166,6 @@ class Simulation {
     return [...disks.map(([, disk]) => disk.storedNumbers), ...this.#orphans];
   }
 
-  /** The node is down for up to `ms`. */
   #takeDown(name: string, ms: number): void {
     if (!this.#lives.has(name)) return;
     this.#crash(name);
@@ -181,7 +180,7 @@ class Simulation {
       if (this.#chance(0.5)) continue;
       const [kind, name] = [this.#pick(kinds), this.#pick(replicaNodesOf(this.#record))];
       const isAlone = !this.#record.current.some((other) => other !== name && isUsable(this.#disks.get(other)!.state));
-      // The loss of the only replica mostly ends what a run can show.
+      // Losing the only replica usually leaves nothing to test.
       if (isAlone && (kind === 'lostFile' || kind === 'restoredDisk') && this.#chance(0.9)) continue;
       this.outcome[kind]++;
       this.#suffer(kind, name);
@@ -194,7 +193,7 @@ class Simulation {
       case 'restoredRecord': {
         for (const each of names) this.#takeDown(each, 8_000);
         const { record } = this.#pick(this.#pasts);
-        // `snapshot restore` marks the record. Nothing does when the control plane's disks are put back from images.
+        // `snapshot restore` marks the record. Restoring the control plane's disks from images does not.
         const isMarked = this.#chance(0.7);
         const isNamed = names.every((each) => !isUsable(this.#disks.get(each)!.state) || replicaNodesOf(record).includes(each));
         this.#putBack = isMarked && isNamed && this.#orphans.length === 0 && this.#putBack !== 'blind' ? 'restored' : 'blind';
@@ -203,7 +202,7 @@ class Simulation {
       }
       case 'restoredDisk':
         this.#takeDown(name, 3_000);
-        // After a power failure of all nodes, the outdated one may be the first to start.
+        // After a power failure of all nodes, the stale one may start first.
         if (this.#chance(0.5)) for (const each of names) this.#takeDown(each, 15_000);
         disk.putBack(this.#pick(this.#pasts).disks.get(name)!);
         this.#ledger.putBack(isUsable(disk.state) ? disk.numbers : new Uint32Array(blocks), this.#copiesBeside(name));
@@ -235,13 +234,13 @@ class Simulation {
     return state.line === 0 ? undefined : state;
   }
 
-  /** What the nodes that `asker` reaches have on their disks. */
+  /** The replica states of the nodes that `asker` reaches. */
   #survey(asker: string, asked: readonly string[]): Map<string, ReplicaState | undefined> {
     const reached = asked.filter((name) => name === asker || (this.#isHeard(asker) && this.#isHeard(name)));
     return new Map(reached.map((name) => [name, this.#stateOf(name)]));
   }
 
-  /** Moves a replica away, or deletes it. Nothing of its process goes on. */
+  /** Sets a replica aside, or deletes it. Its process stops entirely. */
   #remove(name: string, { isKept }: { isKept: boolean }): void {
     const disk = this.#disks.get(name)!;
     this.#crash(name);
@@ -250,7 +249,7 @@ class Simulation {
     this.#start(name);
   }
 
-  /** What a node's agent does beside beginning terms. */
+  /** What a node's agent does besides starting terms. */
   async #tend(name: string): Promise<void> {
     for (;;) {
       await this.#pause(3_000, undefined, name);
@@ -295,7 +294,7 @@ class Simulation {
     return this.#cuts.size > 0 && this.#cuts.has([one, other].sort().join());
   }
 
-  /** Whether it is heard by the cluster. */
+  /** Whether the cluster can reach the node. */
   #isHeard(name: string): boolean {
     return this.#lives.has(name) && !this.#clocks.get(name)!.isFrozen && !this.#isCut(name, 'cluster');
   }
@@ -304,13 +303,13 @@ class Simulation {
     return this.#random.float() < part;
   }
 
-  /** `name`: on this machine, if it is not frozen. */
+  /** With `name`, sleeps on that node's clock, which may be frozen. */
   #pause(ms: number, signal?: AbortSignal, name?: string): Promise<void> {
     const clock = name === undefined ? this.#clock : this.#clocks.get(name)!;
     return delay(clock, this.#random.float() * ms, signal);
   }
 
-  /** Faults come and go. */
+  /** Injects and clears faults. */
   async #disturb(): Promise<void> {
     for (;;) {
       await this.#pause(5_000);
@@ -336,20 +335,20 @@ class Simulation {
     }
   }
 
-  /** What the leader does: ends the terms of machines that it takes for dead, and gives the volume other machines. */
+  /** The leader's job: ends the terms of nodes that it considers dead, and assigns other nodes to the volume. */
   async #lead(): Promise<void> {
     let lostMs = 0;
     for (;;) {
       await delay(this.#clock, 200);
       const { writer, current, behind, term } = this.#record;
-      // What agents do when the writer could not tell it.
+      // What agents do when the writer could not report its failure.
       if (writer && this.#isHeard(writer) && this.#lives.get(writer)?.writer?.hasFailed) this.#apply({ type: 'fail', term });
       if (writer && !this.#isHeard(writer)) lostMs += 200;
       else lostMs = 0;
       if (lostMs > 3_000) this.#apply({ type: 'end', term, equal: false });
       const { conflict, unverified } = this.#record;
       const isThere = (name: string) => this.#lives.has(name) && isUsable(this.#disks.get(name)!.state);
-      // A person who does not want to wait.
+      // An operator who does not want to wait.
       if (conflict) {
         if (this.#chance(0.2)) this.#decideAsPerson('choose', this.#pick(Object.keys(conflict)));
       } else if (!current.some(isThere)) {
@@ -372,7 +371,7 @@ class Simulation {
     if (next.step !== this.#record.step + 1) throw new Error('a step was left out');
     if (next.current.length > this.#record.current.length) this.outcome.joins++;
     this.#record = next;
-    // Others hear of it later, if at all.
+    // Other nodes notice later, if at all.
     for (const name of names) {
       void this.#pause(300, undefined, name).then(() => {
         if (!this.#isCut(name, 'cluster')) this.#lives.get(name)?.writer?.follow(next);
@@ -380,7 +379,7 @@ class Simulation {
     }
   }
 
-  /** A machine's way to the record: each message may be late or lost. */
+  /** A node's path to the record: each message may be delayed or lost. */
   async #change(name: string, change: ReplicaRecordChange, signal: AbortSignal): Promise<ReplicaRecord> {
     const arrives = async () => {
       await this.#pause(this.#chance(0.1) ? 3_000 : 20, signal, name);
@@ -413,7 +412,7 @@ class Simulation {
     );
   }
 
-  /** The agent may end before it answers, while its last request is on its way. */
+  /** The agent may exit before it replies, while its last request is in flight. */
   async #ask(name: string, change: ReplicaRecordChange, signal: AbortSignal): Promise<ReplicaRecord> {
     const agent = new AbortController();
     const answer = this.#change(name, change, AbortSignal.any([signal, agent.signal]));
@@ -424,7 +423,7 @@ class Simulation {
     throw agent.signal.reason;
   }
 
-  /** Has programs run where a machine may write, as long as nobody else does. */
+  /** Runs clients on a node that may write, as long as no other node does. */
   async #schedule(): Promise<void> {
     for (;;) {
       await this.#pause(200);
@@ -433,7 +432,7 @@ class Simulation {
       const life = this.#lives.get(name);
       if (!life || life.writer || this.#clocks.get(name)!.isFrozen) continue;
       life.isStarting = true;
-      // What a node has asked of its disk is never answered after a crash.
+      // A node's pending disk requests never complete after a crash.
       await abortable(this.#use(name, life), life.ended.signal).catch((error) => {
         if (!life.ended.signal.aborted && errorCode(error) !== 'ENOSPC') this.#failure ??= error;
       });
@@ -456,7 +455,7 @@ class Simulation {
     }
     if (!isUsable(disk.state)) throw new Error(`${name} may write, and its replica is not complete`);
     this.outcome.terms++;
-    // The term may be over by now, and whatever it writes is never acknowledged.
+    // The term may be over by now; its writes are then never acknowledged.
     if (this.#record.term === copies.term && decisions === this.#decisions) this.#check(name, copies);
     const writer = new Writer({
       ...{
@@ -477,7 +476,7 @@ class Simulation {
       .catch(() => {
         if (writer.hasFailed && disk.hangsUntilMs > this.#clock.monotonicMs()) this.outcome.hangFailovers++;
       })
-      // Others may change the copy only then.
+      // Others may change the replica only after that.
       .then(() => writer.settled())
       .finally(() => {
         writer.stop();
@@ -523,7 +522,7 @@ class Simulation {
     for (const other of others) if (!this.#disks.get(other)!.equals(disk)) throw new Error(`${other} differs from ${name}`);
   }
 
-  /** Several programs, each with blocks of its own. */
+  /** Several clients, each with its own blocks. */
   async #write(name: string, writer: Writer, { signal, decisions }: { signal: AbortSignal; decisions: number }): Promise<void> {
     const paceMs = this.#pick([100, 500, 1_000, 3_000]);
     let isEnding = false;
@@ -534,7 +533,7 @@ class Simulation {
       while (!isEnding) {
         signal.throwIfAborted();
         await this.#pause(paceMs, signal, name);
-        // Most regions rest for a while.
+        // Most regions stay idle for a while.
         if (this.#chance(0.02)) region = from + regionBlocks * this.#random.int((to - from) / regionBlocks);
         const block = region + this.#random.int(regionBlocks);
         const number = this.#ledger.write(block, this.#disks.get(name)!.numberIn(block));
@@ -551,12 +550,12 @@ class Simulation {
         signal.throwIfAborted();
         this.outcome.flushes++;
         promised = promised.slice();
-        // A person may have given this machine up.
+        // An operator may have abandoned this node.
         const isGivenUp = this.#decisions !== decisions;
         for (const [each, last] of written) {
           promised[each] = last;
           this.#ledger.acknowledge(last, { isGivenUp, nowMs: this.#clock.monotonicMs() });
-          // Another writer may have gone on from it before this machine has heard the answer.
+          // Another writer may have built on the write before this node received the reply.
           if (!isGivenUp) this.#promised[each] = Math.max(last, this.#promised[each]!);
         }
         written.clear();
@@ -583,7 +582,7 @@ class Simulation {
     const isIdle = this.#isHeard(to) && !this.#lives.get(to)!.writer && !this.#lives.get(to)!.isStarting;
     if (isIdle && own && isAbandoned(to, own, this.#record)) this.#remove(to, { isKept: true });
     const life = this.#lives.get(to);
-    // One that still writes itself has not heard that its term is over.
+    // A node that is still writing has not learned that its term is over.
     if (!life || life.writer || this.#isCut(from, to)) throw new Error(`${to} cannot be reached`);
     const isUp = () => !this.#isCut(from, to);
     const [ours, theirs] = channelPair<ToReplica, FromReplica>(this.#clock, this.#random, isUp, [

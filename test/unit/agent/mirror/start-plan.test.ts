@@ -7,7 +7,7 @@ import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machin
 const test = suite('reconciling the record with the disks');
 const at = '2026-12-27T00:00:00.000Z';
 
-/** The replica after a term with so many checkpoints. */
+/** The replica after a term with that many checkpoints. */
 function used(before: ReplicaState, id: string, checkpoints: number): ReplicaState {
   const term = before.term + 1;
   let history = branch({ ...before, term }, id, 0);

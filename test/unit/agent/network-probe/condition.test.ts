@@ -1,4 +1,4 @@
-/** The condition NetworkUnavailable from agent to taint and alert, also across a rollback. */
+/** The NetworkUnavailable condition from agent to taint and alert, also across a rollback. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import {

@@ -1,4 +1,4 @@
-/** The cause that is named for a kernel state. test/system/network-probe tests the same with a real kernel. */
+/** The diagnosis for each kernel state. test/system/network-probe tests it with a real kernel. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Link } from '../../../../src/agent/network/ip-tool.ts';

@@ -19,7 +19,7 @@ const ipOf = (index: number) => `10.42.${index}.3`;
 class Cluster {
   readonly clock = new ManualClock();
   readonly monitors: PathMonitor[];
-  /** What a probe from one node to another meets. */
+  /** The outcome of a probe from one node to another. */
   outcome: (from: number, to: number) => Outcome = () => 'ok';
   readonly diagnoses = new Map<number, Diagnosis>();
   readonly notReady = new Set<number>();

@@ -5,7 +5,7 @@ import { delay } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-/** An executor that reports `outputs` in turn, and then no change until each wait is over. */
+/** An executor that returns `outputs` in order, and then no change until each wait times out. */
 function watchOf(outputs: (string | Error)[]) {
   const clock = new ManualClock();
   const stopping = new AbortController();

@@ -1,4 +1,4 @@
-/** The kernel's rules for services: their maps and sets, as nftables takes them. */
+/** The nftables maps and sets for Services. */
 
 import fc from 'fast-check';
 import { test } from 'uvu';
@@ -63,7 +63,7 @@ test('clients are remembered by numbers that all pods of a large cluster have, w
 
 const contentOf = ({ sets, maps }: Part) => new Map([...(sets ?? []), ...(maps ?? [])]);
 
-/** Does to `kernel` what the lines say, and refuses what nftables refuses. */
+/** Applies the lines to `kernel`, and rejects what nftables rejects. */
 function apply(kernel: Map<string, string>, lines: readonly string[]): void {
   for (const line of lines) {
     const [, verb, listed = ''] = /^(\w+) [^{]*(?:\{ (.*) \})?$/.exec(line) ?? [];
@@ -78,7 +78,7 @@ function apply(kernel: Map<string, string>, lines: readonly string[]): void {
 
 test('after any changes the kernel has what a new agent would write, also when some were not written', () => {
   const maybe = <T>(values: fc.Arbitrary<T>) => fc.option(values, { nil: undefined, freq: 2 });
-  // The last two have the same number among those that clients are remembered by.
+  // The last two have the same session affinity number.
   const pods = fc.subarray(['10.42.0.5', '10.42.1.6', '10.9.1.6']).map((ips) => ips.map((ip) => ({ ip, port: 80 })));
   const frontend = fc.record({
     ip: maybe(fc.constantFrom('10.43.0.1', '10.43.0.2')),

@@ -1,4 +1,4 @@
-/** The Node's amounts: of the machine, of its huge pages, and of what an administrator says that it has. */
+/** The Node's capacity: the host's resources, huge pages, and those that an administrator declares. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pageSizeName } from '../../../../src/agent/host/huge-pages.ts';

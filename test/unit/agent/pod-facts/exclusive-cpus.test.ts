@@ -1,4 +1,4 @@
-/** Processors that belong to single containers: which ones, and that none belongs to two. */
+/** Exclusive CPUs: which ones a container gets, and that none is assigned twice. */
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -8,7 +8,7 @@ import { podRequests } from '../../../../src/agent/pod-facts/needs.ts';
 import type { ExclusiveCpus } from '../../../../src/agent/pod-facts/record.ts';
 import type { Container, PodSpec } from '../../../../src/machinery/types.ts';
 
-/** Threads of a core are numbered as on most machines: 0 and 4 share one of four. */
+/** Threads are numbered as on most hosts: with four cores, 0 and 4 are siblings. */
 function node(nodes: number, coresPerNode: number, threads: number): Cpu[] {
   const cores = nodes * coresPerNode;
   return Array.from({ length: cores * threads }, (_, id) => {

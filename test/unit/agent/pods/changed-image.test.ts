@@ -1,4 +1,4 @@
-/** Whoever corrects the image of a pod does not wait for the back-off of the wrong one. */
+/** Correcting a pod's image skips the back-off of the wrong one. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planPod } from '../../../../src/agent/pod-facts/plan.ts';

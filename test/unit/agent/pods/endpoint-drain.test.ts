@@ -1,4 +1,4 @@
-/** How long a pod that is deleted goes on for the clients of its services. */
+/** How long a deleted pod keeps running for the clients of its Services. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { drainEndpoints, timeoutMs } from '../../../../src/agent/pods/endpoint-drain.ts';
@@ -14,8 +14,8 @@ const slice = (conditions: object, uid = 'u1', resourceVersion = '7') =>
   }) as never;
 
 /**
- * The simulated milliseconds until the pod may be told to end, when its slices change after `changeMs`, and all machines have followed
- * after `othersMs`.
+ * Simulated milliseconds until the pod may be stopped, if its slices change after `changeMs` and all nodes have synced after
+ * `othersMs`.
  */
 async function waited(
   before: EndpointSlice[],

@@ -1,4 +1,4 @@
-/** How a pod ended reaches the API whatever happens to the agent or to its commands then. */
+/** A pod's final status reaches the API whatever happens to the agent or its commands. */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,6 @@ import { FakeApi } from '../../../support/fake-api.ts';
 const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-last-status-'));
 test.after(() => rmSync(dataDir, { recursive: true }));
 
-/** A machine on which nothing runs. */
 function node() {
   const api = new FakeApi();
   const nothing = async () => undefined;

@@ -1,4 +1,4 @@
-/** Which pods need the lease of the machine, and when they must not run. */
+/** Which pods need the node's lease, and when they must not run. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type PodPlan, withoutStarts } from '../../../../src/agent/pod-facts/plan.ts';
@@ -27,7 +27,7 @@ function gate(stopAfterMs: number, watched = true) {
   const seen: string[] = [];
   const caughtUp: (() => void)[] = [];
   const catchUp = () => new Promise<void>((resolve) => void caughtUp.push(resolve));
-  /** The machine has a lease and knows of its pods. */
+  /** The node has a lease and has synced its pods. */
   const regain = async () => {
     made.regained();
     caughtUp.pop()?.();
@@ -67,7 +67,7 @@ test('a machine that is back starts nothing before it knows what has become of i
   assert.not(made.held);
   made.lost();
   made.regained();
-  // What was heard before the second loss says nothing of now.
+  // A sync from before the second loss is stale.
   caughtUp[0]?.();
   await settle();
   assert.ok(made.over && !made.held);

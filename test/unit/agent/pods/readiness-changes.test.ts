@@ -1,4 +1,4 @@
-/** Services hear of a container's readiness whatever its pod is busy with. */
+/** A container's readiness reaches Services whatever its pod worker is busy with. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Three namespaces with three pods each, and what policies make of the 81 connections between them. For tests only. */
+/** Three namespaces with three pods each, and the effect of policies on the 81 connections between them. */
 import type { PodWithIp } from '../../../../src/agent/policies/isolation.ts';
 import type { NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from '../../../../src/machinery/kind-types.ts';
 import type { Namespace, Pod } from '../../../../src/machinery/types.ts';
@@ -9,7 +9,7 @@ export interface Case {
   /** Pods are given by name, for example `x/a`. */
   allowed: (from: string, to: string) => boolean;
   protocol?: 'tcp' | 'udp' | 'sctp';
-  /** Left out: 80. */
+  /** Defaults to 80. */
   port?: number;
 }
 
@@ -50,7 +50,7 @@ const port = (number: number | string, protocol = 'TCP', endPort?: number) =>
   ({ protocol, port: number, ...(endPort && { endPort }) }) as NetworkPolicyPort;
 const toA = (allowed: (from: string) => boolean) => (from: string, to: string) => to !== 'x/a' || allowed(from);
 
-/** Those that are also shown with packets. `ips`: where the pods are. */
+/** The cases that are also tested with real packets. `ips`: the pods' IP addresses. */
 export function packetCases(ips: ReadonlyMap<string, string>): Case[] {
   const block = (name: string) => `${ips.get(name)}/32`;
   return [

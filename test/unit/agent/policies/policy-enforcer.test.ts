@@ -1,4 +1,4 @@
-/** How a machine learns of policies and of other machines' pods: as an agent, from a whole API. */
+/** How a node's agent watches policies and remote pods, against a full API server. */
 import { isDeepStrictEqual } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** What policies say of connections, case by case. That the kernel does the same: policies.test.ts. */
+/** Which connections policies allow, case by case. policies.test.ts checks that the kernel agrees. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { dnsPods, dnsService } from '../../../../src/agent/dns/dns-service.ts';

@@ -1,4 +1,4 @@
-/** Commands in containers whose folder cannot be written, as on a full disk. */
+/** Exec in containers whose directory is not writable, as on a full disk. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

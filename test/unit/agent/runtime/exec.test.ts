@@ -17,7 +17,7 @@ test.after(() => rmSync(bundle, { recursive: true }));
 test('what a probe has started ends with it when its time is over', async () => {
   const [mine, script] = [`${process.pid}`, join(bundle, 'runtime')];
   writeFileSync(join(bundle, 'pidfile'), mine);
-  // As a runtime does it: the command has a session of its own, and gets the signals that the runtime gets.
+  // Like a runtime: the command has its own session, and signals are forwarded to it.
   const run = 'setsid sh -c \'echo $$ > "$1"; sleep 1000 & echo $! > "$2"; setsid sleep 1000; true\' sh "$1" "$2" &';
   writeFileSync(script, `trap 'kill $(cat "$1")' TERM\n${run}\nwait; wait\n`);
   let child = '';
@@ -26,7 +26,7 @@ test('what a probe has started ends with it when its time is over', async () => 
     return { command: 'sh', args: [script, args[args.indexOf('--pid-file') + 1]!, child] };
   };
   const hasStarted = () => existsSync(child) && readFileSync(child, 'utf8') !== '';
-  // On a busy machine its time may be over before it has started anything.
+  // On a busy host the timeout may expire before the command has started anything.
   for (let seconds = 1; !hasStarted(); seconds *= 4) {
     child = join(bundle, `child-${seconds}`);
     const options = { timeoutMs: 1_000 * seconds, signal: new AbortController().signal };

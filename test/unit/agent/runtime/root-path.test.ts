@@ -24,7 +24,7 @@ test('only regular files of an image are read, and nothing is waited for', async
     '',
     '',
   ]);
-  // More than Node.js has threads for files.
+  // More than the size of Node.js' thread pool.
   const pipes = await Promise.allSettled(Array.from({ length: 5 }, () => read('pipe')));
   for (const outcome of pipes) {
     assert.match(String((outcome as PromiseRejectedResult).reason), 'file /etc/pipe is a named pipe, not a regular file');

@@ -1,4 +1,4 @@
-/** Which pods a service leads to from one machine: readiness, policies, hints. */
+/** Which pods a Service routes to from one node: readiness, traffic policies, hints. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'uvu';
@@ -19,7 +19,7 @@ const service = (spec: Partial<Spec>, labels?: Record<string, string>): Service 
   metadata: { name: 'web', namespace: 'default', ...(labels ? { labels } : {}) },
   spec: { clusterIP: '10.43.0.9', ports: [{ name: 'http', port: 80 }], ...spec },
 });
-/** `a` is on machine one and in the west, `b` on two, `c` on three in the east. */
+/** `a` is on node one in the west, `b` on two, `c` on three in the east. */
 const slice = (endpoints: Record<string, Partial<Endpoint>>, port = 8080): EndpointSlice => ({
   apiVersion: 'discovery.k8s.io/v1',
   kind: 'EndpointSlice',
@@ -44,7 +44,7 @@ test('the ready ones; when there are none, those that stop and still answer', ()
   assert.is(names(inside({}, { a: ready, b: broken, c: stopping })?.backends), 'a');
   assert.is(names(inside({}, { a: broken, b: broken, c: stopping })?.backends), 'c');
   assert.is(names(inside({}, { a: broken })?.backends), '');
-  // Without a word they are ready.
+  // Endpoints are ready by default.
   assert.is(names(inside({}, { a: {}, b: { conditions: {} } })?.backends), 'ab');
 });
 

@@ -1,4 +1,4 @@
-/** What dashboards for cAdvisor read: from the kernel's files to the lines for Prometheus. */
+/** cAdvisor-compatible metrics, from the kernel's files to the Prometheus text format. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readDetails } from '../../../../src/agent/host/cgroup-details.ts';

@@ -1,4 +1,4 @@
-/** What a machine answers when it is asked whether the tags of a pod have moved. */
+/** How a node answers whether a pod's image tags have moved. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Image } from '../../../../src/agent/images/types.ts';
@@ -13,7 +13,7 @@ test('containers with a pulled tag count, also exited ones, each tag once, by an
     moved: run('web:1', digest('web', '1')),
     twin: run('web:1', digest('web', '1')),
     same: run('db:1', digest('db', '1')),
-    // The registry has packed the same image anew.
+    // The registry has repacked the same image.
     repacked: run('cache:1', digest('cache', '1')),
     ended: run('job:1', digest('job', '1'), 'exited'),
     imported: run('own:1', `sha256:${'1'.repeat(64)}`),

@@ -13,7 +13,7 @@ const bundle = mkdtempSync(join(tmpdir(), 'kontiki-slow-client-'));
 writeFileSync(join(bundle, 'config.json'), '{"process":{"env":[]}}');
 test.after(() => rmSync(bundle, { recursive: true }));
 
-/** The bytes that a client receives who pauses after the first ones, while the command goes on and ends. */
+/** The bytes received by a client that pauses after the first ones, while the command continues and exits. */
 async function received(bytes: number, { tty, pauseMs }: { tty: boolean; pauseMs: number }): Promise<number> {
   const decoder = new FrameDecoder();
   let count = 0;

@@ -1,4 +1,4 @@
-/** What a machine asks a registry for the leader. */
+/** Registry lookups that a node makes for the leader. */
 import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { test } from 'uvu';

@@ -1,11 +1,11 @@
-/** Usage on disk: what goes in comes out, and what a crash has cut off is left out. */
+/** Usage frames on disk: they round-trip, and a tail truncated by a crash is skipped. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FrameWriter, readFrames, type UsageFrame } from '../../../../src/agent/usage-history/frames.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { usageFieldNames, usageFields } from '../../../../src/machinery/usage.ts';
 
-/** Pods that come, go and come back, with values between nothing and a terabyte. */
+/** Pods that come, go and return, with values from zero to a terabyte. */
 function randomFrames(seed: number): UsageFrame[] {
   const random = seededRandom(seed);
   const below = (most: number) => random.int(Math.max(1, most));

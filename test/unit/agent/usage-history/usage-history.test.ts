@@ -1,4 +1,4 @@
-/** A month of a machine with its pods, on a real disk and in simulated time: what is kept, how much room it takes, what restarts cost. */
+/** A month of a node's usage, on a real disk in simulated time: retention, disk space, and what restarts lose. */
 import { appendFile, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -56,7 +56,7 @@ function measured(atMs: number, pods: readonly Used[]): Measured {
   return { atMs, summary, pressures: new Map([['', { cpuPressure: 12.5 }]]) };
 }
 
-/** An agent in simulated time. `usedAt` tells what runs in each minute. */
+/** An agent in simulated time. `usedAt` returns what runs in each minute. */
 function agentOn(dir: string, usedAt: (minute: number) => readonly Used[]) {
   let nowMs = startMs;
   let aheadMs = 0;
@@ -137,9 +137,9 @@ test('restarts and a kill in the middle of a write cost a minute each', async ({
   agent.restart();
   await agent.run(16);
   const [web] = await agent.ask('web', hourMs);
-  // The first minute of an agent has nothing to compare with.
+  // An agent's first minute has no baseline.
   assert.is(web?.points.length, 14 + 15);
-  // A day and an hour later only the month's log has them, with the ten minutes that the restart was in.
+  // After 25 hours only the monthly log has them, including the ten minutes that contain the restart.
   agent.restart(25 * hourMs);
   await agent.run(3);
   const old = (await agent.ask('web', 30 * hourMs))[0]?.points.filter(({ atMs }) => atMs < startMs + hourMs) ?? [];
@@ -163,7 +163,7 @@ test('a month of 100 pods takes some megabytes, and an answer about one is as lo
     }
     return pods.map((pod) => ({ ...pod, cpu: 20 + noise(30) }));
   });
-  // Some hours tell the same as a month.
+  // A few hours prove as much as a month.
   await agent.run(8 * 60);
   const bytesOf = async (log: string) => {
     const files = await readdir(join(dir, log));

@@ -1,4 +1,4 @@
-/** The certificates of a pod: when they are asked for, renewed, kept and refused. */
+/** Pod certificates: when they are requested, renewed, kept and denied. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ const pod: Pod = {
 };
 const chain = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
 
-/** Keys are made outside of the clock's time. */
+/** Key generation takes real time, not simulated time. */
 const requests = async (asked: readonly unknown[], count: number) => {
   while (asked.length < count) await new Promise((resolve) => setImmediate(resolve));
 };

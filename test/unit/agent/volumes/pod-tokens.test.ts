@@ -1,4 +1,4 @@
-/** Service account tokens of a pod: when they are asked for, renewed, and kept. */
+/** A pod's service account tokens: when they are requested, renewed and kept. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

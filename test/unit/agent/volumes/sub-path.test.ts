@@ -33,7 +33,7 @@ test('only files of the volume itself are read', async () => {
 
 test('missing folders are made in the volume alone, though a link is put on their way meanwhile', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-volume-'));
-  // As if the folder had been exchanged after it was looked up.
+  // As if the directory had been swapped after the lookup.
   const [volume, origin, outside] = ['looked-up', 'volume', 'outside'].map((name) => join(dir, name)) as [string, string, string];
   for (const path of [join(volume, 'data'), origin, outside]) mkdirSync(path, { recursive: true });
   symlinkSync(outside, join(origin, 'data'));

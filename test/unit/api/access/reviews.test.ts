@@ -1,4 +1,4 @@
-/** Questions about access, acting as somebody else, and what pods get from their service account. */
+/** Access reviews, impersonation, and what pods get from their service account. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { namespaces, pods, type Resource, serviceAccounts } from '../../../../src/machinery/resources.ts';
@@ -245,7 +245,7 @@ test('a pod gets the folder of its account in every container that has none', as
 });
 
 test('a pod in a namespace that is just being made waits for the default account', async () => {
-  // Its clock stands still: nobody waits in vain.
+  // The clock is frozen, so the wait cannot time out.
   const { client } = await testRegistry();
   await client.create(namespaces, { metadata: { name: 'fresh' } });
   const spec = { containers: [{ name: 'a', image: 'i' }] };

@@ -1,4 +1,4 @@
-/** ValidatingAdmissionPolicy: which writes are judged, by which rules, with which parameters, and what the answer says. */
+/** ValidatingAdmissionPolicy: matching, rules, parameters and responses. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AdmissionPlugin, AdmissionRequest } from '../../../../src/api/admission/types.ts';
@@ -182,7 +182,7 @@ test('rules, exclusions and selectors say which writes are meant', async () => {
   const space = await client.get(namespaces, namespace);
   await client.update(namespaces, { ...space, metadata: { ...space.metadata, labels: { strict: 'yes' } } });
   await widget(1);
-  // The rule names the old version: it is the same objects, and they are shown in it.
+  // A rule for the old version matches the same objects, converted to that version.
   assert.match((await failureOf(judged('b', 'red'))).message, /not blue$/);
   await judged('b', 'blue');
   await judged('free', 'red');
@@ -304,7 +304,7 @@ test('what is no expression of a policy is checked as well', async () => {
   const { put } = await cluster({
     variables: [{ name: 'a-b', expression: '1' }],
     validations: [
-      // Such an expression needs no message here, unlike in the rules of definitions.
+      // Unlike in CRD rules, a multi-line expression needs no message.
       { expression: 'true\n&& true' },
       { expression: 'true\n&& true', message: '', messageExpression: "'no'" },
       { expression: 'true', message: 'two\nlines' },

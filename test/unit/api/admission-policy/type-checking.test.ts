@@ -1,4 +1,4 @@
-/** What the status of a policy says of its expressions, checked against the kinds that it names. */
+/** Type checking of a policy's expressions against the kinds it matches, as reported in its status. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { typeWarnings } from '../../../../src/api/admission-policy/type-checking.ts';

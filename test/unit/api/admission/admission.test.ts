@@ -1,4 +1,4 @@
-/** The chain of admission: what plugins see, what they may change, and that what they ask for is written with the object. */
+/** The admission chain: what plugins see and may change, and that the writes they request commit with the object. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AdmissionPlugin, AdmissionRequest } from '../../../../src/api/admission/types.ts';
@@ -78,7 +78,7 @@ test('a condition that a plugin sets holds for the write: the plugin is asked ag
           const record = store.get(key);
           request.with.conditions.push({ key, modRevision: record?.modRevision ?? 0 });
           request.with.operations.push({ type: 'put', key, value: Buffer.from(String(asked)) });
-          // Somebody else is quicker, once.
+          // A concurrent writer wins, once.
           if (asked === 1) await store.write({ conditions: [], operations: [{ type: 'put', key, value: Buffer.from('x') }] });
         },
       }),

@@ -1,4 +1,4 @@
-/** Claims for devices: nobody gets a device that another has, and only those who may write a claim's status do. */
+/** ResourceClaims: no device is allocated twice, and only users who may write a claim's status can allocate. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { User } from '../../../../src/api/requests/user.ts';

@@ -1,4 +1,4 @@
-/** Options of other controllers that have no effect are named when they are applied. */
+/** Applying options of other controllers that have no effect returns a warning. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { listeningApi } from '../listening.ts';
@@ -11,7 +11,7 @@ const paths: Record<string, string> = {
   CronJob: '/apis/batch/v1/namespaces/default/cronjobs',
 };
 
-/** Creates the objects one after the other, and returns the warnings of each. */
+/** Creates the objects in order and returns the warnings of each. */
 async function warningsFor(...objects: { kind: string }[]): Promise<string[]> {
   const it = await listeningApi();
   try {

@@ -1,4 +1,4 @@
-/** LimitRanges: defaults, bounds, and in which words they refuse. */
+/** LimitRanges: defaults, bounds and rejection messages. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';

@@ -1,4 +1,4 @@
-/** Agents make mirrors of their static pods, and no other pod. */
+/** Agents can create mirror pods for their static pods, and no other pods. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { nodes, pods } from '../../../../src/machinery/resources.ts';

@@ -1,4 +1,4 @@
-/** MutatingAdmissionPolicy: what expressions make of an object, in which order, and what the answer says when they cannot. */
+/** MutatingAdmissionPolicy: mutations, their order, and the response when they fail. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding } from '../../../../src/machinery/kind-types.ts';

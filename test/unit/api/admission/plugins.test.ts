@@ -1,4 +1,4 @@
-/** The smaller plugins: priority, tolerations, presets, classes of storage, ingress and runtimes, protection, certificates. */
+/** The smaller plugins: priority, tolerations, presets, storage, ingress and runtime classes, protection, certificates. */
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';

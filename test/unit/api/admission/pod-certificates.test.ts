@@ -1,4 +1,4 @@
-/** PodCertificateRequests and trust bundles: who may ask, who may answer, and that the answer fits the question. */
+/** PodCertificateRequests and trust bundles: who may request, who may sign, and that the certificate matches the request. */
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';

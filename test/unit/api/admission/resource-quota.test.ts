@@ -1,4 +1,4 @@
-/** ResourceQuotas: what counts, what is refused in which words, and that no two writers pass together. */
+/** ResourceQuotas: what counts, rejection messages, and that concurrent writers cannot exceed a quota. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../../src/machinery/client/client.ts';
@@ -76,7 +76,7 @@ interface Taking {
   hard: Fields;
   kind: string;
   object: Fields;
-  /** The use of the names in `hard`. */
+  /** Usage of the resources in `hard`. */
   used: Fields;
 }
 
@@ -323,7 +323,7 @@ test('scope VolumeAttributesClass counts claims by the class that they ask for, 
 
 test('a change is refused only when it takes more', async () => {
   const { client, make, refusedWith } = await admissionWorld();
-  // The cluster's own service is there.
+  // The cluster's own Service already exists.
   await make('ResourceQuota', quota({ 'services.nodeports': '1', services: '2' }));
   await client.create(r.services, service('a', {}) as never, { namespace });
   await client.patch(r.services, 'a', 'merge', { spec: { type: 'NodePort' } }, { namespace });
@@ -344,7 +344,7 @@ test('a trial run and a refusal take nothing', async () => {
   await make('ResourceQuota', quota({ pods: '1' }));
   await run(podOf('a'));
   await client.delete(r.pods, 'a', { namespace });
-  // Given back by the controller, which does not run here.
+  // The controller releases quota, and it does not run here.
   assert.is((await failureOf(client.create<Pod>(r.pods, podOf('b') as never, { namespace, dryRun: true }))).code, 403);
   await client.patch(r.resourceQuotas, 'q', 'merge', { spec: { hard: { pods: '2' } } }, { namespace });
   await client.create<Pod>(r.pods, podOf('b') as never, { namespace, dryRun: true });

@@ -4,7 +4,7 @@ import { listeningApi } from '../listening.ts';
 
 const headers = { 'content-type': 'application/json' };
 
-/** The warnings for settings in a cluster of one machine. */
+/** The warnings for these settings in a single-node cluster. */
 async function warningsFor(...specs: object[]): Promise<string[]> {
   const it = await listeningApi();
   try {

@@ -1,4 +1,4 @@
-/** What machines may write about mirrored volumes, through the API as agents use it. */
+/** What agents may write about replicated volumes through the API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
@@ -17,7 +17,7 @@ import { failureOf, testRegistry } from '../widgets.ts';
 
 const test = suite('machines and mirrored volumes');
 const at = '2026-12-23T12:00:00Z';
-/** `a` writes, `b` is current too, `c` is behind. */
+/** `a` is the writer, `b` is in sync, `c` is out of sync. */
 const used: ReplicaRecord = {
   ...{ wanted: 3, step: 7, term: 2, writer: 'a', current: ['a', 'b'], line: 1 },
   behind: { c: { since: at } },

@@ -1,4 +1,4 @@
-/** Groups that other servers of the cluster serve: whether they can be used, who they are told asks, what clients are told of them. */
+/** Aggregated API groups: availability, the identity passed to extension servers, and discovery. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import https from 'node:https';
 import type { TLSSocket } from 'node:tls';
@@ -35,7 +35,7 @@ const resource = {
 const status = { name: 'meters/status', singularName: '', namespaced: true, kind: 'Meter', verbs: ['get'] };
 
 const meterKind = { group: 'metrics.example.com', version: 'v1', kind: 'Meter' };
-/** A document as servers that are built with Kubernetes' libraries describe themselves. */
+/** A document as servers built with the Kubernetes libraries publish it. */
 const openApi = {
   openapi: '3.0.0',
   paths: {
@@ -76,7 +76,7 @@ let watcher: ServerResponse | undefined;
 let stop = new AbortController();
 let running = Promise.resolve();
 
-/** Availability is found out while it runs; a machine under load may be too slow for a check, so it does not run all the time. */
+/** Checks availability while it runs. Not always on, because a loaded host may time out a check. */
 function runAggregator(): void {
   const { signal } = stop;
   running = world.api.runAggregator(signal).catch((error: unknown) => {
@@ -140,7 +140,7 @@ test.after(async () => {
 
 const client = () => world.api.client();
 
-/** Waits until the condition of the APIService has this reason. */
+/** Waits until the APIService's condition has this reason. */
 async function available(reason: string): Promise<{ status: string; message?: string }> {
   for await (const { object } of client().watch(apiServices, { resourceVersion: '0', signal: AbortSignal.timeout(240_000) })) {
     const { metadata, status: is } = object as unknown as {
@@ -300,7 +300,7 @@ test('discovery and OpenAPI tell of it, in the order of priorities', async () =>
   const firstItem = async () => (await world.request('/apis', { headers: { accept } })).json<{ items: Item[] }>().items[0];
   const untilMs = performance.now() + 240_000;
   let item = await firstItem();
-  // A server that was too slow to say what it serves is asked again with the next request.
+  // A server whose discovery timed out is queried again on the next request.
   while (item?.versions[0]?.freshness !== 'Current' && performance.now() < untilMs) item = await firstItem();
   const responseKind = { group: 'metrics.example.com', version: 'v1', kind: 'Meter' };
   assert.equal(item?.versions, [

@@ -1,4 +1,4 @@
-/** The audit log: which rule decides, what an event says, and what it must never say. */
+/** The audit log: rule matching, event contents, and what must never be logged. */
 import { X509Certificate } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -87,7 +87,7 @@ async function audited(rules: object[], more = {}) {
   const it = await listeningApi({
     audit: { policy: policyOf(rules, more), sink: { record: (event) => events.push(event) }, confidential: () => [] },
   });
-  /** The answer arrives before the server sees it off. */
+  /** The response arrives before the server has finished the request. */
   const complete = async (uri: RegExp) => {
     for (;;) {
       const found = events.find(({ stage, requestURI }) => stage === 'ResponseComplete' && uri.test(String(requestURI)));

@@ -1,4 +1,4 @@
-/** What the metrics of an autoscaler may not say. */
+/** Invalid autoscaler metrics. */
 import { at, type BadInput, invalid, post } from './case.ts';
 
 type Row = [what: string, metric: object, ...errors: string[]];

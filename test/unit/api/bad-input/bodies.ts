@@ -1,4 +1,4 @@
-/** Bodies that are not what their media type says, or not of the kind: JSON text, apiVersion and kind. */
+/** Bodies that do not match their media type or kind: JSON syntax, apiVersion and kind. */
 import { at, type BadInput, deployment, post } from './case.ts';
 
 export const bodies: BadInput[] = [

@@ -1,4 +1,4 @@
-/** What a line of the tables says: what is asked, and how it is refused. */
+/** A row of the bad-input tables: the request and its expected rejection. */
 import type { Ask } from '../listening.ts';
 
 /** Code, reason (undefined where Kubernetes gives none), message, and for each cause `FIELD REASON`. */
@@ -9,7 +9,7 @@ export type BadInput = [name: string, ask: Ask & { path: string }, refusal: Refu
 const json = { 'content-type': 'application/json' };
 const text = (body: unknown) => (typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body));
 
-/** A string is sent as it is, everything else as JSON. */
+/** Sends a string verbatim, anything else as JSON. */
 export const post = (path: string, body: unknown, headers: Record<string, string> = json) => ({
   method: 'POST',
   path,
@@ -83,7 +83,7 @@ const causeReasons: Record<string, string> = {
   Forbidden: 'Forbidden',
 };
 
-/** The refusal of an invalid object: `object` as texts name it, and each error as they show it (`FIELD: WHAT…`). */
+/** The rejection of an invalid object: `object` as messages name it, and each error as `FIELD: WHAT…`. */
 export function invalid(object: string, ...errors: string[]): Refusal {
   const causes = errors.map((error) => {
     const [, field = '', what = ''] = /^(.+?): ([A-Z][a-z ]+)/.exec(error) ?? [];

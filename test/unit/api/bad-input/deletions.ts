@@ -1,4 +1,3 @@
-/** Deletions with bad options. */
 import { at, type BadInput, remove } from './case.ts';
 
 export const deletions: BadInput[] = [

@@ -1,4 +1,4 @@
-/** What is there before the bad requests come. */
+/** Objects that exist before the bad requests are sent. */
 import { at, configMap, deployment, pod, podSpec, template } from './case.ts';
 
 const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'view' };

@@ -1,4 +1,4 @@
-/** What jobs and cron jobs may not say. */
+/** Invalid Jobs and CronJobs. */
 import { at, type BadInput, invalid, patch, podSpec, post } from './case.ts';
 
 type Row = [what: string, spec: object, ...errors: string[]];
@@ -126,7 +126,7 @@ const ending = { startTime: '2026-01-01T00:00:00Z', completionTime: '2026-01-01T
 const holding = (...types: string[]) => ({ conditions: types.map((type) => ({ type, status: 'True' })) });
 const cannot = (what: string) => `status.conditions: Invalid value: cannot ${what}`;
 
-/** Statuses that a job without one cannot get. It is not indexed. */
+/** Invalid statuses for a non-indexed Job that has no status yet. */
 const ofStatuses: Row[] = [
   [
     'a job that has both ended well and badly',

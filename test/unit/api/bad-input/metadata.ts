@@ -1,4 +1,4 @@
-/** Names, labels, annotations, owners and finalizers that objects may not have, and changes of what may not change. */
+/** Invalid names, labels, annotations, owners and finalizers, and changes to immutable metadata. */
 import { at, type BadInput, configMap, patch, post, put } from './case.ts';
 
 const made = (metadata: object) => post(at.configMaps, { metadata });

@@ -1,4 +1,4 @@
-/** Patches of all types that are none, or do not apply. */
+/** Patches of every type that are malformed or do not apply. */
 import { at, type BadInput, patch } from './case.ts';
 
 const here = `${at.configMaps}/here`;
@@ -6,7 +6,7 @@ const web = `${at.deployments}/web`;
 const applied = (more: object = {}) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'here' }, ...more });
 const json = (operations: unknown) => patch(here, 'json', operations);
 const mine = `${here}?fieldManager=me`;
-/** What a patch has made of the config map, as it is shown in errors. */
+/** The patched ConfigMap, as errors show it. */
 const made = (changed: object) => {
   const metadata = {
     name: 'here',

@@ -1,4 +1,4 @@
-/** Paths, methods and names that make no sense, and users who may not. */
+/** Invalid paths, methods and names, and unauthorized users. */
 import { at, type BadInput, configMap, get, patch, post, put, remove } from './case.ts';
 
 const alice = { 'impersonate-user': 'alice' };

@@ -1,4 +1,4 @@
-/** What single fields of a pod may not say. */
+/** Invalid values of single pod fields. */
 import { at, type BadInput, invalid, pod, podSpec, post } from './case.ts';
 
 type Row = [what: string, spec: object, ...errors: string[]];

@@ -1,4 +1,4 @@
-/** Queries that make no sense: limits, tokens, versions, selectors and options. */
+/** Invalid queries: limits, tokens, versions, selectors and options. */
 import { at, type BadInput, configMap, get, patch, post, put } from './case.ts';
 
 const watch = `${at.configMaps}?watch=true`;

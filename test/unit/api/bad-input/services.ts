@@ -1,4 +1,4 @@
-/** What the fields of a service may not say. */
+/** Invalid Service fields. */
 import { at, type BadInput, invalid, post } from './case.ts';
 
 type Row = [what: string, spec: object, ...errors: string[]];

@@ -1,4 +1,4 @@
-/** What a strict decoder finds, and bodies in YAML with its words for true and false. */
+/** Strict decoding errors, and YAML bodies with YAML's boolean literals. */
 import { at, type BadInput, configMap, deployment, podSpec, post, put, yaml } from './case.ts';
 
 const strict = `${at.configMaps}?fieldValidation=Strict`;

@@ -1,4 +1,4 @@
-/** What workloads that run for ever may not say. */
+/** Invalid long-running workloads. */
 import { at, type BadInput, invalid, podSpec, post, template } from './case.ts';
 
 type Row = [what: string, path: string, kind: string, spec: object, ...errors: string[]];

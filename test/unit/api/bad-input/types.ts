@@ -1,4 +1,4 @@
-/** Fields of a wrong type: text for numbers, numbers that are too large, what is nested too deeply. */
+/** Fields of the wrong type: strings for numbers, overflow, excessive nesting. */
 import { at, type BadInput, configMap, deployment, pod, podSpec, post, yaml } from './case.ts';
 
 const nested = (depth: number) => `{"metadata":{"name":"deep"},"data":${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}}`;

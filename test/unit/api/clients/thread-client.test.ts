@@ -1,4 +1,4 @@
-/** The Client of another thread: it sees and does what the registry's own would. Both ends are in this thread, with a channel between them. */
+/** The cross-thread Client behaves like the registry's own. Here both ends of the channel are in one thread. */
 
 import { MessageChannel } from 'node:worker_threads';
 import { test } from 'uvu';
@@ -101,7 +101,7 @@ test('a list and the watch that goes on from it leave nothing out', () =>
 test('what several watches tell of is sent and parsed once', () =>
   withClient(async ({ client, own, signal, messages }) => {
     const watches = [1, 2].map(() => take(client.watch(widgets, { namespace, signal }), 1));
-    // Both have begun when the registry has answered something that was asked for after them.
+    // Both watches have started once the registry has answered a later request.
     await client.list(widgets);
     const text = 'x'.repeat(1_000);
     await own.create(widgets, { metadata: { name: 'a', annotations: { text } } }, { namespace });
@@ -172,7 +172,7 @@ test('a watch from a past that is gone, and one that is too slow, end with 410',
       }));
       await store.write({ conditions: [], operations });
     }
-    // All of it was sent before this is answered.
+    // All events were sent before this response.
     await client.list(widgets);
     const rest = async () => {
       while (!(await slow.next()).done);

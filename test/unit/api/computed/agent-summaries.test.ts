@@ -1,4 +1,4 @@
-/** How often agents are asked for their usage, however many autoscalers want it. */
+/** How often agents are queried for usage, regardless of the number of autoscalers. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AgentSummaries, cacheTtlMs, slowFactor } from '../../../../src/api/computed/agent-summaries.ts';

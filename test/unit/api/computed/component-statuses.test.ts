@@ -1,4 +1,4 @@
-/** What `kubectl get componentstatuses` is answered. */
+/** Responses to `kubectl get componentstatuses`. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { listeningApi } from '../listening.ts';

@@ -10,7 +10,7 @@ import { MemoryCluster } from '../memory-cluster.ts';
 const jane = { name: 'jane', groups: [] };
 const joe = { name: 'joe', groups: [] };
 
-/** Each answer tells how many pods there are, and takes the processor for `costMs`. */
+/** Each result is the pod count, and costs `costMs` of CPU time. */
 async function following({ costMs = 1 } = {}) {
   const store = await MemoryCluster.open();
   const clock = new ManualClock();

@@ -1,4 +1,4 @@
-/** What `kubectl top` is answered: the agents' numbers in the form of the resource metrics API. */
+/** Responses to `kubectl top`: the agents' usage, served as the resource metrics API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';
@@ -17,7 +17,7 @@ const summary = {
   node: used(1_234_567, 2 ** 30),
   pods: [
     { podRef: { name: 'web', namespace: 'default' }, containers: [ofApp, { name: 'side', ...used(50_000_000, 2 ** 20) }] },
-    // It has only just begun.
+    // Just started.
     {
       podRef: { name: 'new', namespace: 'default' },
       containers: [{ name: 'app', cpu: { time }, memory: { workingSetBytes: 1 } }],
@@ -49,7 +49,7 @@ test('nodes and pods have the usage that their agents tell; what has no numbers 
   }
   const read = async (path: string) => (await it.request(`/apis/metrics.k8s.io/v1beta1/${path}`)).json();
   const web = (await read('namespaces/default/pods/web')) as { metadata: { creationTimestamp: string } };
-  // When it was asked for.
+  // The time of the request.
   const { creationTimestamp } = web.metadata;
   assert.match(creationTimestamp, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
   const pod = {

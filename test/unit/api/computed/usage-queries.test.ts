@@ -1,4 +1,4 @@
-/** `/kontiki/usage`: what agents have kept, for whoever may see the objects. */
+/** `/kontiki/usage`: the usage that agents have recorded, for users who may read the objects. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';

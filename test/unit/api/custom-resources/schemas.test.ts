@@ -1,4 +1,4 @@
-/** Schemas of user-defined kinds, without a server: what they may say, and what they do to objects. */
+/** CRD schemas without a server: what is valid, and their effect on objects. */
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -30,7 +30,7 @@ const of = (spec: JsonSchema): JsonSchema => ({ type: 'object', properties: { sp
 const text: JsonSchema = { type: 'string' };
 const number: JsonSchema = { type: 'integer' };
 
-// Before anything vouches for them: a cluster's start does, and spares each machine this check.
+// Runs before they are marked as trusted. Cluster startup does that, to spare each node this check.
 test('the definitions that this program brings along are valid', () => {
   const brought = [
     ...gatewayDefinitions,

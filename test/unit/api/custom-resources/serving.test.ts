@@ -1,4 +1,4 @@
-/** Kinds that users define, as the API serves them: at once, on every peer, in each version, with all that other kinds can do. */
+/** Serving custom resources: at once, on every peer, in each version, with every feature of built-in kinds. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConversionClient } from '../../../../src/api/custom-resources/conversion.ts';
@@ -97,7 +97,7 @@ interface Line {
   object: KubeObject & { spec?: Json; status?: Json };
 }
 
-/** Lines of a watch until one is wanted. */
+/** Reads a watch's lines until one matches. */
 async function watchFor(
   it: Asked & { open: ListeningApi['open'] },
   path: string,
@@ -121,7 +121,7 @@ async function watchFor(
   throw new Error(`the watch of ${path} has ended: ${JSON.stringify(lines)}`);
 }
 
-/** The version from which a watch tells all that comes. */
+/** The version from which a watch delivers all future events. */
 async function versionOf(it: Asked, path: string): Promise<string> {
   return (await ask<KubeObject>(it, 'GET', path)).metadata.resourceVersion ?? '';
 }

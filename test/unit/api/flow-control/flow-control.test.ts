@@ -1,4 +1,4 @@
-/** Priority and fairness as callers of the API meet them. */
+/** API priority and fairness as clients see it. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FlowControl, type ReleaseSeats } from '../../../../src/api/flow-control/flow-control.ts';
@@ -86,7 +86,7 @@ test('an operator whose requests hang holds up nobody but operators', async () =
     it.request(maps, { method: 'POST', headers: { ...json, ...headers }, body: JSON.stringify({ metadata: { name } }) });
   const operator = { 'impersonate-user': 'system:serviceaccount:default:wild', 'impersonate-group': 'system:serviceaccounts' };
   const hanging = Array.from({ length: 30 }, (_, n) => create(`map-${n}`, operator));
-  // Until one waits: then the operator has all the seats that it can get.
+  // Once a request is queued, the operator holds every seat it can get.
   const waits = /current_inqueue_requests\{[^}]*"service-accounts"\} [1-9]/;
   while (!waits.test((await it.request('/metrics')).text));
   assert.is((await create('of-ann', ann)).code, 201);

@@ -1,4 +1,4 @@
-/** Which FlowSchema takes a request: the defaults, and each kind of rule. */
+/** FlowSchema matching: the defaults, and each kind of rule. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type FlowRequest, inOrder, Schema } from '../../../../src/api/flow-control/schemas.ts';

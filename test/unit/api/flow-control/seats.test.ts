@@ -1,4 +1,4 @@
-/** Seats of priority levels: who works, who waits, who is next, and what is lent. */
+/** Seats of priority levels: execution, queuing, dispatch order and lending. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { handOf } from '../../../../src/api/flow-control/hand.ts';
@@ -18,7 +18,7 @@ const limits = (more: Partial<LevelLimits> = {}): LevelLimits => ({
   ...more,
 });
 
-/** Levels with a protocol of who was seated, in that order. */
+/** Priority levels, with a log of the order in which requests were seated. */
 function house(all: Record<string, Partial<LevelLimits>>) {
   const levels = Object.fromEntries(Object.entries(all).map(([name, more]) => [name, new Level(name, limits(more))]));
   const seats = new Seats();
@@ -35,7 +35,7 @@ function house(all: Record<string, Partial<LevelLimits>>) {
     places.push(place);
     return place.state;
   };
-  /** The one that has sat longest leaves. */
+  /** Releases the oldest seat. */
   const leave = () => {
     const at = places.findIndex(({ state }) => state === 'seated');
     seats.leave(places.splice(at, 1)[0]!);

@@ -1,4 +1,4 @@
-/** The Gateway API in a cluster to which nobody has brought it. */
+/** The Gateway API in a cluster where no user has installed it. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { bootstrapCluster } from '../../../../src/api/bootstrap.ts';
@@ -15,7 +15,7 @@ test('its kinds are defined, unless somebody has brought others', async () => {
   const defined = async () =>
     (await client.list(r.customResourceDefinitions)).items.filter(({ spec }) => spec.group === 'gateway.networking.k8s.io');
   assert.is((await defined()).length, 10);
-  // As `kubectl apply --server-side` of the official file does it.
+  // Like `kubectl apply --server-side` of the official file.
   const name = 'gateways.gateway.networking.k8s.io';
   const { metadata, spec } = await client.get(r.customResourceDefinitions, name);
   const approval = 'api-approved.kubernetes.io';
@@ -42,7 +42,7 @@ test('a new leader leaves its own definitions alone, and brings those of an earl
   const { revision } = store;
   await again();
   assert.is(store.revision, revision);
-  // As an earlier release has left it.
+  // As an earlier release left it.
   const { metadata, spec } = await client.get(r.customResourceDefinitions, name);
   const earlier = {
     apiVersion: 'apiextensions.k8s.io/v1',

@@ -1,4 +1,4 @@
-/** Changes as people would tell them. */
+/** Human-readable change summaries. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Action, describeChange, summarizeActions } from '../../../../src/api/history/change-summaries.ts';

@@ -1,4 +1,4 @@
-/** The past over the wire: what objects were, the whole cluster as it was, and bringing back what is gone. */
+/** History over HTTP: past versions of objects, point-in-time reads of the cluster, and restores. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { kinds } from '../../../../src/api/kinds/index.ts';
@@ -138,7 +138,7 @@ test('whoever has rights in a namespace sees nothing of an earlier one with the 
   await write(it, 'POST', '/api/v1/namespaces/team/configmaps', { metadata: { name: 'conf' }, data: { old: 'theirs' } });
   const { revision } = it.store;
   await write(it, 'DELETE', '/api/v1/namespaces/team/configmaps/conf');
-  // What the control loops would do in a running cluster.
+  // What the controllers would do in a running cluster.
   await write(it, 'DELETE', '/api/v1/namespaces/team');
   await write(it, 'PUT', '/api/v1/namespaces/team/finalize', { ...namespace, spec: { finalizers: [] } });
   await write(it, 'POST', '/api/v1/namespaces', namespace);
@@ -203,7 +203,7 @@ const inDefault = { namespace: 'default' };
 const planned = async (it: ListeningApi, of: string, revision: number, wishes = '') =>
   (await it.request(`/kontiki/history/restoration?of=${of}&revision=${revision}${wishes}`)).json<Restoration>();
 
-/** What is told in the end. */
+/** Runs a restore and returns its final report. */
 async function restored(it: ListeningApi, of: string, revision: number, wishes = ''): Promise<string> {
   const path = `/kontiki/history/restoration?of=${of}&revision=${revision}${wishes}`;
   return runText((await it.request(path, { method: 'POST' })).json<RestorationRun>());
@@ -237,7 +237,7 @@ test('a deleted object comes back with what it owned, under new uids', async ({ 
 const modes = { accessModes: ['ReadWriteOnce'] };
 const resources = { requests: { storage: '1Gi' } };
 
-/** A claim as it is after its volume was bound, and the volume. */
+/** A bound PVC and its volume. */
 async function boundClaim(it: ListeningApi, name: string, more: object = {}): Promise<void> {
   const client = it.api.client();
   const volumeName = `of-${name}`;

@@ -1,4 +1,4 @@
-/** What people are told of an object when a part of the history is missing. */
+/** An object's history when part of it is missing. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type NamedObject, objectHistory } from '../../../../src/api/history/object-history.ts';

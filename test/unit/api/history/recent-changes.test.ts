@@ -1,4 +1,4 @@
-/** What people did stays in the list of recent changes while programs write all the time. */
+/** Users' changes stay in the list of recent changes while other clients write constantly. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { RecentChanges } from '../../../../src/api/history/recent-changes.ts';

@@ -1,4 +1,4 @@
-/** The history of a store in memory. */
+/** The history of an in-memory store. */
 
 import { Archive } from '../../../../src/history/archive.ts';
 import { HistoryReader } from '../../../../src/history/reader.ts';

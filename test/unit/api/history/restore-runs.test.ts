@@ -1,4 +1,4 @@
-/** Restorations that the server carries out for somebody who may be gone. */
+/** Restores that the server runs for a client that may have disconnected. */
 import { randomUUID } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -35,7 +35,7 @@ const address = (of: string, revision: number, more: Record<string, string> = {}
 const latest = async (it: ListeningApi) =>
   (await it.request('/kontiki/history/restorations')).json<{ items: RestorationRun[] }>().items;
 
-/** A namespace with some objects, which are gone again. Gives the revision before that. */
+/** Creates and deletes a namespace with some objects. Returns the revision before the deletion. */
 async function lostShop(it: ListeningApi, count: number, namespace = 'shop'): Promise<number> {
   const client = it.api.client();
   await it.request('/api/v1/namespaces', { method: 'POST', body: JSON.stringify({ metadata: { name: namespace } }) });
@@ -46,7 +46,7 @@ async function lostShop(it: ListeningApi, count: number, namespace = 'shop'): Pr
   return then;
 }
 
-/** Resolves at the moment of the count-th write from now on. */
+/** Resolves at the `count`-th write from now. */
 function writes(store: MemoryCluster, count: number): Promise<void> {
   return new Promise((resolve) => {
     let left = count;
@@ -63,7 +63,7 @@ async function until<T>(look: () => Promise<T | undefined>): Promise<T> {
   }
 }
 
-/** The restoration once it is over. On a slow machine the first answer says that it runs; the same request again only looks. */
+/** Returns the finished restore. On a slow host the first response shows it running; repeating the request only polls. */
 function restored(it: ListeningApi, path: string, headers = {}, agent = it.agents.admin): Promise<RestorationRun> {
   const asked = path.includes('&id=') ? path : `${path}&id=${randomUUID()}`;
   return until(async () => {
@@ -95,7 +95,7 @@ test('it goes on when whoever asked has gone, and writes as they do', async ({ i
   assert.is(written.length, 30);
   assert.ok(written.every((event) => event.auditID === id && (event.user as { username: string }).username === 'admin'));
   assert.equal(written[0]?.sourceIPs, ['127.0.0.1']);
-  // The same request again only looks.
+  // Repeating the request only polls.
   const again = await it.request(address('ns/shop', then, { id }), { method: 'POST' });
   assert.is(again.json<RestorationRun>().began, run.began);
 });
@@ -148,7 +148,7 @@ test('nobody gets more rights by it, or writes what they have not seen', async (
   assert.is((await it.request(address('ns/shop', then, { plan }), { method: 'POST' })).code, 409);
 });
 
-/** What `restore` gets, with the plan of the API. */
+/** The options for `restore`, with the API's plan. */
 async function optionsFor(it: ListeningApi, of: string, then: number, client: Client): Promise<RestoringOptions> {
   const plan = async () => (await it.request(address(of, then))).json<Restoration>().steps;
   return { client, plan, hasAccount: () => true, clock: systemClock, signal: new AbortController().signal };

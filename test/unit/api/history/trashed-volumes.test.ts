@@ -63,7 +63,7 @@ test.before.each(async (context) => {
 });
 test.after.each(({ it }) => it.close());
 
-/** The address that restores the PVC as it was before its deletion. */
+/** The URL that restores the PVC as it was before its deletion. */
 async function addressOf(it: ListeningApi, name: string): Promise<string> {
   const { revision } = (await it.request(`/kontiki/history/before-deletion?of=pvc/${name}`)).json<HistoryMoment>();
   return `/kontiki/history/restoration?of=pvc/${name}&revision=${revision}`;

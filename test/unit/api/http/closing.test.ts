@@ -1,4 +1,4 @@
-/** A server that closes loses no request: those under way finish, and clients learn where to send no more. */
+/** Graceful shutdown loses no request: those in flight finish, and clients learn to stop sending. */
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import https from 'node:https';
@@ -51,7 +51,7 @@ test('what is under way when the server closes is finished, on HTTP/1.1 and on H
     const second = once(stream, 'response');
     while (arrived.length < 2) await new Promise((resolve) => setImmediate(resolve));
     const closed = it.api.close();
-    // On a connection that is kept alive the next request may be on its way.
+    // On a keep-alive connection the next request may already be in flight.
     const third = post('third', kept);
     await watched;
     open.resolve();
@@ -74,7 +74,7 @@ test('who connects while the server closes is told at once to ask another machin
   const it = await listeningApi();
   const tcp = connect(it.port, '127.0.0.1');
   await once(tcp, 'connect');
-  // Connections are accepted in their order, so this one is as well.
+  // Connections are accepted in order, so this one has been accepted too.
   assert.is((await it.request(path)).code, 200);
   const closed = it.api.close();
   const late = http2.connect(`https://127.0.0.1:${it.port}`, {
@@ -119,7 +119,7 @@ test('what another member reads over HTTP/2 when the server closes is finished',
   const answer = text(session.request({ ':path': path }));
   await asked.promise;
   const closed = listeners.close();
-  // Connections that nobody uses are ended by then.
+  // Idle connections are closed by then.
   setTimeout(() => late.resolve(), 300);
   assert.is(await answer, 'one two');
   await closed;

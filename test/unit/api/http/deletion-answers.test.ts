@@ -1,4 +1,4 @@
-/** What clients get to see of an object that they delete. Typed clients refuse an answer of the wrong kind. */
+/** Responses to deletions. Typed clients reject a response of the wrong kind. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { at, configMap, patch, pod, podSpec, post, remove } from '../bad-input/case.ts';

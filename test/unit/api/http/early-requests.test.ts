@@ -1,4 +1,4 @@
-/** A request of HTTP/1.1 that comes while the server still counts the answer before it as unsent. */
+/** An HTTP/1.1 request that arrives while the server still counts the previous response as unsent. */
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import tls from 'node:tls';
@@ -10,7 +10,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { testCa } from '../certificates.ts';
 
-/** More than the kernel holds for a client that does not read. */
+/** More than the kernel buffers for a client that does not read. */
 const long = Buffer.alloc(32 * 2 ** 20, '.');
 const askLong = 'GET /long HTTP/1.1\r\nhost: a\r\n\r\n';
 

@@ -1,4 +1,4 @@
-/** The endpoint over real TLS: who may, which forms, which errors. */
+/** The endpoint over real TLS: access, formats and errors. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
@@ -424,7 +424,7 @@ test('metrics have the names and labels that dashboards for Kubernetes ask for',
 test('streams that begin together have their turns: each is answered with its body read, and one given up on the way harms none', async () => {
   let nowMs = 0;
   const monotonicMs = () => {
-    // Every look at the clock takes longer than a slice of work may last.
+    // Each clock read advances time by more than a time slice.
     nowMs += 3;
     return nowMs;
   };

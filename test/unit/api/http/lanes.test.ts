@@ -1,4 +1,4 @@
-/** Nobody waits for all requests of another group on a busy thread. */
+/** On a busy thread, no request waits for all requests of another group. */
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -8,7 +8,7 @@ import { systemClock } from '../../../../src/lib/clock.ts';
 import { settle } from '../../../support/manual-clock.ts';
 import { listeningApi } from '../listening.ts';
 
-/** Whoever has a turn there uses up the slice. */
+/** Each request uses up a whole time slice. */
 function busyApi() {
   let nowMs = 0;
   return listeningApi({ clock: { ...systemClock, monotonicMs: () => (nowMs += 10) } });

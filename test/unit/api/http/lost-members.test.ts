@@ -1,4 +1,4 @@
-/** Connections that come through another machine may be half open, so HTTP/2 does not end them by itself when that machine is lost. */
+/** Connections proxied by another node may be half-open, so HTTP/2 does not close them when that node is lost. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import http2 from 'node:http2';
@@ -31,7 +31,7 @@ for (const whose of ['its own', 'a client’s']) {
       const [headers] = await once(watch, 'response');
       assert.is(headers[':status'], 200);
       watch.resume();
-      // Then nothing is unread, which would make the end an error.
+      // Leaves no unread data, which would turn the close into an error.
       for (const _ of [1, 2]) await new Promise((resolve) => session.ping(resolve));
       far.destroy();
       await once(near, 'close', { signal: AbortSignal.timeout(60_000) });

@@ -1,4 +1,4 @@
-/** What the agents of other machines see of Nodes and pods, and when they are told. */
+/** What agents on other nodes see of Nodes and pods, and when. */
 
 import { createInterface } from 'node:readline';
 import { suite } from 'uvu';
@@ -15,7 +15,6 @@ test.after.each(({ it }) => it.close());
 
 const merge = { 'content-type': 'application/merge-patch+json' };
 
-/** The events of a watch, one after the other. */
 async function follow<T extends KubeObject>({ open }: ListeningApi, path: string, resourceVersion: string) {
   const answer = await open(`${path}&watch=true&resourceVersion=${resourceVersion}`);
   const lines = createInterface({ input: answer })[Symbol.asyncIterator]();

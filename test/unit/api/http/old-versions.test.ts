@@ -1,4 +1,4 @@
-/** Discovery names today's versions to charts and operators, and to kubectl also those that old manifests need. */
+/** Discovery lists current versions for charts and operators, and for kubectl also those that old manifests need. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type ListeningApi, listeningApi } from '../listening.ts';
@@ -21,7 +21,7 @@ test.before(async (context) => {
 });
 test.after(({ it }) => it.close());
 
-/** What is found, as Helm's `Capabilities.APIVersions` and kubectl's mapping of kinds are made of it. */
+/** The discovery result, from which Helm's `Capabilities.APIVersions` and kubectl's kind mapping are built. */
 async function found(it: ListeningApi, command?: string): Promise<Set<string>> {
   const headers = { accept: aggregated, ...(command ? { 'kubectl-command': command } : {}) };
   const { items } = (await it.request('/apis', { headers })).json<Groups>();

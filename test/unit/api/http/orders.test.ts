@@ -1,4 +1,4 @@
-/** What a machine does for people by POST to paths of its own, if a role allows it. */
+/** Actions that a node runs on a POST to its own paths, if RBAC allows it. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parsePolicy } from '../../../../src/api/audit/policy.ts';

@@ -1,4 +1,4 @@
-/** Clients that have connected to another machine, which passes their connections on as they are. */
+/** Clients connected to another node, which forwards their connections unchanged. */
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import https from 'node:https';
@@ -30,7 +30,7 @@ async function serve(proxy: ApiProxy, names: string[]) {
   return { port: listener.port, close };
 }
 
-/** An API, and another machine that only passes connections on to it. */
+/** An API, and another node that only forwards connections to it. */
 async function passing() {
   const ca = await testCa();
   const events: AuditEvent[] = [];

@@ -1,4 +1,4 @@
-/** What the agent and the DNS of each machine hear of Services, EndpointSlices and Ingresses: as little as gives the same routes and names. */
+/** Each node's agent and DNS get the minimal view of Services, EndpointSlices and Ingresses that yields the same routes and names. */
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -44,7 +44,7 @@ const endpoint = fc.record({
   nodeName: maybe(fc.constantFrom('here', 'there')),
   hints: maybe(fc.constantFrom({ forZones: [{ name: 'a' }] }, { forZones: [{ name: 'b' }] })),
 });
-/** Whether the service is headless, with what its slice says. Those that users write need not say it. */
+/** Whether the Service is headless, and its slice's labels. User-written slices may omit the headless label. */
 const ways = fc.constantFrom<[boolean, object]>([false, ours], [true, { ...ours, [headlessLabel]: '' }], [true, {}], [false, {}]);
 
 const spec = { ports: [{ name: 'http', port: 80 }], externalTrafficPolicy: 'Local', healthCheckNodePort: 30_000 };
@@ -80,7 +80,7 @@ test('routes and names are those of the whole slice, after a list and after each
   for (const [step, [[isHeadless, labels], added, gone]] of steps.entries()) {
     const wanted = sliceOf('web', labels, [...(slice.endpoints ?? []).toSpliced(gone, 2), ...added]);
     slice = await client.update(endpointSlices, wanted);
-    // Both hear of this one in any case, and after the other.
+    // A marker: both views always get this event, after the other one.
     mark = await client.update(endpointSlices, { ...mark, ports: [{ port: step + 1 }] });
     await new Promise<void>((resolve) => {
       onChange = () => [agent, dns].every((one) => one.get('default', 'mark')?.ports?.[0]?.port === step + 1) && resolve();
@@ -121,7 +121,7 @@ test('when one of a hundred pods leaves, the agent hears of that one, and DNS of
 
 test('of a lost machine, agents hear only that its address is gone, and only where they use it', async ({ client, stop }) => {
   const ingress = Array.from({ length: 200 }, (_, host) => ({ ip: `10.0.0.${host + 1}` }));
-  /** The first event that each view has after the loss. The object is deleted then. */
+  /** The first event of each view after the loss. Then deletes the object. */
   const heard = async (resource: Resource, spec: object, ...views: object[]) => {
     await client.create(resource, { metadata: { name: 'web' }, ...{ spec } }, inDefault);
     const tell = (addresses: object[]) =>

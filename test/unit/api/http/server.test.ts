@@ -1,4 +1,4 @@
-/** Connections that nobody uses end; those in use stay. */
+/** Idle connections are closed; those in use stay open. */
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import net from 'node:net';
@@ -19,7 +19,7 @@ test.before(async () => {
   identity = await ca.issue('CN=server');
 });
 
-/** Answers each request, but those for `/watch` only in part. `clock` moves on only with the test. */
+/** Answers every request, but `/watch` only partly. Only the test advances `clock`. */
 async function listening(handshakeMs?: number, host = '127.0.0.1') {
   const clock = new ManualClock();
   const listeners = new Listeners({
@@ -43,7 +43,7 @@ async function listening(handshakeMs?: number, host = '127.0.0.1') {
 const session = (port: number, address = '127.0.0.1') =>
   http2.connect(`https://${address}:${port}`, { ca: ca.ca, checkServerIdentity: () => undefined });
 
-/** The first part of an answer. A whole one has ended. */
+/** The first chunk of a response. A complete response has ended by then. */
 async function ask(client: http2.ClientHttp2Session, path: string) {
   const stream = client.request({ ':path': path });
   const ended = once(stream, 'close');

@@ -1,4 +1,4 @@
-/** What programs rely on beyond YAML: Protobuf, the keys and times that Go writes, and writes that change nothing. */
+/** What clients rely on beyond YAML: Protobuf, the keys and times that Go writes, and no-op writes. */
 
 import { once } from 'node:events';
 import http2 from 'node:http2';
@@ -37,7 +37,7 @@ const get = async (path: string, agent?: string) => (await ask('GET', path, unde
 const example = (apiVersion: string, kind: string, name = examples[kind]!.name ?? 'example'): Json =>
   structuredClone({ apiVersion, kind, metadata: { name }, ...examples[kind]!.fields });
 
-/** Writes past all checks, as an earlier release did. */
+/** Writes to the store without validation, as an earlier release did. */
 async function store(key: string, object: Json): Promise<void> {
   await it.store.write({ conditions: [], operations: [{ type: 'put', key: `/registry/${key}`, value: encodeObject(object) }] });
 }

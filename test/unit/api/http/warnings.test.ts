@@ -1,4 +1,4 @@
-/** What is accepted, but not without a word to whoever wrote it. */
+/** Writes that are accepted with a warning. */
 import { generateKeyPairSync } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

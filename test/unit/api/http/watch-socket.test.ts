@@ -1,4 +1,4 @@
-/** Watches over WebSocket: what comes, in which form, how they end and how they are refused. */
+/** Watches over WebSocket: events, formats, termination and rejection. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import WebSocket from 'ws';
@@ -22,12 +22,12 @@ test.after.each(async ({ it }) => it.close());
 interface Opened {
   /** The next event; fails when the watch ends before it. */
   next(): Promise<WatchEvent>;
-  /** Resolves with the code of the end. */
+  /** Resolves with the close code. */
   closed: Promise<number>;
   socket: WebSocket;
 }
 
-/** Rejects with the answer when the upgrade is refused. */
+/** Rejects with the response when the upgrade is refused. */
 function watch(
   { port, authority, admin }: ListeningApi,
   query: string,
@@ -78,7 +78,7 @@ test('each event is one text message, from where it was asked for', async ({ it 
     'MODIFIED ConfigMap a',
     'DELETED ConfigMap a',
   ]);
-  // What the client says is not listened to.
+  // Messages from the client are ignored.
   socket.send('anything');
   await client.create(configMaps, { metadata: { name: 'b' } }, inDefault);
   assert.is(shown(await next()), 'ADDED ConfigMap b');

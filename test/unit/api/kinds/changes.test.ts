@@ -1,4 +1,4 @@
-/** What may change in objects that exist, and how other changes are refused. */
+/** Which updates are allowed, and how the others are refused. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { kindOf, object, podSpec, updateProblems } from './support.ts';

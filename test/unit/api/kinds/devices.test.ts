@@ -1,4 +1,4 @@
-/** What is refused in requests for devices, in what drivers offer, and in the pods that use claims. */
+/** Validation of device requests, of what drivers offer, and of pods that use ResourceClaims. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ResourceClaim } from '../../../../src/machinery/device-types.ts';

@@ -1,4 +1,4 @@
-/** Every kind through the API in this process: what is stored, what is printed, and one thing that is refused. */
+/** Every kind through the in-process API: what is stored, what is printed, and one rejection. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseAllDocuments } from 'yaml';
@@ -28,7 +28,7 @@ function exampleOf(kind: KindDefinition, fields: Record<string, unknown> = {}) {
   return { metadata: { name }, ...structuredClone({ ...own, ...fields }) };
 }
 
-/** Everything in `part` is in `whole`. */
+/** Asserts that everything in `part` is in `whole`. */
 function contains(whole: unknown, part: unknown, path = ''): void {
   if (typeof part !== 'object' || part === null || Array.isArray(part)) assert.equal(whole, part, path);
   else for (const [key, value] of Object.entries(part)) contains((whole as Loose)?.[key], value, `${path}.${key}`);

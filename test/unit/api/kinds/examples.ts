@@ -1,4 +1,4 @@
-/** The smallest useful object of every kind, as a person would write it (spec and the like, without what the server fills in). */
+/** The smallest useful object of every kind, as a user would write it, without server-set fields. */
 
 type Fields = Record<string, unknown>;
 
@@ -8,7 +8,7 @@ export const podTemplate = (restartPolicy?: string) => ({
 });
 const selector = { matchLabels: { app: 'web' } };
 const workload = { spec: { selector, template: podTemplate() } };
-/** A request of CN=jane, O=people; its key is gone. */
+/** A CSR for CN=jane, O=people; its key was discarded. */
 const certificateRequest = `-----BEGIN CERTIFICATE REQUEST-----
 MIHaMIGCAgEAMCAxDzANBgNVBAoMBnBlb3BsZTENMAsGA1UEAwwEamFuZTBZMBMG
 ByqGSM49AgEGCCqGSM49AwEHA0IABH8nu6oCmj+nV+sRKdLtod4pbcOhVZIDHZni
@@ -17,7 +17,7 @@ PQQDAgNHADBEAiAlUCP3LjGRUTuC25ieT2AVqC7wpxxe5eoByZOnEmDW5QIgWpdC
 kDN0AE+k7IRUoskoCwfU+Po3Lr7NXg9G5GGC0RA=
 -----END CERTIFICATE REQUEST-----
 `;
-/** An authority called people; its key is gone. */
+/** A CA named people; its key was discarded. */
 export const ca = `-----BEGIN CERTIFICATE-----
 MIIBeDCCAR+gAwIBAgIUXAcdgd/VkiiZp6hehMJPpwXamiowCgYIKoZIzj0EAwIw
 ETEPMA0GA1UEAwwGcGVvcGxlMCAXDTI2MTIyMjA5NTkxMloYDzIxMjYxMTI4MDk1
@@ -41,7 +41,7 @@ const webhook = {
 const rbac = 'rbac.authorization.k8s.io';
 
 export interface Example {
-  /** Left out: `example`. */
+  /** Default: `example`. */
   name?: string;
   fields: Fields;
 }

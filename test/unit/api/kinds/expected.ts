@@ -1,7 +1,7 @@
 /** What the server adds to each example (examples.ts) when it is created, and the whole row that `get -o wide` prints, 90 seconds later. */
 
 export interface Expected {
-  /** Pod templates left out: they have tests of their own. */
+  /** Without pod templates, which have their own tests. */
   stored: Record<string, unknown>;
   row: unknown[];
 }

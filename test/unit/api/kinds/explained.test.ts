@@ -1,4 +1,4 @@
-/** `kubectl explain` has something to say of every field of every kind. */
+/** `kubectl explain` describes every field of every kind. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { kinds } from '../../../../src/api/kinds/index.ts';

@@ -1,6 +1,6 @@
-/** Manifests in the shape that tutorials have. All must be taken. */
+/** Tutorial-style manifests. All must be accepted. */
 
-/** Versions that Kubernetes has given up. */
+/** Versions that Kubernetes has removed. */
 export const oldManifests = `
 apiVersion: extensions/v1beta1
 kind: Deployment

@@ -1,4 +1,4 @@
-/** Old versions through the endpoint: written, seen through both versions, as a Table, watched, applied, and warned of. */
+/** Old API versions over HTTP: writes, reads in both versions, Tables, watches, apply and warnings. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type ListeningApi, listeningApi } from '../listening.ts';
@@ -12,7 +12,7 @@ test.before(async (context) => {
 });
 test.after(({ it }) => it.close());
 
-/** Everything in `part` is in `whole`, and what is null in it is not there. */
+/** Asserts that everything in `part` is in `whole`, and that its null fields are absent. */
 function contains(whole: unknown, part: unknown, path: string): void {
   if (part === null) assert.is(whole, undefined, path);
   else if (Array.isArray(part)) {
@@ -59,7 +59,7 @@ for (const one of oldVersionCases) {
     assert.is(String(old.headers.warning), warning);
     contains(old.json(), { apiVersion, kind, ...back }, 'back');
 
-    // What comes back as it was seen changes nothing.
+    // Writing back what was read changes nothing.
     const again = await send(`${oldPath}/${name}`, 'PUT', old.json());
     assert.equal(again.json<{ spec?: unknown }>().spec, old.json<{ spec?: unknown }>().spec);
     contains((await send(`${currentPath}/${name}`, 'GET')).json(), now, 'now, written again');

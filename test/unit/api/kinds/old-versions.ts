@@ -1,6 +1,6 @@
 /**
- * Kinds in the versions that Kubernetes has given up: what is written through the old one, what of it is seen through the
- * current one, what through the old one again, and of what the writer is warned.
+ * Kinds in versions that Kubernetes has removed: what is written in the old version, what is read in the current and the old one,
+ * and the warning.
  */
 
 type Fields = Record<string, unknown>;
@@ -13,13 +13,13 @@ export interface OldVersionCase {
   cluster?: true;
   name?: string;
   fields: Fields;
-  /** Fields seen through the current version; `null` is one that is not there. */
+  /** Fields read in the current version; `null` means absent. */
   now: Fields;
-  /** Fields seen through the old one. */
+  /** Fields read back in the old version. */
   back: Fields;
-  /** The releases. */
+  /** Kubernetes releases. */
   warned: [deprecated: string, removed: string];
-  /** What to use instead, unless it is the current version. */
+  /** The replacement, unless it is the current version. */
   instead?: string;
 }
 

@@ -1,4 +1,4 @@
-/** What the tests of kinds share: running an object through a kind the way a write does. */
+/** Shared by the tests of kinds: runs an object through a kind as a write does. */
 
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import { objectErrors } from '../../../../src/api/objects/refused-object.ts';
@@ -14,7 +14,7 @@ export function kindOf(name: string): KindDefinition {
   return kind;
 }
 
-/** What is answered and never stored cannot be watched. */
+/** Computed kinds are never stored, so they cannot be watched. */
 export const isStored = ({ verbs }: KindDefinition) => !verbs || verbs.includes('watch');
 
 export function object(kind: string, fields: Record<string, unknown> = {}): KubeObject {
@@ -25,7 +25,7 @@ export function object(kind: string, fields: Record<string, unknown> = {}): Kube
   return { apiVersion, kind, metadata, ...structuredClone(fields) } as KubeObject;
 }
 
-/** Defaulted and prepared, as it would be stored. Gives a copy. */
+/** Returns a defaulted and prepared copy, as it would be stored. */
 export function created(kind: string, fields: Record<string, unknown> = {}): KubeObject {
   const next = object(kind, fields);
   const of = kindOf(kind);
@@ -54,7 +54,7 @@ export function updateProblems(kind: string, before: Record<string, unknown>, af
   return lines(kindOf(kind).validateUpdate?.(updated(previous, after), previous) ?? []);
 }
 
-/** The cells of one row, with the names of their columns. */
+/** The cells of one row, by column name. */
 export function row(of: KubeObject, wide = false): Record<string, unknown> {
   const columns = kindOf(of.kind).columns.filter((column) => wide || !column.priority);
   return Object.fromEntries(columns.map((column) => [column.name, column.cell(of, nowMs)]));

@@ -1,4 +1,4 @@
-/** Discovery and the columns of printed tables, against what Kubernetes was seen to have: data/kinds.tsv and data/columns.tsv. */
+/** Discovery and table columns, compared with recordings from Kubernetes: data/kinds.tsv and data/columns.tsv. */
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -7,7 +7,7 @@ import { type ListeningApi, listeningApi } from '../listening.ts';
 
 const test = suite<{ it: ListeningApi }>('kinds and columns as Kubernetes has them');
 
-/** Rows as records of the names in the first line. */
+/** Rows as records, keyed by the header line. */
 function table<Name extends string>(file: string): Record<Name, string>[] {
   const [head = '', ...lines] = readFileSync(new URL(`../../../../data/${file}`, import.meta.url), 'utf8')
     .trimEnd()
@@ -89,7 +89,7 @@ test('discovery lists every kind with its names, verbs and subresources', async 
   }
 });
 
-/** How full a volume is, and what a class is for, stand behind all of Kubernetes' columns, with `-o wide` alone. */
+/** Volume usage and a class's purpose come after all Kubernetes columns, and only with `-o wide`. */
 const added: Record<string, string[][]> = {
   PersistentVolume: [['Used', 'string', '', '1']],
   PersistentVolumeClaim: [['Used', 'string', '', '1']],

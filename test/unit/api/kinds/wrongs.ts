@@ -1,4 +1,4 @@
-/** One thing that is wrong with each kind: fields that replace those of the example, and the message after `is invalid: `. */
+/** One invalid case per kind: fields that replace the example's, and the message after `is invalid: `. */
 import { podTemplate } from './examples.ts';
 
 const app = { matchLabels: { app: 'web' } };

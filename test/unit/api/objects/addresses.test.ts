@@ -1,4 +1,4 @@
-/** Which forms of IP addresses and ranges objects may have, and what they are told about the others. */
+/** Which forms of IP addresses and CIDRs objects may have, and the messages for the others. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checkCidr, checkIp, cidrWarnings, ipWarnings, isWithin } from '../../../../src/api/objects/addresses.ts';

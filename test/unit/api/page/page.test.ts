@@ -1,4 +1,4 @@
-/** The web page's files and sign-in, asked as a browser asks. */
+/** The dashboard's files and sign-in, requested as a browser does. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';

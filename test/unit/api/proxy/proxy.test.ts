@@ -1,4 +1,4 @@
-/** The `proxy` subresources: requests, bodies and upgrades that go on to pods, services and nodes. */
+/** The `proxy` subresources: requests, bodies and upgrades forwarded to pods, services and nodes. */
 import http from 'node:http';
 import https from 'node:https';
 import { type AddressInfo, createServer } from 'node:net';
@@ -81,7 +81,7 @@ test.after(async () => {
 
 const podPath = `/api/v1/namespaces/${namespace}/pods`;
 
-/** The answer has a length, too. */
+/** The response has a length, too. */
 const chunked =
   'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 7\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n';
 

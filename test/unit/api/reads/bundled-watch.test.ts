@@ -53,7 +53,7 @@ async function runPod(admin: Client, name: string, needed: string[]): Promise<vo
   await admin.create(pods, { metadata: { name }, spec }, { namespace });
 }
 
-/** An agent's objects, by a client whose watches can be counted, cut and held up. */
+/** An agent's objects, with a client whose watches can be counted, cut and delayed. */
 function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false } = {}) {
   const news = new EventEmitter();
   const clock = new ManualClock();

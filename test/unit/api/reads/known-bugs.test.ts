@@ -1,4 +1,4 @@
-/** Bugs that others found in their watches, as tests that ours would fail if it had them: see docs/contributing/known-bugs.md. */
+/** Regression tests for watch bugs found in other systems: see docs/contributing/known-bugs.md. */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -14,7 +14,7 @@ async function cluster() {
   const parts = await testRegistry();
   const resolved = parts.registry.context.table.find('test.kontiki', 'v1', 'widgets');
   assert.ok(resolved);
-  /** Fills `told` in the order in which things are told. */
+  /** Appends to `told` in delivery order. */
   const watch = async (request: WatchRequest) => {
     const told: string[] = [];
     const prepared = await parts.registry.watch({ resolved, namespace, user: systemUser }, request);
@@ -41,7 +41,7 @@ test('a watch that is resumed after a partition on a peer that is behind is told
   store.cutOff();
   createElsewhere('b');
   createElsewhere('c');
-  // Its client has had b and c from another peer before that was lost.
+  // The client got b and c from another peer before that peer was lost.
   const resuming = watch({ resourceVersion: String(store.revision + 2) });
   await settle();
   createElsewhere('d');

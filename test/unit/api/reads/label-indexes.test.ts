@@ -1,4 +1,4 @@
-/** Labels that clients select by again and again get an index. It must tell the same as a look at all objects. */
+/** Frequently selected labels get an index, which must give the same results as a full scan. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { indexedFrom, LabelIndexes } from '../../../../src/api/reads/label-indexes.ts';
@@ -30,7 +30,7 @@ test('lists by label tell what a look at all objects tells', async () => {
   const app = () => ['', 'app-1', 'app-10', 'app-2'][random.int(4)]!;
   for (let step = 0; step < 120; step++) {
     const [name, what] = [`c-${step}`, random.int(4)];
-    // Data with the name of the label must not count.
+    // Data with the label's name must not match.
     if (what === 0) await client.create(configMaps, { metadata: { name: `d-${step}` }, data: { app: app() } }, { namespace });
     else if (what === 1 && step % 3 === 0) await client.delete(configMaps, name, { namespace });
     else

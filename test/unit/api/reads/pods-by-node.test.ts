@@ -1,4 +1,4 @@
-/** The pods of one node are listed and followed by an index. It must tell the same as a look at all pods. */
+/** A node's pods are listed and watched through an index, which must give the same results as a full scan. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -27,7 +27,7 @@ test('lists and watches of a node tell what a look at all pods tells', async () 
     const fieldSelector = `spec.nodeName=${node}`;
     const { items, resourceVersion } = await client.list(pods, { namespace, fieldSelector });
     const seen = new Map(items.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, nameOf(pod)]));
-    // Others write before it begins, so it starts in the past.
+    // Writes before the watch starts, so that it starts from an old revision.
     await change();
     const follow = async () => {
       const options = { namespace, fieldSelector, resourceVersion, signal: stop.signal };
@@ -49,7 +49,7 @@ test('lists and watches of a node tell what a look at all pods tells', async () 
     const at = { name: pod?.metadata.name ?? '', namespace: pod?.metadata.namespace };
     const what = random.int(4);
     if (!pod || what === 0) {
-      // A label with the name of the field must not count.
+      // A label with the field's name must not match.
       const metadata = { name: `p-${made++}`, namespace, labels: { nodeName: pick(nodes) } };
       const spec = { containers: [{ name: 'c', image: 'i' }], ...(random.int(2) ? { nodeName: pick(nodes) } : {}) };
       await client.create(pods, { metadata, spec }, { namespace });

@@ -1,4 +1,4 @@
-/** Reading: recency, selectors, pages, and watches. */
+/** Reads: freshness, selectors, pagination and watches. */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -1,4 +1,4 @@
-/** A look at an object's bytes spares parsing it. It must never hide an object that matches. */
+/** A prefilter on an object's bytes avoids parsing it. It must never hide a matching object. */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

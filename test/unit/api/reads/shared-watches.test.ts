@@ -1,4 +1,4 @@
-/** Watches of one view share a watch of the store. Each must hear what it would have told of one of its own. */
+/** Watches of one view share a store watch. Each must get the same events as from its own. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { SharedWatches } from '../../../../src/api/reads/shared-watches.ts';

@@ -1,4 +1,4 @@
-/** The relay of a worker's agent, in front of a real API: who asks is known there, and a lost machine is told in words. */
+/** A worker agent's relay in front of a real API: the caller's identity is preserved, and a lost node gives a clear error. */
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import http from 'node:http';
@@ -28,14 +28,14 @@ interface Relayed {
   it: ListeningApi;
   relay: Relay;
   dir: string;
-  /** The socket of a relay whose requests are an administrator's. */
+  /** The socket of a relay that sends requests as an administrator. */
   adminSocket: string;
   agentSocket: string;
-  /** Where requests go from now on; undefined: nowhere. */
+  /** Sets the target of further requests; undefined for none. */
   lead(socket: Target): void;
-  /** Cuts everything that goes on. */
+  /** Cuts all open connections. */
   cut(): void;
-  /** How many were made to the other machine. */
+  /** How many connections were made to the other node. */
   connections(): number;
   close(): Promise<void>;
 }
@@ -48,7 +48,8 @@ test.before.each(async (context) => {
   const it = await listeningApi();
   const dir = await mkdtemp(join(tmpdir(), 'ktk-relay-'));
   const entry = `${dir}/entry`;
-  // As a machine of an earlier release: its relay says who asks. What comes by the other one is its agent's whatever it says.
+  // The first listener acts for a node of an earlier release, whose relay names the user. Requests on the second are always the
+  // agent's.
   const doors = [true, false].map((namesUsers) =>
     createServer({ allowHalfOpen: true }, (socket) => it.api.takeMember(socket, { user: node, namesUsers })),
   );
@@ -63,7 +64,7 @@ test.before.each(async (context) => {
       await once(socket, 'connect');
       return socket;
     },
-    // Stands still: what the relay knows once stays recent.
+    // Frozen, so what the relay has learned never goes stale.
     clock: { ...systemClock, monotonicMs: () => 0 },
     logger: silentLogger,
   });
@@ -215,7 +216,7 @@ test('without a machine that serves, the answer is 503 at once, and later reques
   assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('late') })).code, 201);
 });
 
-/** A machine that takes connections and does with each what it is told. */
+/** A node that accepts connections and calls `onData` for each. */
 async function dying(dir: string, onData: (socket: Socket) => void): Promise<{ socket: string; server: Server }> {
   const server = createServer((socket) => {
     socket.on('error', () => undefined);
@@ -228,7 +229,7 @@ async function dying(dir: string, onData: (socket: Socket) => void): Promise<{ s
 
 test('what was lost is asked for elsewhere', async (context) => {
   const { dir, lead } = context;
-  // From here on the relay knows a revision, and asks for nothing but what is passed on.
+  // From here on the relay knows a revision, and sends only the requests that it forwards.
   assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('known') })).code, 201);
   context.cut();
   let lost = 0;
@@ -247,7 +248,7 @@ test('what was lost is asked for elsewhere', async (context) => {
   server.close();
 });
 
-/** Passes requests on to the real API, and is lost when the first byte of an answer to a write comes back: it has taken effect then. */
+/** Forwards requests to the real API, and dies at the first response byte of a write, which has taken effect by then. */
 async function forgetful(dir: string, lost: () => void): Promise<{ socket: string; server: Server }> {
   const server = createServer((socket) => {
     const behind = connect(`${dir}/entry`);
@@ -277,10 +278,10 @@ test('a write whose answer was lost has one effect, and is answered with what it
   const { socket, server } = await forgetful(dir, () => {
     losses++;
     made.revision = it.store.revision;
-    // The next machine is found when something else has been written.
+    // The next node is found only after another write.
     lead(made.meanwhile().then(() => `${dir}/entry`));
   });
-  /** One write that takes effect, and whose answer is lost. */
+  /** A write that takes effect but whose response is lost. */
   const write = async (url: string, options: Ask, meanwhile = async (): Promise<unknown> => undefined) => {
     made.meanwhile = meanwhile;
     context.cut();
@@ -343,7 +344,7 @@ test('a write whose answer was lost has one effect, and is answered with what it
   server.close();
 });
 
-/** What a member's relay sends to create something; gives the answer's code. */
+/** Sends a create as a member's relay does, and returns the status code. */
 async function relayed(dir: string, write: string, body: string): Promise<number | undefined> {
   const user = Buffer.from(JSON.stringify({ name: 'admin', groups: ['system:masters'] })).toString('base64url');
   const headers = { ...json, 'kontiki-user': user, 'kontiki-write': write };

@@ -1,4 +1,4 @@
-/** When the bytes of an answer leave. */
+/** When the bytes of a response are sent. */
 import { once } from 'node:events';
 import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -1,4 +1,4 @@
-/** Names with other letters than ASCII come through headers and certificates whole, as Go's clients and servers write and read them. */
+/** Non-ASCII names survive headers and certificates, encoded as Go's clients and servers do. */
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { suite } from 'uvu';
@@ -12,9 +12,9 @@ import { type ListeningApi, listeningApi } from '../listening.ts';
 
 const test = suite<{ it: ListeningApi; events: AuditEvent[] }>('names in headers');
 const path = '/apis/authentication.k8s.io/v1/selfsubjectreviews';
-/** A string would take the head along into UTF-8 once more. */
+/** With a string body, the headers would be UTF-8 encoded a second time. */
 const body = Buffer.from('{}');
-/** The bytes of the UTF-8, as Go's client sends them. */
+/** The UTF-8 bytes, as Go's client sends them. */
 const raw = (text: string) => Buffer.from(text).toString('latin1');
 const person = 'jürgen@müller.example';
 const headers = {
@@ -52,7 +52,7 @@ test('whoever is impersonated has the name that the client meant, also in the au
   assert.equal(userInfo.groups, ['開発者', 'system:authenticated']);
   assert.equal(userInfo.extra?.ort, ['Köln']);
   const told = () => events.find(({ requestURI }) => requestURI === path);
-  // The answer arrives before the server sees it off.
+  // The response arrives before the server has finished the request.
   while (!told()) await new Promise((resolve) => setImmediate(resolve));
   const event = told() as AuditEvent & Record<string, { username?: string }>;
   assert.is(event.impersonatedUser?.username, person);

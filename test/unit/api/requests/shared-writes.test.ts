@@ -1,4 +1,4 @@
-/** Writes that share a record: together in one transaction, each charged to what the former left. */
+/** Writes that share a record are batched into one transaction, each charged against what the previous one left. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { WriteIds } from '../../../../src/api/requests/relayed-write.ts';
@@ -32,7 +32,7 @@ async function world(room: number) {
     const done = await result;
     return 'refused' in done ? done.refused.message : done.ok;
   };
-  /** One that is relayed, and so goes under ids of its own. */
+  /** A relayed write, which has its own request IDs. */
   const relayed = (name: string, id: string) => {
     const conditions = [{ key: `/own/${name}`, modRevision: 0 }];
     const one = { conditions, operations: [put(`/own/${name}`, name)], charges: [charge] };
@@ -49,7 +49,7 @@ test('those that come together go together', async () => {
     names.map(() => true),
   );
   assert.is(counter(), '40');
-  // The first goes at once, all others wait for it.
+  // The first write is sent at once; all others wait for it.
   assert.is(store.writes, 2);
 });
 

@@ -1,4 +1,4 @@
-/** Logs over WebSocket, as dashboards and the JavaScript client ask for them. */
+/** Logs over WebSocket, as dashboards and the JavaScript client request them. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import WebSocket from 'ws';
@@ -24,7 +24,7 @@ test.after(async () => {
   agents.close();
 });
 
-/** Every message, and how the connection ended. Rejects with the answer when there is none. */
+/** Every message, and how the connection ended. Rejects with the response if the upgrade is refused. */
 function log(query: string, protocols: string[] = []): Promise<{ messages: string[]; protocol: string; code: number }> {
   const { port, authority, admin } = it;
   const socket = new WebSocket(`wss://127.0.0.1:${port}${path}${query}`, protocols, { ca: authority.ca, ...admin });

@@ -16,7 +16,7 @@ test.before.each(async (context) => {
 });
 test.after.each(async ({ world }) => world.close());
 
-/** The pod's program: answers what it got when the client has finished, then closes. */
+/** The pod's server: echoes its input after the client has finished, then closes. */
 function echo(world: World, seen: string[]): void {
   world.onSession = async ({ socket, url }) => {
     seen.push(url);
@@ -35,7 +35,7 @@ async function direct(world: World): Promise<SpdyClient> {
 async function tunnel(world: World): Promise<SpdyClient> {
   const protocol = 'SPDY/3.1+portforward.k8s.io';
   const socket = new WebSocket(`ws://${world.url}/portforward`, { headers: { 'Sec-WebSocket-Protocol': protocol } });
-  // The library cannot ask for a protocol with a slash, so it must not see the answer either.
+  // The library cannot request a protocol with a slash, so it must not see one in the response either.
   socket.on('upgrade', ({ headers }) => {
     assert.is(headers['sec-websocket-protocol'], protocol);
     delete headers['sec-websocket-protocol'];

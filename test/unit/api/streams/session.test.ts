@@ -9,7 +9,7 @@ import type { Status } from '../../../../src/machinery/status.ts';
 import { channels, encodeFrame } from '../../../../src/protocols/streams/stream-frames.ts';
 import { success } from './support.ts';
 
-/** An agent's connection whose writes are taken one by one, when the test says so. */
+/** An agent connection whose writes the test completes one by one. */
 class SlowAgent extends Duplex {
   readonly written: Buffer[] = [];
   #take: (() => void) | undefined;
@@ -34,7 +34,7 @@ class FakeClient implements ClientSession {
   input: SessionInput | undefined;
   sent: string[] = [];
   status: Status | undefined;
-  /** Resolves the `send` that is under way. */
+  /** Resolves the pending `send`. */
   flush: (() => void) | undefined;
 
   start(input: SessionInput): void {

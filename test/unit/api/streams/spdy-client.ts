@@ -82,7 +82,7 @@ export class SpdyClient {
     this.#socket.destroy();
   }
 
-  /** Resolves when `condition` holds, which is looked at whenever something came. Rejects when the connection ends first. */
+  /** Resolves when `condition` holds; checks it whenever data arrives. Rejects if the connection ends first. */
   async until(condition: () => boolean): Promise<void> {
     while (!condition()) {
       if (this.closed) throw new Error('the connection is over');

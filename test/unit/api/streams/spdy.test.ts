@@ -124,7 +124,7 @@ test('the windows of a client that speaks of them are kept', async ({ world }) =
   const error = await client.open({ streamtype: 'error' });
   const stdout = await client.open({ streamtype: 'stdout' });
   await client.until(() => client.text(stdout).length >= 10_000);
-  // The answer to a ping comes behind everything that was sent before it.
+  // The ping reply comes after everything that was sent before it.
   client.ping(1);
   await client.until(() => client.pings.includes(1));
   assert.is(client.text(stdout).length, 10_000);
@@ -145,7 +145,7 @@ test('a client gets credit for what was read', async ({ world }) => {
   const error = await client.open({ streamtype: 'error' });
   const stdin = await client.open({ streamtype: 'stdin' });
   client.send(stdin, Buffer.alloc(bytes));
-  // Small amounts are gathered: at most half a window is owed.
+  // Small credits are batched: at most half a window is outstanding.
   await client.until(() => (client.credits.get(stdin) ?? 0) >= bytes / 2 && client.credits.get(0) === bytes);
   client.send(stdin, Buffer.alloc(bytes));
   await client.until(() => client.stream(error).fin);

@@ -12,7 +12,7 @@ let it: ListeningApi;
 test.before(async () => {
   it = await listeningApi();
   const client = it.api.client();
-  // It has no machine yet, which is what those are told who may open a stream.
+  // The pod has no node yet, which is the error that authorized users get.
   await client.create(pods, { metadata: { name: 'web' }, spec: { containers: [{ name: 'c', image: 'c:1' }] } }, inDefault);
   const create = (resource: Resource, object: object) => client.create(resource, object as never, inDefault);
   const streams = ['pods/exec', 'pods/attach', 'pods/portforward'];

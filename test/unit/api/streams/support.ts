@@ -1,4 +1,4 @@
-/** An agent that is played by the test, an HTTP server with the streams in front of it, and a pod. */
+/** A fake agent, an HTTP server with the stream handlers in front of it, and a pod. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, request as httpRequest, type IncomingMessage, type Server } from 'node:http';
 import { connect, type Socket } from 'node:net';
@@ -26,7 +26,7 @@ export const pod = {
 
 export const success: Status = { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 200 };
 
-/** What the agent says of a command that ended so. */
+/** The agent's Status for a command that exited with `code`. */
 export const exited = (code: number): Status => ({
   kind: 'Status',
   apiVersion: 'v1',
@@ -59,14 +59,14 @@ export class AgentSession {
     this.#frames = frames(socket);
   }
 
-  /** The next frame; fails when the connection is over. */
+  /** The next frame; fails when the connection has closed. */
   async next(): Promise<Frame> {
     const { value, done } = await this.#frames.next();
     if (done) throw new Error('no more frames');
     return value;
   }
 
-  /** Text of stdin until the client has closed it. */
+  /** Reads stdin until the client closes it. */
   async stdinText(): Promise<string> {
     let text = '';
     for (;;) {
@@ -76,7 +76,7 @@ export class AgentSession {
     }
   }
 
-  /** False when the connection takes no more for now. */
+  /** Returns false on backpressure. */
   write(channel: number, data: string | Buffer): boolean {
     return encodeFrames(channel, Buffer.from(data)).reduce((_room, frame) => this.socket.write(frame), true);
   }
@@ -97,17 +97,17 @@ export interface World {
   port: number;
   /** What the agent does with an upgrade; set by each test. */
   onSession: (session: AgentSession) => void | Promise<void>;
-  /** Earlier releases pass on bytes as they are. */
+  /** False for earlier releases, which forward raw bytes. */
   tellsEnds: boolean;
-  /** What the agent answers to plain requests. */
+  /** The agent's response to plain requests. */
   answer: (url: string) => string;
-  /** Answers the agent's plain requests, and upgrades when it gives a Status. */
+  /** If set, the agent refuses plain requests and upgrades with this Status. */
   refuse: Status | undefined;
   agents: AgentConnector;
-  /** The clock of the streams: no time runs out while the machine is busy. */
+  /** The streams' clock: manual, so nothing times out on a busy host. */
   clock: ManualClock;
   server: Server;
-  /** How many streams have been served to their end. */
+  /** How many streams have been served to completion. */
   finished: number;
   stop: AbortController;
   close(): Promise<void>;
@@ -178,7 +178,7 @@ export async function startWorld(of: Pod = pod): Promise<World> {
   return world;
 }
 
-/** An upgrade by hand. Gives the answer, and the socket when it was accepted. */
+/** A manual upgrade. Returns the response, and the socket if it was accepted. */
 export function upgrade(
   world: World,
   path: string,
@@ -201,7 +201,7 @@ export function upgrade(
   });
 }
 
-/** A WebSocket without the buffers of a network between its ends: a client that pauses soon leaves the server with unsent data. */
+/** A WebSocket without network buffers, so a paused client soon leaves the server with unsent data. */
 export function unbufferedWebSocket(protocol: string): { socket: WebSocket; accepted: Promise<WebSocket> } {
   const [near, far] = duplexPair();
   const server = createServer();

@@ -158,7 +158,7 @@ test('large input arrives whole although the agent reads it late', async ({ worl
   const client = await open(world, '/exec?command=cat&stdin=true');
   const session = await opened;
   const message = Buffer.alloc(1024 * 1024);
-  // Far more than the buffers on the way hold.
+  // Far more than the intermediate buffers hold.
   for (let i = 0; i < 20; i++) client.socket.send(message);
   let bytes = 0;
   while (bytes < 20 * (message.length - 1)) bytes += (await session.next()).payload.length;
@@ -228,7 +228,7 @@ test('nothing is said before the client has answered a ping: it may not be ready
   const order: string[] = [];
   socket.on('ping', () => {
     order.push('ping');
-    // A busy machine may take seconds. Whatever is said meanwhile comes within a few turns of the event loop.
+    // A busy host may take seconds. Anything sent meanwhile arrives within a few event loop turns.
     void world.clock.advance(5_000).then(() => {
       order.push('pong');
       socket.pong();

@@ -1,4 +1,4 @@
-/** Evictions, and the budgets that allow them or not. */
+/** Evictions and PodDisruptionBudgets. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PodDisruptionBudget } from '../../../../src/machinery/kind-types.ts';

@@ -36,7 +36,7 @@ async function issue(extensions: x509.Extension[], issuer?: Issued, validity: ob
   return { pem: signed.toString('pem'), key: keys.privateKey };
 }
 
-/** The answer or the error code of one request, and how many requests the server got. */
+/** The response or error code of one request, and how many requests the server got. */
 async function call(leaf: Issued, ...bundle: Issued[]): Promise<[string, number]> {
   let requests = 0;
   const key = KeyObject.from(leaf.key).export({ type: 'pkcs8', format: 'pem' });

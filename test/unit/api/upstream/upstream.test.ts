@@ -1,4 +1,4 @@
-/** Which certificates of webhooks, extension servers and OpenID providers are believed: as Go's clients do. */
+/** Certificates of webhooks, extension servers and OIDC providers are verified as Go's clients do. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import https from 'node:https';
@@ -58,14 +58,14 @@ test('hundreds of requests that are given up while their connections begin end n
   const all = Array.from({ length: 300 }, () => upstreams.ask(of, asked));
   setImmediate(() => gone.abort(new Error('given up')));
   assert.ok((await Promise.allSettled(all)).some(({ status }) => status === 'rejected'));
-  // An error that nobody expects would end this process meanwhile.
+  // An unhandled error would crash this process meanwhile.
   for (let n = 0; n < 5; n++) assert.is(await answerWith(root.ca), 'welcome');
 });
 
 test('without a bundle the store of the machine counts', async () => {
   const file = join(dir, 'company.crt');
   writeFileSync(file, root.ca);
-  // The store is read once in the life of a process.
+  // The trust store is read once per process.
   const program = `
     import { Upstreams } from '${new URL('../../../../src/api/upstream/upstream.ts', import.meta.url)}';
     import { systemClock } from '${new URL('../../../../src/lib/clock.ts', import.meta.url)}';

@@ -1,4 +1,4 @@
-/** Webhooks that are asked about writes: what they are told, in which order, and what their answers and silences do. */
+/** Admission webhooks: their requests, their order, and the effect of their responses and timeouts. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { daemonMeters } from '../../../../src/machinery/metrics/meters.ts';
@@ -150,7 +150,7 @@ test('what is silent, wrong or not to be trusted fails the write, or is ignored,
   const stranger = await serve();
   const broken = await httpsServer((_, response) => response.writeHead(500).end('out of order'));
   servers.push(broken);
-  // Not before the others listen, since one of them could get its port.
+  // Close only after the others listen, or one of them could get its port.
   gone.close();
   const cases: [name: string, hook: object, why: RegExp][] = [
     ['gone', hook(gone, 'gone.example.com'), /dial tcp 127\.0\.0\.1:\d+: connect: connection refused$/],

@@ -1,4 +1,4 @@
-/** What the audit log is told of webhooks: who was asked in which round, what was changed, and who could not be asked. */
+/** Audit annotations for webhooks: which were called in which round, what they changed, and which could not be called. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AuditEvent } from '../../../../src/api/audit/audit.ts';
@@ -16,7 +16,7 @@ import {
 
 const test = suite('webhooks in the audit log');
 
-/** The annotations about webhooks of one creation, told at `level`. */
+/** The webhook annotations of one creation, audited at `level`. */
 async function annotationsAt(level: AuditLevel): Promise<Record<string, unknown>> {
   const told = Promise.withResolvers<AuditEvent>();
   const record = (event: AuditEvent) => {

@@ -1,4 +1,4 @@
-/** Webhooks that are services of the cluster: found through its endpoints, reached through agents. And conversion by webhook. */
+/** Webhooks behind Services, resolved through endpoints and reached through agents. Also conversion webhooks. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Authorizer } from '../../../../src/api/requests/authorization.ts';
@@ -31,7 +31,7 @@ test.after(async () => {
 
 const client = () => world.api.client();
 const refused = { allowed: false, reason: '' };
-/** Conversion asks nobody what they may do. */
+/** Conversion needs no authorization. */
 const nobody: Authorizer = { decide: () => refused, decidePath: () => refused, rulesFor: () => [] };
 
 function endpoint(pod: string, ready = true) {
@@ -90,7 +90,7 @@ interface ConversionAsked {
   objects: KubeObject[];
 }
 
-/** What `answer` makes of a ConversionReview, through the client of conversion. */
+/** Runs the conversion client against a webhook that responds with `answer`. */
 async function converting(answer: (request: ConversionAsked) => object) {
   const server = await httpsServer((request, response) => {
     void (async () => {

@@ -1,4 +1,4 @@
-/** Server-side apply through the registry, and the record of owners that every write leaves. */
+/** Server-side apply through the registry, and the managedFields that every write records. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AdmissionPlugin } from '../../../../src/api/admission/types.ts';

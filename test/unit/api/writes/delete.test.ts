@@ -1,4 +1,4 @@
-/** Deleting: at once, gracefully, behind finalizers; namespaces; collections. */
+/** Deletion: immediate, graceful, with finalizers; namespaces; collections. */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -125,7 +125,7 @@ test('a namespace is Terminating until its content is gone and it is finalized',
   await client.delete(namespaces, 'x');
   const marked = await client.get(namespaces, 'x');
   assert.is(marked.status?.phase, 'Terminating');
-  // Whoever deletes it again waits for the same end.
+  // A repeated delete waits for the same termination.
   await client.delete(namespaces, 'x');
   await client.update(namespaces, { ...marked, spec: { finalizers: [] } });
   assert.equal((await client.get(namespaces, 'x')).spec?.finalizers, ['kubernetes']);

@@ -1,4 +1,4 @@
-/** What the registry still takes while there is no room for anything new. */
+/** What the registry still accepts while disks are full. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { configMaps } from '../../../../src/machinery/resources.ts';
@@ -28,7 +28,7 @@ test('while disks are full, creations and growing updates get 507, and what make
     subresource: 'status',
   } as never);
   await client.delete(configMaps, 'a', inDefault);
-  // One with finalizers gets a deletion time first, and then goes with the last of them.
+  // An object with finalizers gets a deletion timestamp first, and is removed with its last finalizer.
   await client.delete(widgets, 'w', inDefault);
   await client.patch(widgets, 'w', 'merge', { metadata: { annotations: { large } } }, inDefault);
   await client.patch(widgets, 'w', 'merge', { metadata: { finalizers: null } }, inDefault);

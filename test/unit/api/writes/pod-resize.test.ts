@@ -1,4 +1,4 @@
-/** `pods/resize`: cpu and memory of containers that run, and nothing else. */
+/** `pods/resize`: only the CPU and memory of running containers. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { nodes, pods, type Resource, resourceQuotas } from '../../../../src/machinery/resources.ts';

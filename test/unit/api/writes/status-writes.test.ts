@@ -1,4 +1,4 @@
-/** What a write of the status may change beside it. */
+/** What else a status write may change. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Job } from '../../../../src/machinery/kind-types.ts';
@@ -115,7 +115,7 @@ test('a job that is suspended may start anew, and one with indexes may shrink', 
   const tell = (status: object) => client.patch(jobs, 'j', 'merge', { status }, toStatus);
   await tell({ startTime: times.startTime, succeeded: 2, completedIndexes: '0,2' });
   await client.patch(jobs, 'j', 'merge', { spec: { completions: 1, parallelism: 1, suspend: true } }, inDefault);
-  // What the spec made wrong does not stand in the way of what is told beside it.
+  // Status fields that the spec change invalidated do not block writes to the others.
   await tell({ startTime: null, conditions: holding('Suspended') });
   await client.patch(jobs, 'j', 'merge', { spec: { suspend: false } }, inDefault);
   const { status } = await tell({ startTime: later, succeeded: 1, completedIndexes: '0', conditions: [] });

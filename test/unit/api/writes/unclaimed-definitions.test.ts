@@ -1,4 +1,4 @@
-/** The definitions that the cluster brings belong to whoever comes with their own, in whatever way. */
+/** Users can take over the bundled CRDs by installing their own, by any method. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../../src/lib/clock.ts';
@@ -10,7 +10,7 @@ import { type ListeningApi, listeningApi } from '../listening.ts';
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const name = 'tlsoptions.traefik.io';
 
-/** A definition as a chart has it: other columns than the cluster's own, and another version. */
+/** A CRD as a chart ships it: other columns than the bundled one, and another version. */
 const theirs = (version = 'v1alpha1', metadata: object = {}) => ({
   apiVersion: 'apiextensions.k8s.io/v1',
   kind: 'CustomResourceDefinition',
@@ -61,7 +61,7 @@ for (const [way, bring] of Object.entries(ways)) {
       );
       await it.api.bootstrap(AbortSignal.timeout(240_000));
       assert.equal((await read()).metadata, after.metadata);
-      // From now on it is like any other.
+      // From now on it is an ordinary CRD.
       const again = await send(it, 'POST', definitions, 'application/json', theirs());
       assert.is(again.code, 409);
       const foreign = `${definitions}/${name}?fieldManager=other`;

@@ -1,4 +1,4 @@
-/** Where backups are kept: folders, and buckets of an S3 server that checks every signature. */
+/** Backup targets: directories, and buckets on an S3 server that checks every signature. */
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -72,7 +72,7 @@ test('a new bucket gets nothing that others can read before somebody has decided
     assert.is(await ask(), 'no error');
   }));
 
-/** What holds for every place. */
+/** The contract of every backup target. */
 async function keeps(place: BackupTarget): Promise<void> {
   assert.equal(await place.list(''), []);
   for (const name of ['b', 'a', 'c & d', 'sub/e', 'f'])
@@ -149,7 +149,7 @@ for (const [which, manners] of Object.entries(others)) {
     await withServer(
       async (server, place) => {
         await keeps(place);
-        // Pieces of a pipe, which fit no part.
+        // Chunks from a pipe, not aligned with the parts.
         await place.write('long', pieces('a', 'bcdef', 'ghijklmno', 'pq'), sizeOf);
         await place.tidy('', () => true);
         assert.is((await all(place.read('long'))).toString(), 'abcdefghijklmnopq');

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { startedAgent } from '../../../../src/cli/client/agent-start.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 
-/** Holds the folder as a daemon does, and has an agent once it is told to. */
+/** Holds the directory like a daemon, and starts an agent on demand. */
 const daemon = `const [, , run, socket] = process.argv;
   require('fs').openSync(run, 'r');
   process.once('message', () => require('net').createServer().listen(socket));

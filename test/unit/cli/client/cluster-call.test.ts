@@ -1,4 +1,4 @@
-/** Commands of administrators on another computer, whose kubeconfig has several clusters. */
+/** Administrator commands on a remote computer whose kubeconfig has several clusters. */
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

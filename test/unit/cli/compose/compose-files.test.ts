@@ -1,4 +1,4 @@
-/** Which files and services a command line means. */
+/** Which files and services a command line selects. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { requestOf } from '../../../../src/cli/compose/compose-files.ts';

@@ -6,7 +6,7 @@ import { leftOver, removedByDown } from '../../../../src/cli/compose/removal-pla
 import * as r from '../../../../src/machinery/resources.ts';
 import { converted, type Given } from '../../compose/project-of.ts';
 
-/** `directory`: null for a project of an earlier release. The plans go by `kind`, not by `resource`. */
+/** `directory`: null for a project of an earlier release. Plans use `kind`, not `resource`. */
 const deployed = (file: string, directory: string | null = '/shop', given: Given = {}): Made[] =>
   converted(file, { profiles: ['*'], ...given }).objects.map((object) => ({
     resource: r.services,

@@ -1,4 +1,4 @@
-/** What `kontiki dev shell` takes for itself, and what for the command that it runs. */
+/** Which arguments `kontiki dev shell` consumes, and which it passes to the command. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { innerCommand } from '../../../../src/cli/dev/dev-commands.ts';

@@ -1,4 +1,4 @@
-/** `kontiki uninstall` is about the installed service, whatever configuration other commands use. */
+/** `kontiki uninstall` acts on the installed service, whatever configuration other commands use. */
 import { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -9,7 +9,7 @@ test('uninstall does not reset the daemon that KONTIKI_CONFIG names', async () =
   addInstallCommands(program);
   process.env.KONTIKI_CONFIG = 'other.yaml';
   try {
-    // Without --yes, nothing could be removed if this failed.
+    // Without --yes, so that nothing is removed even if this test fails.
     const refusal = await program.parseAsync(['uninstall'], { from: 'user' }).catch((error: Error) => error.message);
     assert.match(String(refusal), 'unset KONTIKI_CONFIG');
   } finally {

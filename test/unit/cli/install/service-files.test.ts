@@ -1,4 +1,4 @@
-/** What service managers get: each of their shells reads it. */
+/** The files for service managers: each one's shell can parse them. */
 import { execFileSync } from 'node:child_process';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -24,11 +24,11 @@ const written = (pid: number | undefined) => writeFileSync(peer.pidFile, String(
 test('a daemon runs at every moment while it replaces one program by the next, and not when it has ended', async () => {
   let looks = 0;
   for (let round = 0; round < 20; round++) {
-    // Each shell becomes the next: in between there is no command line to see.
+    // Each shell execs the next; in between, the command line is empty.
     const chain = 'n=$1; [ $n = 0 ] && exec sleep 60; exec sh -c "$0" "$0" $((n - 1)) "$2"';
     const child = spawn('sh', ['-c', chain, chain, '10', peer.configFile], { stdio: 'ignore' });
     written(child.pid);
-    // The sleep at the end no longer names the configuration: until then it must have been seen at every look.
+    // The final sleep no longer names the configuration; until then every poll must find the process.
     while (pidOf(peer) === child.pid) looks++;
     const { stdout } = spawn('ps', ['-o', 'args=', '-p', String(child.pid)], { stdio: ['ignore', 'pipe', 'ignore'] });
     let args = '';
@@ -39,7 +39,7 @@ test('a daemon runs at every moment while it replaces one program by the next, a
     assert.match(args, 'sleep 60');
     assert.is(pidOf(peer), undefined);
   }
-  // On a busy machine a round may be over before the first look, but not each of them.
+  // On a busy host a round may end before the first poll, but not every round.
   assert.ok(looks > 0);
 });
 

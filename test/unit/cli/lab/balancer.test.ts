@@ -1,4 +1,4 @@
-/** The local cluster's balancer as a process, before servers that stand for peers. */
+/** The local cluster's load balancer as a process, in front of fake peers. */
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -39,7 +39,7 @@ function listening(target: [string] | [number, string], onConnection?: Serve): P
   return new Promise((resolve) => server.listen(...(target as [number, string]), () => resolve(server)));
 }
 
-/** `readiness`: what the peer answers when it is asked whether it is ready; undefined: nothing at all. */
+/** `readiness`: the peer's reply to a readiness probe; undefined for no reply. */
 async function peer(readiness: string | undefined, serve: Serve) {
   const socket = join(dir, `${++count}.sock`);
   await listening([socket], (asker) => readiness && asker.once('data', () => asker.end(`HTTP/1.1 ${readiness}\r\n\r\nok`)));
@@ -64,7 +64,7 @@ async function balance(...peers: string[][]) {
   return ports;
 }
 
-/** Everything up to the end. The socket can still be written to afterwards. */
+/** Everything up to EOF. The socket stays writable. */
 function received(socket: Socket): Promise<Buffer> {
   const pieces: Buffer[] = [];
   return new Promise((resolve, reject) => {
@@ -84,7 +84,7 @@ test('connections spread over the ready peers, past those that are dead, cut off
   const paused = await peer(undefined, named('paused'));
   const [port, ...own] = await balance(dead, cutOff, await peer('200 OK', named('a')), paused, await peer('200 OK', named('b')));
   const answers = new Set<string>();
-  // Whoever says a moment after the other that it is ready is left out for a while.
+  // A peer that reports ready slightly after the other is skipped for a while.
   for (let count = 0; count < 6 || answers.size < 2; count++) answers.add(String(await exchange(port)));
   assert.equal([...answers].sort(), ['a', 'b']);
   assert.is(String(await exchange(own[3])), 'paused', 'each peer has a port of its own');
@@ -93,7 +93,7 @@ test('connections spread over the ready peers, past those that are dead, cut off
 test('a peer that refuses although it seemed ready is passed over, and nothing that was sent is lost', async () => {
   const [, , ready] = await peer('200 OK', named('gone'));
   const echo = async (socket: Socket) => socket.end(await received(socket));
-  // Also for one that says too late, or not at all, that it is ready.
+  // Also for a peer that reports ready too late, or never.
   for (const readiness of ['200 OK', undefined]) {
     const [port] = await balance(['127.0.0.1', '1', ready as string], await peer(readiness, echo));
     for (const sent of ['once', 'twice', '', 'again']) assert.is(String(await exchange(port, sent)), sent);
@@ -101,7 +101,7 @@ test('a peer that refuses although it seemed ready is passed over, and nothing t
 });
 
 test('a peer that drops connections is passed over, and what the client has sent meanwhile arrives', async () => {
-  // Once its queue is full, the kernel drops what comes for a program that accepts nothing.
+  // Once the backlog is full, the kernel drops connections to a process that accepts none.
   const listen =
     'socket(S, 2, 1, 0); bind(S, pack("Sna4x8", 2, 0, "\\x7f\\0\\0\\1")); listen(S, 0); $| = 1; print((unpack "Sn", getsockname S)[1], "\\n"); sleep';
   const deaf = spawn('perl', ['-e', listen], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -126,7 +126,7 @@ test('bytes pass whole in both directions, also when one side has ended or is sl
 });
 
 test('the end of a cluster ends its balancer, also one of the first release, and no other program that has got its process id', async () => {
-  // What `sh -c` gets after its script are words of its command line.
+  // Arguments after the script of `sh -c` appear in its command line.
   const started = (...words: string[]) => spawn('sh', ['-c', 'read end', ...words], { stdio: ['pipe', 'ignore', 'ignore'] });
   const [present, first, other] = [started('/any/balancer.pl'), started('main.js', 'dev', 'balancer'), started('a-rebalancer')];
   closing.push(() => other.kill());

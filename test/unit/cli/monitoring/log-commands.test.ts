@@ -19,7 +19,6 @@ test.before.each(async (context) => {
 });
 test.after.each(({ dir }) => rm(dir, { recursive: true }));
 
-/** What the command prints. */
 async function logs(dir: string, ...options: string[]): Promise<string> {
   const { write } = process.stdout;
   let printed = '';
@@ -35,14 +34,14 @@ async function logs(dir: string, ...options: string[]): Promise<string> {
   }
 }
 
-/** Runs `use` while something stands for a daemon with this log: only its arguments, its standard error and the folder that it has open count. */
+/** Runs `use` beside a fake daemon with this log. Only its arguments, its stderr and its open directory matter. */
 async function withDaemon(dir: string, log: string, use: () => Promise<void>): Promise<void> {
   writeFileSync(`${dir}/log`, log);
   const daemon = spawn('sh', ['-c', 'echo on; read line', 'kontiki', 'up'], {
     stdio: ['pipe', 'pipe', openSync(`${dir}/log`, 'a'), openSync(`${dir}/data/run`, 'r')],
   });
   try {
-    // Before that it may not have its arguments yet.
+    // Before that, its arguments may not be visible yet.
     await once(daemon.stdout!, 'data');
     writeFileSync(`${dir}/data/run/daemon.pid`, `${daemon.pid}`);
     await use();

@@ -1,4 +1,4 @@
-/** How the daemon finds out whether only it is stopped, or the whole machine. */
+/** How the daemon distinguishes its own stop from a host shutdown. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { isHostShuttingDown } from '../../../../src/cli/nodes/service-manager.ts
 test('pods end with the machine, and run on when only the daemon stops or nobody knows', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-systemctl-'));
   const systemctl = join(dir, 'systemctl');
-  /** Only a machine without any failed unit is a success, as with systemd. */
+  /** As with systemd, only a host without failed units is a success. */
   const says = (state: string) => {
     writeFileSync(systemctl, `#!/bin/sh\necho ${state}\n[ ${state} = running ]\n`, { mode: 0o755 });
     return isHostShuttingDown(systemctl);

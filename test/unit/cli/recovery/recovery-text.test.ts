@@ -1,4 +1,4 @@
-/** What is told before a person says yes: exactly what may be lost. */
+/** The text before the confirmation prompt: exactly what may be lost. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { aliveLines, inspectionText, planText } from '../../../../src/cli/recovery/recovery-text.ts';

@@ -1,4 +1,4 @@
-/** What a person reads when a command fails: the cause and the cure, not a library's words. */
+/** Error output of commands: the cause and the fix, not a library's message. */
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -50,7 +50,7 @@ test('a missing file, a missing folder and a folder in place of a file are told 
   assert.is(failureText(new Error('ENOSPC: no space left on device, write')), 'no space left on device');
 });
 
-/** Runs as a user who is not root; the effective user alone decides about files. */
+/** Runs as a non-root user; only the effective UID governs file access. */
 async function asNobody<T>(run: () => Promise<T>): Promise<T> {
   const { getuid } = process;
   process.seteuid!(65_534);

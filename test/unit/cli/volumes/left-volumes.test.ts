@@ -8,7 +8,7 @@ import { requestJson } from '../../../../src/cli/client/control-client.ts';
 import { noneOfEarlier } from '../../../../src/cli/volumes/left-volumes.ts';
 import { failure, type StatusError } from '../../../../src/machinery/status.ts';
 
-/** What becomes of an agent's refusal. */
+/** How an agent's error is translated. */
 async function askedOf({ code, status }: StatusError): Promise<unknown> {
   const dir = mkdtempSync(join(tmpdir(), 'left-volumes-'));
   const socket = join(dir, 'agent.sock');

@@ -1,4 +1,4 @@
-/** Which budget keeps the pods of a moving volume where they are. */
+/** Which disruption budget blocks the pods of a moving volume. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { holderOf } from '../../../../src/cli/volumes/volume-holders.ts';

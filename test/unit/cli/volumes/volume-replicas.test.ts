@@ -1,4 +1,4 @@
-/** What the commands say of mirrored volumes, and what they refuse. */
+/** What the commands print about mirrored volumes, and what they reject. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { usersOf, withWanted } from '../../../../src/cli/volumes/volume-replicas.ts';

@@ -1,4 +1,4 @@
-/** Who can say that a disk or a volume will be full: the machine that has it, not whoever writes an event. */
+/** Only the node that owns a disk or volume can report that it will fill up, not the author of an Event. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { fillingUp } from '../../../../src/cluster/alerts/filling-up.ts';

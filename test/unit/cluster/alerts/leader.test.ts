@@ -1,4 +1,4 @@
-/** Alerts from trouble to receiver: told once, and once more when it is over, whoever leads. */
+/** Alerts from problem to receiver: sent once when firing and once when resolved, across leader changes. */
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -28,7 +28,7 @@ const problem: Problem = {
   afterMs: 2 * minute,
 };
 
-/** Two machines, of which the first leads; what the receiver of each has got. */
+/** Two nodes, the first of them the leader, and what each one's receiver got. */
 async function cluster() {
   const store = await MemoryCluster.open();
   const clock = new ManualClock();
@@ -68,7 +68,7 @@ test('a trouble that lasts is told once, and once more when it is over, also by 
   assert.match(alertsText(alertsIn(store)), /b does not answer: no power\n {2}→ switch it on\nreceivers: ntfy home\n$/);
   now.leader = 'b';
   await clock.advance(10 * minute);
-  // Nobody could look: that is no sign that it is over.
+  // A check that could not run does not resolve the alert.
   now.check = { machines: undefined };
   await clock.advance(10 * minute);
   assert.equal(got, ['machines/b begins']);
@@ -119,7 +119,7 @@ test("a leader that lacks a receiver's file says so before the first alert", asy
 
 test('leaders that come and go neither delay an alert nor its end, and all know since when it is', async () => {
   const { store, clock, now, got, stop } = await cluster();
-  /** Each leads for three minutes. */
+  /** Each node is leader for three minutes. */
   const change = async (times: number) => {
     for (let time = 0; time < times; time++) {
       now.leader = now.leader === 'a' ? 'b' : 'a';

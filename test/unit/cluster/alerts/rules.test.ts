@@ -1,4 +1,4 @@
-/** What counts as trouble, and what does not. */
+/** Which conditions raise an alert. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KnownCertificate } from '../../../../src/api/access/certificates/records.ts';

@@ -6,7 +6,7 @@ import type { NodeHealthView } from '../../../../src/machinery/node-health.ts';
 type Bad = Pick<NonNullable<NodeHealthView['badLinks']>[number], 'trouble' | 'amount'>;
 const loss: Bad = { trouble: 'loss', amount: 0.05 };
 
-/** Each of `links` is found by the first of its two machines. All but `w` vote. */
+/** Each of `links` is measured by the first of its two nodes. All but `w` are voters. */
 function told(nodes: string, links: string[], bad = loss): string[] {
   const views = [...nodes].map((nodeName) => ({
     nodeName,

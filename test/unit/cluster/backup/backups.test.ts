@@ -1,4 +1,4 @@
-/** Who makes backups of the state, and when: machines that share one record of them, under simulated time. */
+/** Which node backs up the state, and when: nodes that share one backup record, under simulated time. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
@@ -27,7 +27,7 @@ import { storeOfOne } from '../state/store-of-one.ts';
 const [minute, hour] = [60_000, 3_600_000];
 const names = ['one', 'two', 'three'];
 
-/** Machines whose backups take a while. `fails` says why one cannot make any; a machine in `cut` reaches nobody. */
+/** Nodes whose backups take a while. `fails` gives the reason why one cannot make any; a node in `cut` is partitioned. */
 async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number }) {
   const clock = new ManualClock();
   const { store, put } = await storeOfOne();

@@ -1,4 +1,4 @@
-/** A whole cluster whose leader syncs the manifests directories of two nodes and any number of repositories. */
+/** A full cluster whose leader syncs the manifest directories of two nodes and any number of repositories. */
 
 import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,7 +37,7 @@ export interface Node {
   isAway?: boolean;
   write(name: string, text: string, ageSeconds?: number): void;
   remove(name: string): void;
-  /** Polls the directory; twice is what it takes until a change counts. */
+  /** Polls the directory; a change takes two polls to count. */
   check(times?: number): Promise<void>;
 }
 
@@ -56,9 +56,9 @@ export interface World extends WholeCluster {
   remotes: Map<string, Remote>;
   /** Polls all sources without moving the clock. */
   poll(): Promise<void>;
-  /** Polls all sources, and lets the leader do what there is to do. */
+  /** Polls all sources, and lets the leader reconcile. */
   settle(): Promise<void>;
-  /** Replaces the leader. `between` happens while there is none. */
+  /** Replaces the leader. `between` runs while there is none. */
   restart(between?: () => Promise<unknown> | undefined): Promise<void>;
   /** Confirms the list with this id, by default the current one. */
   confirm(id?: string): Promise<PruneResult>;
@@ -97,7 +97,7 @@ function nodeAt(dir: string, nodeName: string, { store, clock }: WholeCluster): 
     write(name, text, ageSeconds = 0) {
       mkdirSync(dirname(join(dir, name)), { recursive: true });
       writeFileSync(join(dir, name), text);
-      // The clock stands still, and yet no two files have the same time.
+      // The clock is frozen, but every file needs a distinct mtime.
       const seconds = (clock.wallMs() + ++writes) / 1_000 - ageSeconds;
       utimesSync(join(dir, name), seconds, seconds);
     },

@@ -1,4 +1,4 @@
-/** Folders of manifests on two machines, and what the leader makes of them in a whole cluster. */
+/** Manifest directories on two nodes, and how the leader syncs them in a full cluster. */
 import { chmodSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

@@ -1,4 +1,4 @@
-/** What the leader makes of files that are no manifests, and of kustomizations. test/system/gitops has the real programs. */
+/** How the leader handles non-manifest files and kustomizations. test/system/gitops runs the real binaries. */
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -16,7 +16,7 @@ function push(world: World, files: Record<string, string>): void {
   world.remotes.set('home', remote);
 }
 
-/** Stands in for kustomize: it prints the files that are named `listed.yaml`. */
+/** A fake kustomize that prints the files named `listed.yaml`. */
 const printListed: World['programs']['kustomize'] = async ({ files }) =>
   Buffer.concat([...files].flatMap(([path, content]) => (path.endsWith('/listed.yaml') ? [content] : [])));
 

@@ -80,7 +80,7 @@ test('what is damaged here comes from another machine while somebody reads', asy
     await values(),
     Array.from({ length: 20 }, (_, n) => `${20 - n}`),
   );
-  // The same is damaged everywhere.
+  // The same part is corrupt on every node.
   for (const { dir } of [a, b]) damage(dir);
   assert.equal(await values(), ['missing']);
 });
@@ -88,7 +88,7 @@ test('what is damaged here comes from another machine while somebody reads', asy
 test('a clock that is ahead for some seconds drops nothing; what is old goes', async () => {
   const { archive, clock, keeper } = await node('a', noOther);
   const day = 86_400_000;
-  /** The machine looks once after this time. */
+  /** The node polls once after this time. */
   const look = async (ms: number) => {
     await clock.advance(ms);
     keeper.start();

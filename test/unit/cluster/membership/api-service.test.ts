@@ -70,7 +70,7 @@ test('two machines that stop at once both leave', async () => {
   assert.equal(await addresses(), ['10.0.0.1']);
 });
 
-/** Stand-ins for the agent and for the daemon, which answers for the other nodes. `asked` collects their requests. */
+/** Fakes of the agent and of the daemon, which answers for the other nodes. `asked` collects their requests. */
 async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<void>): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-left-'));
   const inDir = (name: string) => join(dir, name);

@@ -1,4 +1,4 @@
-/** How a cluster that was founded with one address family gets the second. */
+/** How a single-stack cluster becomes dual-stack. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { rangeProblems, withSecondFamily } from '../../../../src/cluster/membership/cidrs.ts';

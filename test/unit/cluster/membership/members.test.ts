@@ -1,4 +1,4 @@
-/** Around the keeper: refreshing and removing records, tokens, learned addresses, and how a removed machine finds out. */
+/** Around the membership reconciler: refreshing and removing records, tokens, learned addresses, and how a node detects its removal. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { deleteExpiredTokens, listTokens, revokeToken } from '../../../../src/cluster/membership/join/tokens.ts';
@@ -99,7 +99,7 @@ test('how long a machine is dead counts from the first verdict that the leader h
   assert.equal(recordedMembers(store, health, since, 1).get('c'), { wanted: 'auto', deadForMs: undefined, log: 'held' });
 });
 
-/** A watch of 'd' whose members b and c answer as told; undefined: not at all. */
+/** A watch of 'd' whose members b and c give these answers; undefined for no answer. */
 function watched(answers: Record<string, { from?: string; member: unknown } | undefined>) {
   const removedBy: string[] = [];
   let refused = true;

@@ -1,4 +1,4 @@
-/** Who becomes a voter, who stops being one, and that no step ever endangers the quorum. */
+/** Voter promotion and demotion; no step may ever endanger the quorum. */
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -13,7 +13,7 @@ import type { MembershipView, RecordedMember } from '../../../../src/cluster/mem
 import type { ConsensusStatus } from '../../../../src/consensus/types.ts';
 import type { LogRole, Wanted } from '../../../../src/records/cluster-records.ts';
 
-/** 'a' leads. A machine is written as its letter and what is special about it: see `node`. */
+/** 'a' is the leader. A node is written as its letter plus modifiers: see `node`. */
 interface Node {
   peer: string;
   place: 'voter' | 'learner' | 'none';
@@ -28,8 +28,9 @@ interface Node {
 const lastIndex = 1000;
 
 /**
- * `a` a voter, `(b)` a learner, `[c]` only recorded, `{d}` a client, `{d+}` called, `{d*}` dismissed; then `!` dead for long, `~` dead for a moment, `?` not recorded, `-` far behind,
- * `0` nothing of the log yet, `x` silent, `=` a witness, `V` `C` `G` wanted as voter, as client, gone.
+ * `a` voter, `(b)` learner, `[c]` only recorded, `{d}` worker, `{d+}` called, `{d*}` dismissed. Modifiers: `!` long dead, `~`
+ * briefly dead, `?` not recorded, `-` far behind, `0` empty log, `x` silent, `=` witness, `V` `C` `G` wanted as voter, client,
+ * gone.
  */
 function node(text: string): Node {
   const peer = /[a-w]/.exec(text)?.[0] ?? '';
@@ -207,7 +208,7 @@ test('what becomes of the quorum with one more', () => {
   assert.is(impactWith(cluster('a b c (d)'), 'd').verdict, 'safe');
 });
 
-/** The machines after a step, as consensus would make it; one that is promoted or removed keeps its log. */
+/** The nodes after consensus has applied a step; a promoted or removed node keeps its log. */
 function after(nodes: Node[], step: MembershipStep): Node[] {
   const place = { addLearner: 'learner', promote: 'voter', remove: 'none', transfer: 'voter' } as const;
   if (step.type === 'exchange') {
@@ -220,7 +221,7 @@ function after(nodes: Node[], step: MembershipStep): Node[] {
   return nodes.map((one) => (one.peer === step.peer ? { ...one, ...change } : one));
 }
 
-/** What machines do by themselves: who is called begins a log, who is dismissed drops it. */
+/** How nodes react: a called node starts a log, a dismissed one drops it. */
 const followed = (nodes: Node[]) =>
   nodes.map((one): Node => {
     if (one.deadForMs !== undefined) return one;
@@ -255,16 +256,16 @@ const anyNode = (peer: string): fc.Arbitrary<Node> =>
     ),
   });
 
-/** A cluster whose leader has a quorum behind it. Verdicts are known of recorded machines only. */
+/** A cluster whose leader has a quorum. Only recorded nodes have verdicts. */
 const anyCluster = fc
   .integer({ min: 0, max: 7 })
   .chain((others) => fc.tuple(...[...'bcdefgh'].slice(0, others).map(anyNode)))
   .map((others) => others.map((one) => (one.recorded ? one : { ...one, deadForMs: undefined })))
-  // Who says that it holds nothing has left the membership before.
+  // A node that reports no log has already left the membership.
   .map((others) => others.map((one): Node => (one.log !== 'held' ? { ...one, place: 'none' } : one)))
   .chain((others) => fc.tuple(fc.constant(others), fc.constantFrom(true, false), anyNode('w')))
   .map(([others, hasWitness, witness]): Node[] => {
-    // Nobody can make it a client, and it votes whenever that helps.
+    // A witness cannot become a worker, and votes whenever that helps.
     const wanted = witness.wanted === 'gone' ? 'gone' : 'auto';
     return hasWitness ? [...others, { ...witness, log: 'witness', recorded: true, wanted }] : others;
   })
@@ -305,7 +306,7 @@ test('whatever happens: the quorum lives through every step, healthy voters stay
           assert.ok(step.type === 'log' || one.log === 'held' || one.log === 'witness', `${said(step)} is of one with a log`);
         }
       }
-      // At rest there is no healthy machine left that would make the number of living voters a better one.
+      // In the steady state no healthy node is left that would improve the number of live voters.
       const voting = nodes.filter(({ place }) => place === 'voter');
       const idle = nodes.filter(
         (one) =>
@@ -320,7 +321,7 @@ test('whatever happens: the quorum lives through every step, healthy voters stay
       const holding = nodes.filter((one) => one.place !== 'none').length;
       const clients = nodes.filter((one) => one.log === 'none' && live(one) && one.recorded && one.wanted === 'auto');
       if (clients.length > 0) assert.ok(holding >= 3, 'nobody is a client of fewer than three');
-      // A voter that is to leave stays while a machine that lives is on its way to take the place.
+      // A departing voter stays while a live node is catching up to replace it.
       const leaving = voting.some((one) => !one.recorded || one.wanted === 'gone' || one.wanted === 'client');
       if (voting.every(live) && !leaving && healthy < 5)
         assert.ok(idle.length < (healthy % 2 === 0 ? 1 : 2), 'nobody idles who is needed');

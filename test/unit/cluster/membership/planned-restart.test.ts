@@ -41,7 +41,7 @@ test('a machine that starts again is expected until its new daemon is heard, and
     return table.get('a')?.verdict;
   };
   await announceRestart(store, { nodeName: 'a', incarnation: 4 }, clock, new AbortController().signal);
-  // Whatever the new daemon writes: its first heartbeat may come later.
+  // Regardless of what the new daemon writes: its first heartbeat may come later.
   assert.is(verdictOn(4), 'suspect');
   assert.is(verdictOn(5), 'dead');
   assert.is(verdictOn(4), 'suspect');

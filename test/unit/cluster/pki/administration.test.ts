@@ -1,4 +1,4 @@
-/** What is refused before all keys are replaced, and what a stolen machine knew. */
+/** What is rejected before a full key rotation, and which secrets a stolen node knew. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { MemberAdministration } from '../../../../src/cluster/membership/administration.ts';
@@ -48,7 +48,7 @@ async function cluster(...members: Partial<MemberRecord>[]) {
   const orders = new KeyAdministration({
     store,
     administration: {
-      // As the leader would, it is done at once.
+      // Completes at once what the leader would do.
       remove: async (name: string, _force: boolean, _signal: AbortSignal, { also }: { also: Operation[] }) => {
         removed.push(name);
         await store.write({ conditions: [], operations: also });

@@ -1,4 +1,4 @@
-/** Which certificates count after a theft, and who still needs a former authority. */
+/** Which certificates stay valid after a theft, and who still needs a former CA. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
@@ -22,7 +22,7 @@ const { signal } = new AbortController();
 const clientOf = (ca: CaRecord, commonName: string) =>
   issueCertificate(ca, { commonName, organizations: [], usage: 'client', days: 30 }, linuxHost());
 
-/** The user as a server of the cluster sees them; `more` is sent after the certificate. */
+/** The user as an API server sees them; `more` is sent after the certificate. */
 async function seenBy(ca: CaRecord, client: { cert: string; key: string }, more = ''): Promise<CertifiedUser> {
   const server = await issueCertificate(
     ca,

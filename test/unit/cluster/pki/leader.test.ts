@@ -1,4 +1,4 @@
-/** The replacement of all keys, whoever leads, whenever machines die, and whatever they have on their disks. */
+/** Full key rotation across leader changes, node crashes and any key state on disk. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -44,14 +44,14 @@ interface Process {
   task: RotationTask;
 }
 
-/** Machines with disks of their own and one state, as consensus gives it to them. `slowMs`: how long an answer to a running machine takes. */
+/** Nodes with their own disks and one shared state, as under consensus. `slowMs`: the latency of a reply to a running node. */
 async function cluster(dir: string, count: number, slowMs = () => 0) {
   const clock = new ManualClock();
   const store = await MemoryCluster.open();
   const ids = Array.from({ length: count }, (_, at) => `m${at}`);
   const running = new Map<string, Process>();
   const files = (id: string) => join(dir, `${id}.key`);
-  /** What agents have told of their pods' tokens. */
+  /** What agents have reported about their pods' tokens. */
   const told = new Map<string, string>();
   const revoked: string[] = [];
   const api = {

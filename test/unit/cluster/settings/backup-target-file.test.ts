@@ -1,4 +1,4 @@
-/** Where commands find the backups when there is no cluster to ask. */
+/** Where commands find the backups when the cluster is unavailable. */
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The settings of the cluster as machines see them: whose values count, what the leader takes over, and what is told. */
+/** Cluster settings as nodes see them: precedence, what the leader adopts, and what is reported. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { BackupTargetFile } from '../../../../src/cluster/settings/backup-target-file.ts';
@@ -23,7 +23,7 @@ const spread = (topologyKey: string) => [{ topologyKey, maxSkew: 1, whenUnsatisf
 async function cluster() {
   const { store, client, clock } = await testRegistry();
   const lead = async (nodeName: string, text: string) => {
-    // Events of one moment may have the same name.
+    // Simultaneous Events may get the same name.
     await clock.advance(1);
     await seedSettings({ client, nodeName, file: fileOf(text), clock, logger: silentLogger }, signal);
   };

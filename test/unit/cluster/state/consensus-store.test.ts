@@ -11,7 +11,7 @@ import type { StatusError } from '../../../../src/machinery/status.ts';
 import { encodeTransaction, Store } from '../../../../src/store/index.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
-/** A log of one peer in which the test decides what happens to each proposal. */
+/** A single-peer log in which the test decides the outcome of each proposal. */
 async function replicated(
   fate: (attempt: number) => 'commit' | 'drop' | 'commitButFail',
   readIndexes: Promise<void>[] = [],
@@ -156,14 +156,14 @@ test('writes of one turn share proposals, up to a weight, and each has a result 
   assert.is(attempts(), 5);
 });
 
-/** Puts another peer's state in the place of this one's, as a snapshot of the leader does. */
+/** Replaces this peer's state with another's, as a snapshot from the leader does. */
 async function restoreFrom(other: Store, store: Store, clusterStore: ConsensusStore) {
   const { index, term, chunks } = other.snapshot();
   await store.restore({ index, term }, chunks);
   clusterStore.notifyRestored();
 }
 
-/** Nothing that is proposed is applied here: the entries go to the store of the leader. */
+/** No proposal is applied here: the entries go to the leader's store. */
 async function behind(requestIdsMax: number) {
   const options = { requestIdsMax };
   const [store, leader] = [await Store.open(options), await Store.open(options)];
@@ -227,7 +227,7 @@ test('a write of unknown fate is sent again only when this peer has applied what
       async propose(data) {
         attempts++;
         append(data);
-        // The answer is lost, this peer is cut off, and others write so much that the request is forgotten.
+        // The reply is lost, this peer is partitioned, and others write so much that the request ID is evicted.
         for (let n = 0; n < 5; n++) {
           const value = Buffer.from(`newer ${n}`);
           append(encodeTransaction({ requestId: `other-${n}`, conditions: [], operations: [{ type: 'put', key: '/a', value }] }));

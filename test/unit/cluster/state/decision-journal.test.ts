@@ -1,4 +1,4 @@
-/** What was decided is gathered, kept in the state within its bound, and found again on another peer. */
+/** Decisions are batched, stored in the state within a size limit, and readable on another peer. */
 import { randomBytes } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -22,7 +22,7 @@ async function journals() {
 
 const found = async (journal: DecisionJournal, key: string) => (await journal.read())(key);
 
-/** Pages are compressed on another thread, which may have to wait for a processor. */
+/** Pages are compressed on another thread, which may have to wait for a CPU. */
 async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + 240_000;
   while (!(await holds())) {

@@ -1,6 +1,6 @@
 /**
- * Writes through any peer while leaders come and go and peers start again: each has its effect once, and its writer learns of it. Real
- * consensus and stores in one process; so few request ids are remembered, and so little of the log kept, that both run out all the time.
+ * Writes through any peer during leader changes and restarts: each takes effect once, and its writer learns that. Real consensus
+ * and stores in one process, with so few request IDs and log entries retained that both run out constantly.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import { test } from 'uvu';
@@ -22,7 +22,7 @@ const requestTimeoutMs = 200;
 
 type Frames = (from: string, frame: Uint8Array) => void;
 
-/** One peer: its log outlives a restart, its store is kept in memory and so begins with what the log and the others have. */
+/** A peer's log survives a restart; its in-memory store is rebuilt from the log and the other peers. */
 class Peer {
   readonly storage = new MemoryLogStorage();
   readonly #network: Network;
@@ -115,7 +115,7 @@ test('each write takes effect once, whatever becomes of leaders and peers, and n
   const leader = () => peers.find(({ id, node }) => node?.status().role === 'leader' && !network.cut.has(id));
   const problems: string[] = [];
   let [over, writes, unknown] = [false, 0, 0];
-  /** How often this process had to wait for a processor for half the time that a write has: then all that are under way may fail. */
+  /** How often this process was starved of CPU for half a write timeout; all writes in flight may then fail. */
   let [stalls, lookedMs] = [0, performance.now()];
   const watch = setInterval(() => {
     const nowMs = performance.now();
@@ -123,7 +123,7 @@ test('each write takes effect once, whatever becomes of leaders and peers, and n
     lookedMs = nowMs;
   }, 10);
 
-  /** The only writer of its key: whatever it finds there but its own last value is a fault. */
+  /** The only writer of its key: any value but its own last one is a bug. */
   const write = async (peer: Peer, key: string) => {
     let modRevision = 0;
     for (let value = 1; !over; value++) {
@@ -135,7 +135,7 @@ test('each write takes effect once, whatever becomes of leaders and peers, and n
         problems.push(`${key} = ${value}: expected revision ${modRevision}, found ${outcome.failed.modRevision}`);
         return;
       } else {
-        // It may have happened or not: look, as any client would.
+        // The outcome is unknown: read it back, as any client would.
         unknown++;
         while (
           !over &&

@@ -8,7 +8,7 @@ import { randomEntries } from '../../store/entries.ts';
 
 const entries = randomEntries(7, 300);
 
-/** A store that has applied another history than the log says, and one that has applied `healthyIndex` of the log. */
+/** A store that has diverged from the log, and one that has applied the log up to `healthyIndex`. */
 async function odd(healthyIndex: number, options: Partial<StateRepairOptions> = {}) {
   const [store, healthy] = [await Store.open(), await Store.open()];
   store.apply(randomEntries(8, 100));

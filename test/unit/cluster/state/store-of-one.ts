@@ -1,4 +1,4 @@
-/** The replicated store of a cluster of one whose log is an array. */
+/** The replicated store of a single-node cluster whose log is an array. */
 
 import { ConsensusStore } from '../../../../src/cluster/state/consensus-store.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';

@@ -1,4 +1,4 @@
-/** A machine fetches a new program from the one that keeps it, and takes it only when it is whole and runs. */
+/** A node fetches a new binary from the node that stores it, and installs it only if it is intact and runs. */
 import { hash } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -36,12 +36,12 @@ async function kept(content: Buffer) {
   return { files, sha256 };
 }
 
-/** `there`: a machine that runs already. */
+/** `there`: a node that is already running. */
 async function node(
   content: Buffer,
   told?: Partial<UpgradeSpec['files']['amd64']>,
   there?: { place: string; build: string },
-  /** The question about the order that nobody answers. */
+  /** Which request for the upgrade spec gets no reply. */
   silentAt = -1,
 ) {
   const { files, sha256 } = await kept(content);

@@ -1,4 +1,4 @@
-/** Whole upgrades, step by step, of machines that do what they are told, or do not. */
+/** Complete upgrades, step by step, with nodes that comply or fail. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { changed } from '../../../../src/cluster/upgrade/calls.ts';
@@ -35,12 +35,12 @@ const cluster = () => [
   node('e', { inControlPlane: false, program: { owner: 'apt', architecture: 'amd64' } }),
 ];
 
-/** Goes on until nothing moves any more. `follow` is what the machine does whose turn it is. Returns the machines in the order of their turns. */
+/** Runs until nothing changes. `follow` is the reaction of the node being upgraded. Returns the nodes in upgrade order. */
 function play(nodes: UpgradeNode[], record: UpgradeRecord, follow: (node: UpgradeNode, to: 'new' | 'old') => void) {
   const turns: string[] = [];
   let present = record;
   for (let round = 0; round < 100 && present.endedMs === undefined; round++) {
-    // Whoever waits has waited for long enough.
+    // Every timeout has expired.
     const step = nextStep(present, nodes, [], () => Number.POSITIVE_INFINITY);
     if (step.do === 'wait') break;
     if (step.do === 'begin') turns.push(step.peer);

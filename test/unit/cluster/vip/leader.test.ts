@@ -1,4 +1,4 @@
-/** The address that the machines share, with simulated time: when a machine takes it, and that no two have it. */
+/** The virtual IP (VIP) under simulated time: when a node takes it, and that no two nodes hold it. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Link } from '../../../../src/agent/network/ip-tool.ts';
@@ -10,21 +10,21 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const ip = '192.0.2.10';
-/** The kernel takes an address away up to a quarter of a second late. */
+/** The kernel removes an address up to 250 ms late. */
 const kernelMs = 1_250;
 
-/** One network with two machines. `term` is the quorum's; a machine that is cut off asks in vain. */
+/** One network with two nodes. `term` is the quorum's; a partitioned node gets no confirmation. */
 class Network {
   readonly clock = new ManualClock();
   readonly log: string[] = [];
   readonly until = { a: 0, b: 0, stranger: 0 };
   readonly reaches = { a: true, b: true };
   term = 0;
-  /** How long the kernel of a machine takes to get an address. */
+  /** How long a node's kernel takes to add an address. */
   busyMs = 0;
   /** How long the quorum takes to confirm. */
   confirmsMs = 0;
-  /** How often a machine has asked who answers. */
+  /** How often a node has probed for the address. */
   asked = 0;
   readonly a = this.#node('a');
   readonly b = this.#node('b');

@@ -1,4 +1,4 @@
-/** What volumes without a name, and the `VOLUME`s of images, become. */
+/** Conversion of anonymous volumes and of images' `VOLUME`s. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { StatefulSet } from '../../../../src/machinery/kind-types.ts';

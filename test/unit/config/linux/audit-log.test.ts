@@ -1,4 +1,4 @@
-/** The audit log's file: whole lines, set aside when full, what is too much is deleted, what is lost is counted. */
+/** The audit log file: whole lines, rotation, pruning, and a count of lost events. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

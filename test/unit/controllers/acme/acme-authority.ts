@@ -1,4 +1,4 @@
-/** A small authority on loopback that speaks ACME (RFC 8555) as strictly as a client can notice. It believes proofs of http-01 at `hostPort`. */
+/** A small ACME CA (RFC 8555) on loopback, as strict as a client can observe. It validates http-01 at `hostPort`. */
 import { createHash, createHmac, createPublicKey, type JsonWebKey, verify, webcrypto } from 'node:crypto';
 import { once } from 'node:events';
 import { request as ask, createServer } from 'node:http';
@@ -17,7 +17,7 @@ interface Order {
   chain?: string;
 }
 
-/** What the authority has given to a customer; without it nobody gets an account. */
+/** External account binding credentials, without which the CA creates no account. */
 export interface Customer {
   keyId: string;
   hmacKey: string;
@@ -109,14 +109,14 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
       Buffer.from(signature, 'base64url'),
     );
     if (alg !== 'ES256' || signed !== url || !isSigned) return problem('malformed', 'wrongly signed');
-    // The first nonce counts as too old, as happens to everybody now and then.
+    // The first nonce is rejected as stale, as any client sees now and then.
     if (!nonces.delete(nonce) || refusedNonces++ === 0) return problem('badNonce', 'too old');
     const body = payload ? decode(payload) : undefined;
     const [, what, number, host = ''] = request.url!.split('/');
     if (what === 'account') {
       const known = accounts.findIndex((one) => one && isDeepStrictEqual(one.jwk, jwk));
       if (known >= 0) {
-        // A binding is good once, as Sectigo's and Google's are.
+        // A binding is single-use, as at Sectigo and Google.
         if (body.externalAccountBinding) return problem('malformed', 'the account is not awaiting external account binding');
         return answer(200, { status: 'valid' }, { location: at(`/known/${known}`) });
       }
@@ -132,7 +132,7 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
       orders.push({ hosts: body.identifiers.map(({ value }: { value: string }) => value), valid: new Set() });
     const index = number ? Number(number) : orders.length - 1;
     const order = orders[index]!;
-    // The first order is not ready at once, as happens where proofs are checked by others.
+    // The first order is not ready at once, as at CAs that delegate validation.
     if (what === 'finalize' && refusedOrders++ === 0)
       return answer(403, { type: 'urn:ietf:params:acme:error:orderNotReady', detail: 'not ready' });
     if (what === 'finalize') order.chain = await sign(order, body.csr);
@@ -168,7 +168,7 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
     directory: `http://127.0.0.1:${(server.address() as AddressInfo).port}/directory`,
     orders,
     accounts,
-    /** Forgets them, as when it was installed anew. */
+    /** Forgets all accounts, as after a reinstall. */
     forgetAccounts: () => accounts.fill(undefined as never),
     close: () => server.close(),
   };

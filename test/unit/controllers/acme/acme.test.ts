@@ -1,4 +1,4 @@
-/** Certificates that the cluster orders itself, from an authority on loopback. */
+/** Certificates that the cluster orders from an ACME CA on loopback. */
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
@@ -29,7 +29,7 @@ const dayMs = 86_400_000;
 test('an Ingress that asks for it gets its certificate, and is told why it gets none', async () => {
   const { client, make, nodeHealth } = await admissionWorld();
   const classOf = () => client.get(r.ingressClasses, 'kontiki');
-  // As the machines answer: with the account's mark that the class has.
+  // Answers as the nodes do: with the account thumbprint from the class.
   const node = createServer(async (request, response) => {
     const { metadata } = await classOf();
     const isOurs = request.headers.host !== 'elsewhere.test';
@@ -40,7 +40,7 @@ test('an Ingress that asks for it gets its certificate, and is told why it gets 
   const customer = { keyId: 'customer-7', hmacKey: 'c2VjcmV0LW9mLWEtY3VzdG9tZXI_' };
   const ca = await acmeCa(() => (node.address() as AddressInfo).port, 90 * dayMs, customer);
   const stopping = new AbortController();
-  /** What is to happen within some minutes: the test says when they have passed. */
+  /** Callbacks due within minutes; the test decides when they run. */
   const soon: (() => void)[] = [];
   const clock: Clock = {
     ...systemClock,
@@ -149,7 +149,7 @@ test('after a restart the account is used as it is: its binding is good once, an
     });
     return client.order(['a.test'], Buffer.alloc(0), signal).then(String, (error: Error) => error.message);
   };
-  // The host proves nothing, so each order ends there.
+  // The host fails the challenge, so each order ends there.
   for (const account of [() => undefined, () => undefined, () => kept, () => `${kept}7`])
     assert.match(await order(account()), 'a.test was not validated: a.test answers nothing');
   assert.equal([ca.accounts.length, bindings], [1, 1]);
@@ -193,7 +193,7 @@ test("a company's own authority is reached by a certificate that the machine tru
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = (path: string) => new URL(`../../../../src/${path}`, import.meta.url);
-  // The store is read once in the life of a process.
+  // The trust store is read once per process.
   const program = `
     import { AcmeClient } from '${url('controllers/acme/client.ts')}';
     import { systemClock as clock } from '${url('lib/clock.ts')}';

@@ -1,4 +1,4 @@
-/** Certificate requests from approval to a certificate that the API takes, what is never signed, and what is cleaned up. */
+/** CSRs from approval to a certificate that the API accepts, what is never signed, and cleanup. */
 import type { RequestedCertificate } from '../../../../src/controllers/context.ts';
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** CronJobs from the outside, and their schedules over changes of daylight saving time. */
+/** Black-box tests of CronJobs, and their schedules across DST changes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { dueBetween, parseSchedule } from '../../../../src/controllers/cronjob/schedule.ts';
@@ -48,19 +48,19 @@ test('schedules strike as written, in their time zone', () => {
     '2026-01-01T00:25',
     '2026-01-01T00:45',
   ]);
-  // Either field of days is enough when both are given.
+  // When both day fields are set, either may match.
   assert.equal(times('0 0 13 * FRI', undefined, '2026-01-08T00:00:00Z', 3), [
     '2026-01-09T00:00',
     '2026-01-13T00:00',
     '2026-01-16T00:00',
   ]);
-  // `*/1` is no choice of days, so the other field decides.
+  // `*/1` does not restrict days, so the other field decides.
   assert.equal(times('0 12 */1 * 1-5', undefined, '2026-01-02T00:00:00Z', 2), ['2026-01-02T12:00', '2026-01-05T12:00']);
   assert.equal(times('@weekly', undefined, '2026-01-01T00:00:00Z', 1), ['2026-01-04T00:00']);
   assert.equal(times('@every 1h30m', undefined, '2026-01-01T00:00:00Z', 2), ['2026-01-01T01:30', '2026-01-01T03:00']);
   assert.equal(times('0 0 31 2 *', undefined, '2026-01-01T00:00:00Z', 1), []);
   assert.equal(times('0 6 1 JAN,Jul *', undefined, '2026-01-02T00:00:00Z', 2), ['2026-07-01T06:00', '2027-01-01T06:00']);
-  // Every day has one run: on the day without 2:30 right after the gap, on the day with two of them at the first.
+  // One run per day: right after the gap when 2:30 is skipped, and at the first 2:30 when it repeats.
   assert.equal(times('30 2 * * *', 'Europe/Berlin', '2026-03-28T12:00:00Z', 2), ['2026-03-29T01:00', '2026-03-30T00:30']);
   assert.equal(times('30 2 * * *', 'Europe/Berlin', '2026-10-24T12:00:00Z', 2), ['2026-10-25T00:30', '2026-10-26T01:30']);
 });

@@ -1,4 +1,4 @@
-/** Drivers of file servers make a folder for each claim in one share, and name it as the class says. */
+/** File server drivers create a directory per PVC in one share, named as the StorageClass specifies. */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';

@@ -1,4 +1,4 @@
-/** Volumes of storage drivers from the claim to the end, with a driver that refuses every call out of order. */
+/** The lifecycle of CSI volumes, with a driver that rejects every out-of-order call. */
 import { readdirSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -13,7 +13,7 @@ import type { Call } from '../../../support/csi-driver.ts';
 import { name, namespace, withStorage } from '../csi-storage.ts';
 
 const test = suite('csi');
-/** What happens to the claim's storage. */
+/** The operation in progress on the PVC's storage. */
 const underWay = (claim: PersistentVolumeClaim | undefined) =>
   (claim?.status?.conditions ?? []).filter(({ type }) => type !== 'Unused');
 

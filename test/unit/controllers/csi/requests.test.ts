@@ -1,4 +1,4 @@
-/** What drivers are told and asked for besides the claim's size: the same as by their side-cars. */
+/** What CSI requests carry besides the PVC's size: the same as from the standard sidecars. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { topologyRequirementsFor } from '../../../../src/controllers/csi/provisioner/topology.ts';

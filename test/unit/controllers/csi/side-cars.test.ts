@@ -1,4 +1,4 @@
-/** Side-cars are recognized under the names that registries give them. Whenever one may serve a driver, the cluster leaves it alone. */
+/** Sidecars are recognized by their image names across registries. If one may serve a driver, the cluster leaves the driver alone. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { rolesOf } from '../../../../src/controllers/csi/side-cars.ts';

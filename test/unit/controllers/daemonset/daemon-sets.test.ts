@@ -1,4 +1,4 @@
-/** DaemonSets from the outside: a pod on each node that it is for, whatever changes about nodes, templates and pods. */
+/** Black-box tests of DaemonSets: one pod on each eligible node, through any change of nodes, templates and pods. */
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -68,7 +68,7 @@ test('each node has one, also new, cordoned and later labelled ones; those that 
     await changeNode(cluster, 'three', ({ metadata }) => Object.assign(metadata.labels!, { disk: 'fast' }));
     await changeNode(cluster, 'one', ({ metadata }) => Object.assign(metadata.labels!, { disk: 'slow' }));
     await clock.until(() => readyOn(cluster).join() === 'four,three,two', 'it follows the labels');
-    // Whoever evicts everything from a node gets them all but this one.
+    // A NoExecute taint evicts the pod too.
     await changeNode(cluster, 'two', (node) => node.spec!.taints!.push({ key: 'broken', effect: 'NoExecute' }));
     await clock.until(() => readyOn(cluster).join() === 'four,three', 'it obeys taints');
   }));

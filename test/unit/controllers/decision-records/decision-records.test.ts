@@ -1,4 +1,4 @@
-/** What is recorded of decisions that others make: read off what they write, with its numbers. */
+/** Records of other components' decisions, derived from their writes, with their numbers. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podDecisions } from '../../../../src/controllers/decision-records/pods.ts';

@@ -139,7 +139,7 @@ function replicaSetOf(name: string, replicas: number, image: string, age: number
   };
 }
 
-/** A world of pods behind the plan: each ReplicaSet follows its size, pods become available, statuses lag, all in any order. */
+/** A simulation behind the plan: ReplicaSets converge to their size, pods become available and statuses lag, in any order. */
 class World {
   deployment: Deployment;
   replicaSets: ReplicaSet[] = [];
@@ -180,7 +180,7 @@ class World {
     return plan.actions.length;
   }
 
-  /** The ReplicaSet controller: creates, or deletes those that are not available first. */
+  /** The ReplicaSet controller: creates pods, or deletes unavailable ones first. */
   follow(index: number): void {
     const replicaSet = this.replicaSets[index % this.replicaSets.length];
     const pods = replicaSet && this.pods.get(replicaSet.metadata.name);
@@ -216,7 +216,7 @@ class World {
     return this.replicaSets.reduce((total, { spec }) => total + (spec?.replicas ?? 0), 0);
   }
 
-  /** Plans and settles until two rounds in a row have changed nothing: all further ones would do the same. */
+  /** Plans and settles until two consecutive rounds change nothing; further rounds would do the same. */
   rest(roundsMax: number): void {
     for (let round = 0, quiet = 0; round < roundsMax && quiet < 2; round++) {
       const { status } = this.deployment;
@@ -266,13 +266,13 @@ test('a rolling update never goes below the minimum, never above the maximum, an
         };
         let reached = world.available;
         steps.forEach(([what, index, count], position) => {
-          // Another template in the middle, new or one there was before: rollover and rollback.
+          // A new or an earlier template mid-rollout: rollover and rollback.
           for (const [at, to] of changes) if (at === position) roll(to);
           if (what === 'plan') world.plan();
           else if (what === 'follow') world.follow(index);
           else if (what === 'available') world.becomeAvailable(index, count);
           else world.report(index);
-          // What was available once is not taken away below the minimum, also on the way to the first full size.
+          // Available pods are never removed below the minimum, even before the first full size.
           assert.ok(
             world.available >= Math.min(reached, replicas - unavailable),
             `${world.available} available after ${reached}`,

@@ -1,4 +1,4 @@
-/** The status of PodDisruptionBudgets: by tables, and against the real API in this process. */
+/** PodDisruptionBudget status: table tests, and against the in-process API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planDisruptions } from '../../../../src/controllers/disruption/plan.ts';
@@ -139,7 +139,7 @@ test('draining machines never takes a workload below its budget', () =>
     const drained = ['one', 'two', 'three'];
     for (const name of drained) await client.patch(r.nodes, name, 'merge', { spec: { unschedulable: true } });
     const left = () => pods.list(namespace).filter((pod) => drained.includes(pod.spec?.nodeName ?? ''));
-    // Three administrators at once, each of whom tries again and again.
+    // Three concurrent administrators, each retrying.
     for (let round = 0; left().length > 0; round++) {
       assert.ok(round < 300, 'the machines are empty in the end');
       const evictions = left().map(({ metadata: { name } }) =>

@@ -1,4 +1,4 @@
-/** Endpoints that somebody keeps for a service without a selector, against the real API in this process. */
+/** User-managed Endpoints of a Service without a selector, against the in-process API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';

@@ -1,4 +1,4 @@
-/** The default objects of API priority and fairness: that they are there, and kept as Kubernetes keeps them. */
+/** The default API priority and fairness objects exist, and are maintained as in Kubernetes. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { FlowSchema } from '../../../../src/machinery/kind-types.ts';
@@ -62,7 +62,7 @@ test('what was changed or deleted comes back, unless its annotation says that it
     await check(() => has('probes'), 'made again');
     await change('service-accounts', { matchingPrecedence: 77 });
     await change('global-default', { matchingPrecedence: 78 }, { [annotation]: 'false' });
-    // One that nobody follows any more, as an older release had them.
+    // An obsolete default, as left by an older release.
     const { spec } = await schema('probes');
     await client.create(r.flowSchemas, { metadata: { name: 'old', annotations: { [annotation]: 'true' } }, spec });
     await client.create(r.flowSchemas, { metadata: { name: 'own' }, spec });

@@ -1,4 +1,4 @@
-/** Pods follow the tags of their images: who is asked how often, and when pods are replaced. */
+/** Auto-update on image tag changes: how often registries are polled, and when pods are replaced. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { intervalOf, newlyMoved, samplePods, withImages } from '../../../../src/controllers/follow-image/plan.ts';
@@ -71,7 +71,7 @@ test('a tag that moves replaces the pods once, and the next look comes after the
     looks += 1;
     if (isAway) throw serviceUnavailable('the registry is away');
     const pod = cluster.client.find(r.pods, name, 'default');
-    // Machines take what a pod's annotation names, otherwise what they have.
+    // Nodes run the digest in a pod's annotation, or else the image they have.
     if (!runs.has(name)) runs.set(name, requiredDigests(pod!)['web:1'] ?? first);
     return runs.get(name) === tag ? [] : [{ image: 'web:1', digest: tag }];
   };

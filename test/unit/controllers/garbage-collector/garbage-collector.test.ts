@@ -1,4 +1,4 @@
-/** Owners and dependents that hold each other, or name each other wrongly: they go as they should, and nobody else is held up. */
+/** Circular and invalid owner references are collected correctly, and block nothing else. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { DeleteOptions } from '../../../../src/machinery/client/client.ts';
@@ -33,7 +33,7 @@ async function makeCircle({ client }: WholeCluster, members: Member[]): Promise<
   }
 }
 
-/** Names of those that are there. */
+/** Names of the members that still exist. */
 async function left({ client }: WholeCluster, members: Member[]): Promise<string[]> {
   const all = await Promise.all(members.map(([resource]) => client.list(resource, within(resource))));
   return members.flatMap(([, name], index) => (all[index]?.items.some(({ metadata }) => metadata.name === name) ? [name] : []));
@@ -202,7 +202,7 @@ test('who names an owner of another namespace goes; those of that owner stay', (
       ['Warning', 'ConfigMap', 'wrong', `ownerRef ${ownerIn('other')} does not exist in namespace "other"`],
       ['Warning', 'Namespace', 'all', `ownerRef ${ownerIn('')} does not exist in namespace ""`],
     ]);
-    // An object of the whole cluster has no owner in a namespace: it is not lost with it, and does not hold it.
+    // A cluster-scoped object cannot have a namespaced owner: it is not deleted with it, and does not block it.
     await remove(world, [r.configMaps, 'owner'], 'Foreground');
     await clock.advance(10_000);
     assert.equal(

@@ -1,4 +1,4 @@
-/** What owners of Gateways and routes are told, by the names of the Gateway API's conformance tests. */
+/** The status of Gateways and routes, under the names of the Gateway API conformance tests. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { gatewayStatuses } from '../../../../src/controllers/gateway/plan.ts';

@@ -1,4 +1,4 @@
-/** HorizontalPodAutoscalers: the arithmetic by tables, and workloads that grow and shrink in a cluster in memory. */
+/** HorizontalPodAutoscalers: table tests of the arithmetic, and scaling in an in-memory cluster. */
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -19,9 +19,9 @@ interface Look {
   changed?: number;
   ready?: boolean;
   phase?: string;
-  /** How much it uses of what it asks for. Undefined: nobody has measured it. */
+  /** Usage as a percentage of the request. Undefined: no metrics. */
   percent?: number;
-  /** Seconds since a container was started again. */
+  /** Seconds since a container restarted. */
   restarted?: number;
 }
 
@@ -32,7 +32,7 @@ function podOf({ started = 3_000, changed = 2_990, ready = true, phase = 'Runnin
   return { metadata: { name: `pod-${index}` }, status } as unknown as Pod;
 }
 
-/** Pods that want to use half of what they ask for. */
+/** Replicas for a target utilization of 50 %. */
 function replicasOf(looks: Look[], current: number, isCpu = true): number {
   const samples = looks.flatMap(({ percent }, index) =>
     percent === undefined ? [] : [[`pod-${index}`, { amount: percent, atMs: nowMs, windowMs: 15_000 }] as const],
@@ -193,7 +193,7 @@ test('from any start a steady load ends in a size that stays, within the bounds 
           sizes.push(current);
         }
         assert.is(new Set(sizes.slice(-20)).size, 1, sizes.join());
-        // As many as the load needs, give or take the tolerance.
+        // As many as the load needs, within the tolerance.
         const each = load / current;
         assert.ok(each <= 55.01 || current === minReplicas + more, `${each} of ${current}`);
         assert.ok(load / (current - 1) > 45 || current === minReplicas, `${load} for ${current}`);
@@ -236,7 +236,7 @@ const conditionOf = (autoscaler: HorizontalPodAutoscaler, type: string) => {
 
 test('a deployment under load grows within 30 s, and shrinks after five minutes of calm', () =>
   withAutoscaler({}, async (cluster, is) => {
-    // All pods together have so much to do.
+    // The total load of all pods.
     let load = 100;
     cluster.usageOf = () => ({ cpu: `${Math.round(load / Math.max(1, cluster.readyPods().length))}m`, memory: '1Mi' });
     await cluster.clock.advance(400_000);
@@ -412,7 +412,7 @@ test('an autoscaler takes the last pod when no work is left, and brings pods bac
     await cluster.clock.advance(16_000);
     assert.is(cluster.deployment('web').spec?.replicas, 3);
     assert.equal(conditionOf(is(), 'ScaledToZero').slice(0, 2), ['False', 'NotScaledToZero']);
-    // Zero replicas from a user switch it off.
+    // A user who scales to zero disables autoscaling.
     await cluster.change('web', (deployment) => Object.assign(deployment.spec as object, { replicas: 0 }));
     await cluster.clock.advance(61_000);
     assert.is(cluster.deployment('web').spec?.replicas, 0);

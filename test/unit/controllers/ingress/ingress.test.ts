@@ -1,4 +1,4 @@
-/** What Ingresses are told, against the real API in this process. */
+/** What is reported on Ingresses, against the in-process API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { addressesFor, publicAddresses } from '../../../../src/controllers/ingress/plan.ts';

@@ -1,4 +1,4 @@
-/** Jobs from the outside: their pods run to the end, each is counted once, and what goes wrong is told in Kubernetes' words. */
+/** Black-box tests of Jobs: pods run to completion, each is counted once, and failures use Kubernetes' messages. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { validateJobStatus } from '../../../../src/api/kinds/workloads/job-status.ts';

@@ -1,4 +1,4 @@
-/** The statuses of Jobs whose pods and users do what they like: the API's validation takes each of them, and no Job runs too many pods. */
+/** Job statuses under random pod and user behavior: each passes API validation, and no Job runs too many pods. */
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -33,7 +33,7 @@ function randomSpec(random: Random): JobSpec {
   } as JobSpec;
 }
 
-/** Something happens to a pod, or nothing. */
+/** Randomly changes a pod's state, or leaves it. */
 function live(pod: Pod, random: Random, now: string): void {
   const chance = random.float();
   if (isFinished(pod)) return;

@@ -1,4 +1,4 @@
-/** Nodes that no machine of the cluster stands behind live by their leases and the heartbeat of their Ready condition. */
+/** The liveness of Nodes that are not cluster members comes from their Leases and their Ready condition's heartbeat. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readiness } from '../../../../src/controllers/node-lifecycle/plan.ts';

@@ -1,4 +1,4 @@
-/** PersistentVolumes and claims: who gets whom, what is made for a claim, and what becomes of a volume after it. */
+/** PersistentVolumes and PVCs: binding, provisioning and reclaiming. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { snapshotDefinitions } from '../../../../src/api/snapshot-definitions.ts';
@@ -55,7 +55,7 @@ class Storage extends Cluster {
     const given = { provisioner: localProvisioner, reclaimPolicy: 'Delete', volumeBindingMode: 'WaitForFirstConsumer', ...more };
     return this.client.create<StorageClass>(r.storageClasses, { metadata: { name, annotations }, ...given });
   }
-  /** `db=disk Bound`, each claim with its volume and phase. */
+  /** Each PVC with its volume and phase, such as `db=disk Bound`. */
   claims(): string {
     const shown = this.client.all(r.persistentVolumeClaims).map(({ metadata, spec, status }) => {
       return `${metadata.name}=${spec?.volumeName ?? ''} ${status?.phase}`;

@@ -1,4 +1,4 @@
-/** What a seed decides: few names and labels, so that objects meet. */
+/** Seeded random choices, from few names and labels so that objects collide. */
 import { seededRandom } from '../../../../src/lib/random.ts';
 import type { LabelSelector } from '../../../../src/machinery/types.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Command line: `npm run test:long -- random-objects [--seed S] [--seeds COUNT] [--steps N]`, where one seed alone also says what was refused, and
- * `npm run test:long -- random-workloads [--seed S] [--seeds COUNT]`.
+ * Command line: `npm run test:long -- random-objects [--seed S] [--seeds COUNT] [--steps N]`, where a single seed also prints
+ * what was refused, and `npm run test:long -- random-workloads [--seed S] [--seeds COUNT]`.
  */
 import { parseArgs } from 'node:util';
 import { runRandom } from './run.ts';

@@ -1,4 +1,4 @@
-/** Random objects of the kinds that control loops look at, and of others that own and are owned. Nearly all of them are valid. */
+/** Random objects of the kinds that controllers watch, and of other owners and dependents. Nearly all are valid. */
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { failingImage } from '../whole-cluster.ts';
 import type { Choices } from './choices.ts';
@@ -91,7 +91,7 @@ const job: Maker = (choices) => ({
   },
 });
 
-/** Once a year: a cluster with one that runs more often never rests. */
+/** Yearly: a cluster with a more frequent CronJob never settles. */
 const cronJob: Maker = (choices) => ({
   spec: { schedule: '0 0 1 6 *', jobTemplate: job(choices), concurrencyPolicy: choices.pick(['Allow', 'Forbid', 'Replace']) },
 });
@@ -144,7 +144,7 @@ const budget: Maker = (choices) => ({
   },
 });
 
-/** Some roles gather the rules of others, which may gather theirs. */
+/** Some roles aggregate the rules of others, possibly in a cycle. */
 const clusterRole: Maker = (choices) => {
   const labels = { gather: choices.pick(['x', 'y', 'z']) };
   const clusterRoleSelectors = [{ matchLabels: { gather: choices.pick(['x', 'y', 'z']) } }];
@@ -152,7 +152,7 @@ const clusterRole: Maker = (choices) => {
   return { metadata: { labels }, ...(choices.chance(0.6) ? { aggregationRule: { clusterRoleSelectors } } : { rules }) };
 };
 
-/** Names that others have, too. */
+/** Names may collide with those of other CRDs. */
 const definition: Maker = (choices) => {
   const name = choices.pick(customNames);
   const kind = `${name[0]?.toUpperCase()}${name.slice(1)}`;
@@ -220,8 +220,8 @@ const ipAddress: Maker = (choices) => {
 };
 
 /**
- * Nothing here may make the API open a connection: no APIServices of other servers, no webhooks.
- * By kind; how often each is made by how often it stands here. Names are few, so that what is deleted comes again.
+ * Nothing here may make the API open a connection: no remote APIServices, no webhooks. A kind's weight is how often it is listed.
+ * Names are few, so deleted objects get recreated.
  */
 export const makers: [kind: string, name: string, make: Maker][] = [
   ['Pod', 'pod', (choices) => ({ metadata: { labels: choices.labels() }, spec: podSpec(choices) })],

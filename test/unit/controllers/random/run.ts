@@ -1,6 +1,6 @@
 /**
- * Throws random objects at all control loops, and demands that the cluster comes to rest afterwards: nobody writes, nobody looks at anything
- * again and again, what was deleted is gone, and a new Deployment gets its pods.
+ * Feeds random objects to all controllers, and requires the cluster to settle: no writes, no endless reconciling, deleted objects
+ * are gone, and a new Deployment gets its pods.
  */
 import { uses } from '../../../../src/controllers/storage-protection/plan.ts';
 import type { PersistentVolumeClaim } from '../../../../src/machinery/kind-types.ts';
@@ -23,14 +23,14 @@ interface Stored {
   object: KubeObject;
 }
 
-/** Longer than any deadline or grace that a control loop keeps. */
+/** Longer than any deadline or grace period of a controller. */
 const settleMinutes = 30;
 const windowMinutes = 10;
 const calmMinutes = 10;
 const writesInMinuteMax = 500;
-/** Periodic looks, and retries at their longest delay. */
+/** Periodic resyncs, and retries at their longest delay. */
 const timersMax = 1_000;
-/** Told again and again as long as something fails, for people to read. */
+/** Events are rewritten for as long as something fails. */
 const eventsPrefix = '/registry/core/events/';
 
 export async function runRandom({ seed, steps }: { seed: number; steps: number }): Promise<Outcome> {
@@ -51,7 +51,7 @@ export async function runRandom({ seed, steps }: { seed: number; steps: number }
   return outcome;
 }
 
-/** Other pods are made as long as pods fail, but not many. */
+/** Failing pods keep being replaced, but at a low rate. */
 async function calm(world: WholeCluster): Promise<string[]> {
   await world.clock.advance(calmMinutes * 60_000);
   const writes = countWrites(world);
@@ -64,7 +64,7 @@ async function calm(world: WholeCluster): Promise<string[]> {
   return [`${sum} writes in a minute, most of them of ${most.map(([key, count]) => `${key} (${count})`).join(', ')}`];
 }
 
-/** Nothing is left that could make a control loop try again and again. */
+/** Removes everything that could make a controller retry forever. */
 async function heal({ client, health, addNode, takeAllPods }: WholeCluster): Promise<void> {
   takeAllPods();
   const { items } = await client.list(r.nodes);
@@ -73,13 +73,13 @@ async function heal({ client, health, addNode, takeAllPods }: WholeCluster): Pro
     if (!items.some(({ metadata }) => metadata.name === name)) await addNode(name);
     else {
       await client.patch(r.nodes, name, 'merge', { spec: { taints: null, unschedulable: null } });
-      // As its agent does when the machine is back.
+      // As its agent does when the node is back.
       await client.patch(r.nodes, name, 'merge', { status: nodeNamed(name).status }, { subresource: 'status' });
     }
   }
 }
 
-/** What still goes on when everything should have been done long ago. */
+/** Reports what is still active long after everything should have settled. */
 async function rest(world: WholeCluster, when: string): Promise<string[]> {
   const { clock } = world;
   const writes = countWrites(world);
@@ -137,7 +137,7 @@ async function liftFinalizers(world: WholeCluster): Promise<void> {
   }
 }
 
-/** What was deleted and is still there, with whoever names it as an owner. */
+/** Deleted objects that still exist, with their dependents. */
 async function leftovers(world: WholeCluster): Promise<string[]> {
   const all = await everything(world);
   const nameOf = ({ resource, object: { metadata } }: Stored) => `${resource.kind} ${metadata.namespace ?? ''}/${metadata.name}`;
@@ -151,7 +151,7 @@ async function leftovers(world: WholeCluster): Promise<string[]> {
   });
 }
 
-/** A claim stays as long as a pod runs with it, and a volume as long as a claim has it. */
+/** A PVC stays while a pod runs with it, and a volume while a PVC is bound to it. */
 function isInUse({ resource, object: { metadata } }: Stored, all: readonly Stored[]): boolean {
   const key = `${metadata.namespace}/${metadata.name}`;
   return all.some(({ resource: { kind }, object }) => {

@@ -1,4 +1,4 @@
-/** Somebody who makes, changes, links and deletes objects at random, and to whom machines and time happen. */
+/** A user who creates, changes, links and deletes objects at random, amid node changes and passing time. */
 import * as r from '../../../../src/machinery/resources.ts';
 import { isReason, StatusError } from '../../../../src/machinery/status.ts';
 import type { KubeObject, OwnerReference } from '../../../../src/machinery/types.ts';
@@ -16,7 +16,7 @@ interface Known {
 
 export const held = 'example.com/hold';
 const knownMax = 300;
-/** What owned one of them could not go either. */
+/** An owner of one of these could not be deleted either. */
 const immortal = new Set(['default', 'kube-system', 'kube-public']);
 const spaces = ['space-0', 'space-1', 'space-2'];
 const namesOfKind = 3;
@@ -25,7 +25,7 @@ export class RandomUser {
   readonly #world: WholeCluster;
   readonly #choices: Choices;
   #known: Known[] = [];
-  /** How many requests were taken, and why others were refused. */
+  /** How many requests were accepted, and why others were refused. */
   taken = 0;
   readonly refused = new Map<string, number>();
 
@@ -34,7 +34,7 @@ export class RandomUser {
     this.#choices = choices;
   }
 
-  /** What every cluster has is there to be changed, too. */
+  /** The cluster's default objects may be changed too. */
   async start(): Promise<void> {
     for (const name of spaces) await this.#create(r.namespaces, name, {});
     for (const resource of this.#world.resources()) {
@@ -56,14 +56,14 @@ export class RandomUser {
     if (choices.chance(0.3)) await this.#world.clock.advance(choices.pick([0, 10, 100]));
   }
 
-  /** What the server refuses is fine; what it fails at is not. */
+  /** A rejection is fine; a server error is not. */
   async #try(request: () => Promise<unknown>, of?: Known): Promise<void> {
     try {
       await request();
       this.taken++;
     } catch (error) {
       if (!(error instanceof StatusError) || error.code >= 500) throw error;
-      // It may still be named as an owner for a while.
+      // It may still be referenced as an owner for a while.
       if (isReason(error, 'NotFound') && this.#choices.chance(0.8)) this.#known = this.#known.filter((each) => each !== of);
       const why = `${error.reason} ${error.message}`.slice(0, 160);
       this.refused.set(why, (this.refused.get(why) ?? 0) + 1);
@@ -78,7 +78,7 @@ export class RandomUser {
     await this.#create(resourceOf(kind), prefix && `${prefix}-${choices.int(namesOfKind)}`, written);
   }
 
-  /** What control loops have made is there to be changed and deleted, too. */
+  /** Objects that controllers have created may be changed and deleted too. */
   async #meet(): Promise<void> {
     const resource = this.#choices.pick(this.#world.resources());
     const { items } = await this.#world.client.list(resource);
@@ -114,7 +114,7 @@ export class RandomUser {
     if (this.#known.length > knownMax) this.#known.splice(this.#choices.int(this.#known.length), 1);
   }
 
-  /** One or two of those that are or were there, mostly of the same namespace. */
+  /** One or two existing or deleted objects, mostly of the same namespace. */
   #owners(namespace: string | undefined): OwnerReference[] {
     const choices = this.#choices;
     const near = this.#known.filter((one) => one.namespace === namespace || one.namespace === undefined);
@@ -166,7 +166,7 @@ export class RandomUser {
     });
   }
 
-  /** Machines come, die, live again, are tainted, and go. */
+  /** Nodes join, die, recover, are tainted, and leave. */
   async #nodes(): Promise<void> {
     const choices = this.#choices;
     const { client, health } = this.#world;

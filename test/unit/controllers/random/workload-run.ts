@@ -1,6 +1,6 @@
 /**
- * One workload under a user who changes his mind, leaders that die at any request, watches that lag and an API that is away at times. It must
- * keep its limits at every moment, come to what is wanted once there is peace, and then stay there.
+ * One workload under changing specs, leaders that die at any request, lagging watches and API outages. It must keep its limits at
+ * all times, converge once the faults stop, and stay converged.
  */
 import { isFinished } from '../../../../src/controllers/pod-state.ts';
 import * as r from '../../../../src/machinery/resources.ts';
@@ -11,7 +11,7 @@ import { Choices } from './choices.ts';
 import { activeOf, brokenImage, type Limits, readyOf, workloads } from './workloads.ts';
 
 const steps = 12;
-/** The time to wait, with the back-off after many failures. */
+/** Allows for the backoff after many failures. */
 const timeoutMs = 2 * 3_600_000;
 
 export async function runWorkload({ kind, seed }: { kind: string; seed: number }): Promise<string[]> {
@@ -21,13 +21,13 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
   const { client, clock } = cluster;
   const problems = new Set<string>();
   const story: string[] = [];
-  /** Pods are taken away by others than their controller. */
+  /** Pods are deleted by others than their controller. */
   const isDisturbed = choices.chance(0.5);
   cluster.brokenImages.add(brokenImage);
   if (kind === 'Job') cluster.exitCodeOf = (pod) => (isDisturbed && pod.metadata.name.charCodeAt(6) % 3 === 0 ? 1 : 0);
 
   const now = () => client.find(workload.resource, 'w', 'default') as KubeObject;
-  /** A pod on its way out may still be counted. */
+  /** A terminating pod may still be counted. */
   const isDone = (object: KubeObject) =>
     !cluster.pods().some(({ metadata }) => metadata.deletionTimestamp) && workload.isDone(object, cluster);
   let limits: Limits = { most: 0, leastReady: 0 };
@@ -57,7 +57,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
       throw serviceUnavailable('away');
     }
   };
-  /** What the user asks for, until the API takes it. */
+  /** Retries the user's request until the API accepts it. */
   const ask = async (request: () => Promise<unknown>) => {
     for (;;) {
       try {
@@ -134,11 +134,11 @@ interface Wanted {
   updateStrategy?: { rollingUpdate?: { partition?: number } };
 }
 
-/** The object with what can run at all. */
+/** The object, changed so that it can run. */
 function mended(object: KubeObject): KubeObject {
   const next = structuredClone(object) as KubeObject & { spec: Wanted };
   delete next.spec.suspend;
-  // Below the partition pods keep the template before, which may be broken.
+  // Pods below the partition keep the previous template, which may be broken.
   if (next.spec.updateStrategy?.rollingUpdate?.partition) next.spec.updateStrategy.rollingUpdate.partition = 0;
   const [container] = next.spec.template.spec?.containers ?? [];
   if (container?.image === brokenImage) container.image = 'web:1';

@@ -1,6 +1,6 @@
 /**
- * Workloads of each kind for random runs: how a user changes them, when they are as wanted, and what must hold at every moment until then.
- * Limits are those of all wishes since the workload was last as wanted, because a change finds what the one before has begun.
+ * Workloads of each kind for random runs: how a user changes them, when they have converged, and the invariants until then.
+ * Limits cover all specs since the last convergence, because a change inherits what the previous one began.
  */
 
 import { amountOf } from '../../../../src/controllers/amounts.ts';
@@ -18,7 +18,7 @@ const images = ['web:1', 'web:2', 'web:3', brokenImage];
 export interface Limits {
   /** Active pods. */
   most: number;
-  /** Ready pods that stay, as long as only their controller takes any away. */
+  /** Ready pods that remain, as long as only their controller deletes any. */
   leastReady: number;
 }
 
@@ -29,7 +29,7 @@ export interface Workload {
   change(object: KubeObject, choices: Choices): void;
   limitsOf(object: KubeObject, cluster: Cluster): Limits;
   isDone(object: KubeObject, cluster: Cluster): boolean;
-  /** What is wrong now besides the limits; pods are all there are. */
+  /** Any current violation besides the limits; the cluster has no other pods. */
   problem?(object: KubeObject, cluster: Cluster, isDisturbed: boolean): string | undefined;
 }
 
@@ -176,7 +176,7 @@ const job: Workload = {
   limitsOf: ({ spec }: Any) => ({ most: Math.min(spec.parallelism, spec.completions), leastReady: 0 }),
   isDone: ({ status }: Any) => status?.conditions?.some(({ type }: Any) => type === 'Complete'),
   problem: ({ spec, status }: Any, cluster) => {
-    // One that was taken back, as by a suspension, may still succeed before it is gone.
+    // A pod that is being deleted, as by a suspension, may still succeed before it is gone.
     const stays = cluster.pods().filter(({ metadata }) => !metadata.deletionTimestamp);
     const ended = (phase: string) => stays.filter((pod) => pod.status?.phase === phase).length;
     if (ended('Succeeded') > spec.completions)

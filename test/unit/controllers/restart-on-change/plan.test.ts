@@ -1,4 +1,4 @@
-/** Which objects a workload follows, and when a change of them replaces its pods. */
+/** Which objects are watched for a workload, and when a change to them replaces its pods. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { configRefsOf, mayTriggerRestart } from '../../../../src/controllers/restart-on-change/config-refs.ts';
@@ -125,7 +125,7 @@ test('only what was known before can have changed', () => {
     'k',
   );
   assert.equal(second.changed, [web]);
-  // Deleted, then back with another content.
+  // Deleted, then recreated with other content.
   const gone = compare(second.seen, [web, db], 'k');
   assert.equal(gone, { seen: second.seen, changed: [] });
   assert.equal(compare(gone.seen, [web, { ...db, digest: 'y' }], 'k').changed, [db]);

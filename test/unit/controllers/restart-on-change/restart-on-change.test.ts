@@ -1,4 +1,4 @@
-/** Pods follow their ConfigMaps and Secrets: what a person changes, and how often pods are replaced. */
+/** Rollouts on ConfigMap and Secret changes: what a user changes, and how often pods are replaced. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { keySecret } from '../../../../src/controllers/restart-on-change/digests.ts';
@@ -10,7 +10,7 @@ import { Cluster, deploymentNamed } from '../cluster.ts';
 const annotations = { 'kontiki.io/restart-on-change': 'true' };
 const namespace = 'default';
 
-/** A Deployment of two pods that use the ConfigMap `web` and the Secret `db`, after it was looked at. */
+/** A reconciled Deployment of two pods that use the ConfigMap `web` and the Secret `db`. */
 async function withFollower(run: (cluster: Cluster) => Promise<void>, change: (deployment: Deployment) => void = () => {}) {
   const cluster = new Cluster();
   const { client, clock } = cluster;
@@ -32,14 +32,14 @@ async function withFollower(run: (cluster: Cluster) => Promise<void>, change: (d
   }
 }
 
-/** Each makes another ReplicaSet. */
+/** Each rollout creates another ReplicaSet. */
 const rollouts = ({ client }: Cluster) => client.all(r.replicaSets).length;
 const recolour = ({ client }: Cluster, colour: string) =>
   client.patch(r.configMaps, 'web', 'merge', { data: { colour } }, { namespace });
 const told = (cluster: Cluster) =>
   (cluster.decisions.get('deployments/default/web') ?? []).filter(({ type }) => type === 'reconfigured').map(decisionText);
 
-/** Waits for the pods that a change may bring. */
+/** Waits for any pods that a change creates. */
 async function settled(cluster: Cluster): Promise<void> {
   await cluster.clock.advance(10_000);
   await cluster.clock.until(() => cluster.isRolledOut('web'), 'rolled out');

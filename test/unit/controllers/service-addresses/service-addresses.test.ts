@@ -1,4 +1,4 @@
-/** The IPAddress objects of services, against the real API in this process. */
+/** The IPAddress objects of Services, against the in-process API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';
@@ -27,7 +27,7 @@ test('what somebody deleted comes back, and what belongs to no service goes', ()
     await make('IPAddress', stray);
     await make('IPAddress', { ...stray, metadata: { name: '10.43.0.7' } });
     await check(async () => !(await all()).includes('10.43.0.8'), 'the stray one is gone');
-    // The first two are those of the API and of the cluster's DNS.
+    // The first two belong to the API and the cluster DNS.
     assert.equal((await all()).sort(), ['10.43.0.1', '10.43.0.10', '10.43.0.7', clusterIP]);
   }));
 

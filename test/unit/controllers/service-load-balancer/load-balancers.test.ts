@@ -1,4 +1,4 @@
-/** LoadBalancer services where no cloud gives them addresses, against the real API in this process. */
+/** LoadBalancer Services without a cloud provider, against the in-process API. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';

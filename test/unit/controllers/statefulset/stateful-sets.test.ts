@@ -1,4 +1,4 @@
-/** StatefulSets from the outside: names, order, claims, revisions, and what happens when pods and machines fail. */
+/** Black-box tests of StatefulSets: names, order, PVCs, revisions, and pod and node failures. */
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -146,7 +146,7 @@ test('a set that is being deleted takes nothing back that was released', () =>
     await client.create(r.statefulSets, wanted);
     await clock.until(allReady(cluster, 2), 'two pods');
     await client.delete(r.statefulSets, 'db', { namespace: 'default' });
-    // As the garbage collector does it for --cascade=orphan, while the set still has its pods.
+    // As the garbage collector does for --cascade=orphan, while the set still has its pods.
     for (const resource of [r.persistentVolumeClaims, r.controllerRevisions] as unknown as r.Resource[]) {
       for (const { metadata } of client.all(resource)) {
         await client.patch(resource, metadata.name, 'merge', { metadata: { ownerReferences: [] } }, { namespace: 'default' });
@@ -178,7 +178,7 @@ test('a new template rolls out from the highest ordinal to the partition, and un
     assert.is(fewest, 2);
     assert.equal(images(cluster), { 'db-0': 'db:1', 'db-1': 'db:2', 'db-2': 'db:2' });
     assert.is(set(cluster).status?.currentRevision, first);
-    // A pod below the partition that is lost comes back as it was.
+    // A lost pod below the partition is recreated as it was.
     await client.delete(r.pods, 'db-0', { namespace: 'default', gracePeriodSeconds: 0 });
     await clock.until(allReady(cluster, 3), 'db-0 again');
     assert.is(images(cluster)['db-0'], 'db:1');
@@ -326,7 +326,7 @@ test('from any start, repeated planning ends in the wanted pods, and never has m
             assert.is(planStatus(input).readyReplicas, wanted.replicas);
             return;
           }
-          // What was asked for happens, and pods made from a good template become ready.
+          // The plan is applied, and pods from a good template become ready.
           pods = pods
             .filter((each) => !plan.delete.includes(each))
             .map((each) => (each.status?.phase === 'Failed' ? each : podWith(ordinal(each), revisionOf(each), 'Running', true)));
@@ -482,7 +482,7 @@ test('a pod does not get the claim that goes with the pod before it', () =>
     const { client, clock } = cluster;
     await client.create(r.statefulSets, setNamed('db', 1, withData));
     await clock.until(allReady(cluster, 1), 'one runs');
-    // The garbage collector has not come to it yet.
+    // The garbage collector has not reached it yet.
     const owner = { apiVersion: 'v1', kind: 'Pod', name: 'db-1', uid: 'gone' };
     const metadata = { name: 'data-db-1', ownerReferences: [owner], finalizers: ['example.com/wait'] };
     await client.create(r.persistentVolumeClaims, { metadata }, { namespace: 'default' });

@@ -1,4 +1,4 @@
-/** Which registries are asked what a tag means, with which secrets, and how often. */
+/** Which registries are asked to resolve a tag, with which secrets, and how often. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TaggedImage } from '../../../../src/machinery/pods/tag-digests.ts';
@@ -47,7 +47,7 @@ test('each image that runs by a tag is asked about once, with the pull secrets, 
     await clock.advance(60_000);
     assert.equal(told(), [['web:1', digest('4'), ['there']]]);
     isAway = false;
-    // No machine has these pods, so they are deleted meanwhile.
+    // These pods are on no existing node, so they are deleted meanwhile.
     for (const [pod, waitMs, times, runs = '4'] of [
       ['four', 9.5 * 60_000, 0],
       ['five', 60_000, 1],

@@ -1,4 +1,4 @@
-/** Bootstrap tokens go when they expire, and not before; what they sign. */
+/** Bootstrap tokens are deleted when they expire, not before; and what they sign. */
 import { compactVerify } from 'jose';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -9,7 +9,7 @@ import { copied, type Mirrored, mirrored, namespace, withNodes } from './mirrore
 const test = suite('evacuating a node');
 const names = ['one', 'two', 'three'];
 
-/** Starts the command. The returned function waits for its end, and gives its error message, or 'done'. */
+/** Starts the command. The returned function waits for it, and returns its error message or 'done'. */
 function start({ client, clock }: Mirrored, node: string): () => Promise<string> {
   let outcome: string | undefined;
   evacuate(node, { client, clock, timeoutMs: 20_000, say: () => undefined }).then(

@@ -56,7 +56,7 @@ export class Mirrored extends Cluster {
     const volume = this.volumeOf(claim);
     return volume && replicaRecordOf(volume);
   }
-  /** What the agent of the writing machine does. */
+  /** Changes the record as the writer's agent does. */
   async write(change: ReplicaRecordChange, claim = 'data'): Promise<void> {
     const volume = this.volumeOf(claim);
     const next = volume && changedReplicaRecord(replicaRecordOf(volume) as ReplicaRecord, change);
@@ -98,7 +98,7 @@ export async function withNodes(names: string[], run: (cluster: Mirrored) => Pro
   }
 }
 
-/** A pod writes to a volume that two machines have. Returns the writer and the other one. */
+/** A pod writes to a volume with replicas on two nodes. Returns the writer and the other node. */
 export async function mirrored(cluster: Mirrored): Promise<[string, string]> {
   await cluster.claim();
   await cluster.pod('db');

@@ -1,4 +1,7 @@
-/** Mirrored volumes in a cluster: who gets copies, and where pods start when a machine dies. The test does what agents do with the record. */
+/**
+ * Replicated volumes in a cluster: replica placement, and where pods start when a node dies. The test updates the record as
+ * agents would.
+ */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources.ts';
@@ -70,7 +73,7 @@ for (const kind of ['StatefulSet', 'Deployment'] as const) {
       await cluster.clock.until(() => nodes()[0] === writer, 'a pod');
       cluster.silent.add(writer);
       cluster.health.set(writer, 'dead');
-      // Changes of any volume have the waiting pod tried again and again, which must not make it wait longer in the end.
+      // Each change of any volume retries the pending pod, which must not lengthen its final wait.
       for (let time = 0; time < 5; time += 1) {
         await cluster.annotate({ 'kontiki.io/used': `${time}Mi` });
         await cluster.clock.advance(700);

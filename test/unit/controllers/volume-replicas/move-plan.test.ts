@@ -9,7 +9,7 @@ const used: ReplicaRecord = { wanted: 2, step: 4, term: 1, writer: 'a', current:
 const { writer: _, ...ended } = used;
 const unused: ReplicaRecord = { ...ended, equal: true };
 
-/** The next step in words, for a move to `c` unless something else is said. */
+/** The next step as text; by default for a move to `c`. */
 function next(copies: ReplicaRecord, { to = 'c', from = 'a', isSwitching = false, isNeeded = true } = {}): string {
   const found = planMove(copies, { to, from, isSwitching }, isNeeded, at);
   if (found.step !== 'record') return found.step;

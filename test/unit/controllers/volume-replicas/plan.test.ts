@@ -15,7 +15,7 @@ const place = (name: string, fields: Partial<ReplicaCandidate> = {}): ReplicaCan
 });
 
 interface World {
-  /** Minutes for which machines have been away. */
+  /** Minutes for which each node has been unreachable. */
   away?: Record<string, number>;
   stopped?: string[];
   gone?: string[];
@@ -26,7 +26,7 @@ interface World {
   volume?: Partial<ReplicatedVolume>;
 }
 
-/** The plan in words. `current` begins with the writer, unless there is a dot before it. */
+/** The plan as text. `current` begins with the writer, unless a dot precedes it. */
 function plan(current: string, behind: Record<string, { since: string; mixed?: boolean }> = {}, world: World = {}): string {
   const { away = {}, stopped = [], gone = [], machines = 'abcd', wanted = 2, cordoned = '' } = world;
   const names = [...current.replace('.', '')];

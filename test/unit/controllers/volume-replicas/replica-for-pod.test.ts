@@ -42,7 +42,7 @@ const occupy = (cluster: Mirrored, nodeName: string, spec: object, metadata: obj
     { namespace },
   );
 
-/** Each keeps the pod from a node, and returns the pod's spec. */
+/** Each keeps the pod off a node, and returns the pod's spec. */
 const obstacles: Record<string, (cluster: Mirrored, node: string) => Promise<object>> = {
   memory: (cluster, node) => occupy(cluster, node, memory('6Gi')).then(() => memory('4Gi')),
   'a host port': (cluster, node) => occupy(cluster, node, port).then(() => port),

@@ -1,4 +1,4 @@
-/** Which calls a machine gets that comes through the peer thread, by its place in the cluster. */
+/** Which calls a node may make through the peer thread, by its role in the cluster. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';

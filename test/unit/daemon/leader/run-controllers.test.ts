@@ -1,4 +1,4 @@
-/** The thread of the control loops: it does its work through the registry of this one, and its end and its standstills are noticed. */
+/** The controller thread: it works through this thread's registry, and its exit and stalls are detected. */
 import { Worker } from 'node:worker_threads';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -24,7 +24,7 @@ import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 import { TestHealth } from '../../api/widgets.ts';
 
-/** The loops' thread reads all of its sources first. */
+/** The controller thread first loads all of its sources. */
 const timeoutMs = 120_000;
 
 async function started(given: Partial<RunControllersOptions> = {}) {
@@ -39,7 +39,7 @@ async function started(given: Partial<RunControllersOptions> = {}) {
     nodePortRange: { from: 30_000, to: 32_767 },
   });
   await api.bootstrap(AbortSignal.timeout(timeoutMs));
-  /** What the loops follow, by the keys' prefix. */
+  /** The key prefixes that the controllers watch. */
   const followed: string[] = [];
   const watch = store.watch.bind(store);
   store.watch = (prefix, ...rest) => {
@@ -74,7 +74,7 @@ async function started(given: Partial<RunControllersOptions> = {}) {
   return { options, store, api, followed, client: api.client(), report: (views: NodeHealthView[]) => tell(views), term, ended };
 }
 
-/** Resolves with the first event of the watch for which it holds. */
+/** Resolves with the first watch event that matches. */
 async function seen<T extends r.Resource>(
   { client }: Awaited<ReturnType<typeof started>>,
   resource: T,
@@ -89,7 +89,7 @@ test('loops act, also on kinds that are defined later, until the term ends', asy
   const it = await started();
   try {
     const { client } = it;
-    // Made by a loop from what another one was asked on this thread.
+    // Created by a controller from data that it requested from this thread.
     await seen(it, r.endpointSlices, (_, name) => name === 'kubernetes');
     const names = { plural: 'gadgets', singular: 'gadget', kind: 'Gadget', listKind: 'GadgetList' };
     const schema = { openAPIV3Schema: { type: 'object' } };
@@ -122,7 +122,7 @@ test('a thread that ends by itself is an error of whoever runs it', async () => 
   const it = await started();
   try {
     await seen(it, r.endpointSlices, (_, name) => name === 'kubernetes');
-    // It cannot bear that: a defect, as far as this thread can tell.
+    // Invalid input crashes the thread, which looks like a bug from here.
     it.report(null as never);
     const message = await it.ended.then(
       () => 'ended well',
@@ -141,7 +141,7 @@ const replicaSet = (name: string) => {
   return { metadata: { name }, spec: { replicas: 1, selector: { matchLabels: labels }, template } };
 };
 
-/** See spinning-controllers.ts. `standing` resolves when the next defect has done its work. */
+/** See spinning-controllers.ts. `standing` resolves when the next defect has triggered. */
 async function withDefects() {
   const clock = new ManualClock(Date.now());
   let stands = deferred<void>();
@@ -159,7 +159,7 @@ async function withDefects() {
   return { it: await started({ controllerRunner: controllerThreadRunner(clock, start), clock }), clock, standing };
 }
 
-/** `standstill` resolves when the loops have stood still and the leader has done what follows. */
+/** `standstill` resolves when the controllers have stalled and the leader has reacted. */
 function judge({ it: { client, store }, clock, standing }: Awaited<ReturnType<typeof withDefects>>) {
   let handedOver = 0;
   const handOver = async () => void handedOver++;
@@ -219,7 +219,7 @@ test('a loop that never comes back is found with its key and its stack; the key 
       [['Warning', 'ReplicaSet', 'spin']],
     );
 
-    // The next thread, here or on the next leader, does the work of others.
+    // The next thread, here or on the next leader, reconciles the other keys.
     const again = runControllers({ ...options, setAside: () => quarantinedKeys(store, clock) }, it.term.signal);
     await client.create(r.replicaSets, replicaSet('fine') as never, { namespace: 'default' });
     await seen(it, r.pods, (type, name) => type === 'ADDED' && name.startsWith('fine-'));
@@ -228,7 +228,7 @@ test('a loop that never comes back is found with its key and its stack; the key 
     await client.create(r.replicaSets, replicaSet('fine-too') as never, { namespace: 'default' });
     await seen(it, r.pods, (type, name) => type === 'ADDED' && name.startsWith('fine-too-'));
 
-    // Somebody has changed it: it gets another chance. The second standstill costs the leader its office.
+    // A changed object gets another chance. The second stall costs the leader its leadership.
     const change = { metadata: { annotations: { changed: 'yes' } } };
     await client.patch(r.replicaSets, 'spin', 'merge', change, { namespace: 'default' });
     await standstill(again);

@@ -1,6 +1,6 @@
 /**
- * The thread of the control loops with three defects: whoever makes a pod for something called `spin` never comes back, and for `wait` waits
- * for ever. Who only hears of something called `stray` does not come back either. It says so before.
+ * The controller thread with three defects: creating a pod for an object named `spin` loops forever, for `wait` it blocks
+ * forever, and an event for `stray` never returns either. Each announces itself first.
  */
 import { parentPort } from 'node:worker_threads';
 import { ThreadClient } from '../../../../src/api/clients/thread-client.ts';

@@ -1,4 +1,4 @@
-/** The cluster keeps what registries say that tags mean. */
+/** The cluster caches the digests that registries resolve tags to. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { tagResolver } from '../../../../src/daemon/leader/tag-resolver.ts';
@@ -25,7 +25,7 @@ test('what a registry has said is kept, and is asked for only when a pod runs an
   assert.equal([await runs(digest('1')), asked], [true, ['leader/tag-digest']]);
   answer = undefined;
   assert.equal([await runs(digest('2')), kept()], [false, digest('1')]);
-  // A pod says what it likes. The registry decides.
+  // A pod's status is not trusted. The registry decides.
   answer = digest('3');
   assert.equal([await runs(digest('2')), kept()], [true, digest('3')]);
   assert.is(asked.length, 3);

@@ -1,4 +1,4 @@
-/** The daemon's watch over its agent. */
+/** The daemon's supervision of its agent. */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ test('an agent that hangs is told of with its stack, killed, and started anew', 
     });
     const code = await new Promise((resolve) => child.once('close', resolve));
     assert.is(code, 0, text);
-    // A busy process may just wait for the disk, such as for a page of its program.
+    // A busy process may just be waiting for the disk, such as for a page of its binary.
     assert.match(text, /"level":"error".*"code":"AgentUnresponsive","silentMs":30000,"pid":\d+,"state":"(is busy|waits[^"]*)"/);
     assert.match(text, /at spinForEver \(.*hanging-agent\.ts:\d+:\d+\)/);
     assert.match(text, /"code":"AgentExited"/);

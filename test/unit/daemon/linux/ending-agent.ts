@@ -1,4 +1,4 @@
-/** An agent that dies the first time when it is to end its pods. */
+/** An agent that crashes the first time it is asked to stop its pods. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { type AgentOptions, podsEnded } from '../../../../src/agent/agent-options.ts';
 

@@ -1,4 +1,4 @@
-/** Two processes in one file: a daemon that keeps an agent running, on a clock that it moves itself, and that agent, which hangs the first time. */
+/** Two processes in one file: a daemon that supervises an agent on a manual clock, and that agent, which hangs the first time. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { AgentAnswer, AgentOptions } from '../../../../src/agent/agent-options.ts';
@@ -41,7 +41,7 @@ async function runDaemon(place: string): Promise<void> {
   const { pid } = agent;
   await clock.advance(silenceMsMax + 2_000);
   await until(() => !existsSync(`/proc/${pid}`));
-  // The pause before the next one.
+  // The restart back-off.
   await clock.advance(1_000);
   await until(() => existsSync(`${place}/well`));
   await agent.stop();

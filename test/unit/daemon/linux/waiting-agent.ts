@@ -1,4 +1,4 @@
-/** An agent that writes down whether it may work at once, or when the daemon tells it to begin. */
+/** An agent that records whether it may start at once, or when the daemon signals it to. */
 import { readdirSync, writeFileSync } from 'node:fs';
 import type { AgentOptions } from '../../../../src/agent/agent-options.ts';
 

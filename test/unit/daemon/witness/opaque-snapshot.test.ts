@@ -1,4 +1,4 @@
-/** What a witness keeps in place of the state, and that it brings a machine up to date with it. */
+/** What a witness stores instead of the state, and how it catches a node up with it. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -102,7 +102,7 @@ test('a machine that lacks what the log no longer has gets it from the witness, 
       await a.node.changeMembership({ type: 'promote', peer });
     }
     cluster.cut.add('b');
-    // The witness looks for a newer snapshot when something is written.
+    // The witness checks for a newer snapshot when something is written.
     let writes = 0;
     while (writes < 80 || statusOf(w).firstIndex <= 40) await a.node.propose(text(String(writes++)));
     assert.ok(statusOf(b).lastIndex < 20);

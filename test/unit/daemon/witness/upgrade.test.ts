@@ -1,4 +1,4 @@
-/** A witness says what it runs, and follows an upgrade, with no more HTTP than it speaks itself. */
+/** A witness reports its version and takes part in an upgrade, using only its own minimal HTTP. */
 
 import { hash } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -51,7 +51,7 @@ const witness: MemberRecord = {
   log: 'witness',
 };
 
-/** A machine that holds the state, and streams to what it offers the witness. */
+/** A control-plane node, and streams to the calls that it offers the witness. */
 async function other() {
   const { store, local, put } = await storeOfOne();
   await put(memberKey('w'), encodeRecord(witness));
@@ -153,7 +153,7 @@ test('it tells what it runs, and takes the new program when it is its turn', asy
   assert.is(node.record().log, 'witness');
   assert.ok(node.asked.includes('h'), 'the file comes from the machine that has it');
   assert.equal(readFileSync(`${place}.next`), content);
-  // What its script does at a start.
+  // What its wrapper script does at startup.
   writeFileSync(`${place}.starts`, 'a start\n');
   await node.store.write({ conditions: [], operations: [upgradeRecord.put(order)] });
   const after = start('2-b', () => assert.unreachable());

@@ -1,4 +1,4 @@
-/** Run by machine-lock.test.ts as a daemon that starts: takes the lock of a data folder when it is told to, says how that went, and holds it. */
+/** Run by lock.test.ts as a starting daemon: takes a data directory's lock on demand, prints the result, and holds it. */
 import { once } from 'node:events';
 import { pathsOf } from '../../../../src/config/config.ts';
 import { parseConfig } from '../../../../src/config/linux/load.ts';

@@ -1,4 +1,4 @@
-/** Daemons of one machine that start at the same instant: one of them works, whatever was left behind by those that were killed. */
+/** Daemons that start simultaneously on one host: exactly one runs, whatever killed ones left behind. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Every file that a daemon keeps about itself: killed or without power at any moment, it finds the old content or the new one. */
+/** Every state file of a daemon: after a kill or power failure at any moment, it has the old content or the new. */
 
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import { withDir } from '../../cluster/backup/recovery/cluster-files.ts';
 
 const identity: Identity = { id: 'old', privateKey: 'key', incarnation: 3, nodeName: 'one', member: true, founder: false };
 
-/** What a machine's data folder holds, all of it made by `owner`. */
+/** The content of a node's data directory, all created by `owner`. */
 function fill(dir: string, owner: string): void {
   for (const piece of ['raft', 'store']) {
     mkdirSync(join(dir, piece), { recursive: true });

@@ -33,7 +33,7 @@ function sampleOf(field: FieldSchema, share: number, random: Random, depth: numb
   return field.type === 'object' ? objectOf(field.ref!, share, random, depth + 1) : pick(samples[field.type]);
 }
 
-/** Has that share of all fields. Only JSON schemas nest without end. */
+/** An object with `share` of all fields set. Only JSON schemas nest without limit. */
 function objectOf(name: string, share: number, random: Random, depth = 0): object {
   const isTooDeep = name.endsWith('JSONSchemaProps') && depth > 5;
   const all = schema(name)!.fields;

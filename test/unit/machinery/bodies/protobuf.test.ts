@@ -38,7 +38,7 @@ function codeOf(body: Buffer): number {
   throw new Error('was decoded');
 }
 
-/** What kubectl 1.33 really sent, and what it stands for. */
+/** What kubectl 1.33 really sent, and its decoded form. */
 const recorded: [string, object][] = [
   [
     // create configmap cm --from-literal=a=b --from-literal=empty= --from-file=b.bin

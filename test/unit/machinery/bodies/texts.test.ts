@@ -1,4 +1,4 @@
-/** JSON and YAML as texts: what is malformed and where, which keys occur twice, and how YAML's words are taken. */
+/** JSON and YAML text: syntax errors and their positions, duplicate keys, and YAML scalars. */
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -165,7 +165,7 @@ test('YAML takes lines in brackets and quotes at any indentation, as Kubernetes 
   ] as const) {
     assert.throws(() => readYaml(text), problem, text);
   }
-  // Each of them is read anew, but only once.
+  // Each of them is re-read, but only once.
   assert.is((readYaml('- "a\nb"\n'.repeat(2_000)).value as string[]).length, 2_000);
 });
 

@@ -60,7 +60,7 @@ test('what several tell in the same moment of objects with the same name is all 
   for (const one of [recorder, other, alike]) one.record(pod, 'Normal', 'Told', 'something');
   await Promise.all([recorder, other].map((one) => one.flush()));
   assert.is(client.all(events, 'n').length, 2);
-  // It finds its name taken, and takes another.
+  // Its name is taken, so it picks another.
   await clock.until(() => client.all(events, 'n').length === 3, 'the third');
 });
 

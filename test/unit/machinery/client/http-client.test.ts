@@ -20,7 +20,7 @@ interface Seen {
 
 type Answer = (seen: Seen, response: http.ServerResponse) => void;
 
-/** A server on a Unix socket that answers with `answer` and remembers what it was asked. */
+/** A server on a Unix socket that responds with `answer` and records its requests. */
 async function withServer(
   answer: Answer,
   run: (client: HttpClient, seen: Seen[]) => Promise<void>,
@@ -29,7 +29,7 @@ async function withServer(
   const dir = await mkdtemp(join(tmpdir(), 'kontiki-http-client-'));
   const socketPath = join(dir, 'api.sock');
   const seen: Seen[] = [];
-  // A server that closes idle connections after some seconds may do so when a stalled client goes on.
+  // A short idle timeout could close the connection just as a stalled client continues.
   const server = http.createServer({ keepAliveTimeout: 600_000 }, async (request, response) => {
     const chunks: Buffer[] = [];
     for await (const chunk of request) chunks.push(chunk as Buffer);
@@ -172,7 +172,7 @@ test('an ERROR event ends the watch with its Status', async () => {
   const line = { type: 'ERROR', object: { kind: 'Status', status: 'Failure', reason: 'Expired', message: 'too old', code: 410 } };
   await withServer(json(line), async (client) => {
     const watch = client.watch(pods, { signal: new AbortController().signal })[Symbol.asyncIterator]();
-    // The line has no newline at its end: an unfinished event is none.
+    // The line has no trailing newline: an incomplete event is dropped.
     assert.is((await watch.next()).done, true);
   });
   const answer: Answer = (_, response) => response.end(`${JSON.stringify(line)}\n`);

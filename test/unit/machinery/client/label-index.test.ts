@@ -13,7 +13,7 @@ import { MemoryClient } from './memory-client.ts';
 
 type Labels = Record<string, string>;
 
-/** A filled informer that hears of no change. */
+/** A synced informer that receives no changes. */
 async function informerOf<T extends KubeObject>(resource: r.Resource<T>, objects: readonly T[]): Promise<Informer<T>> {
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
   const client = new MemoryClient({ clock, random });

@@ -1,7 +1,7 @@
 /**
- * A cluster's state in memory behind the Client interface, as control loops see it: versions, conflicts, watches, selectors,
- * generateName, finalizers, graceful deletion of pods. No defaults, no validation: tests write whole objects.
- * Watches can be held back to show a control loop an old world, and calls can be made to fail.
+ * An in-memory Client for controllers: versions, conflicts, watches, selectors, generateName, finalizers and graceful pod
+ * deletion. No defaults or validation: tests write whole objects. Watches can be held back to make a controller's cache stale,
+ * and calls can be made to fail.
  */
 import { replicasScale } from '../../../../src/api/kinds/workloads/scale.ts';
 import { deferred } from '../../../../src/lib/deferred.ts';
@@ -43,10 +43,10 @@ interface Entry {
   previous?: KubeObject;
 }
 
-/** An open watch, which wakes up only for what it may tell. */
+/** An open watch, which wakes only for events that it may deliver. */
 interface Watcher {
   resource: string;
-  /** What it has not looked at yet. */
+  /** Entries not yet processed. */
   entries: Entry[];
   wake(): void;
 }
@@ -58,7 +58,7 @@ export class MemoryClient implements Client {
   readonly calls: Call[] = [];
   /** Throw to make a call fail; a promise makes it wait. */
   intercept: ((call: Call) => void | Promise<void>) | undefined;
-  /** What pods use now. */
+  /** Current pod usage. */
   podMetrics: () => PodMetrics[] = () => [];
   readonly #clock: { wallMs(): number };
   readonly #random: Random;
@@ -75,7 +75,7 @@ export class MemoryClient implements Client {
     this.#random = options.random;
   }
 
-  /** Watches of this resource show nothing new from now until `release`. */
+  /** Watches of this resource deliver nothing new until `release`. */
   hold(resource: Kinds): void {
     this.#held.add(resource.resource);
   }
@@ -85,14 +85,14 @@ export class MemoryClient implements Client {
     for (const watcher of this.#watchers) watcher.wake();
   }
 
-  /** Forgets the past: watches that are behind end with 410. */
+  /** Drops the history: watches that are behind end with 410. */
   compact(): void {
     this.#history.length = 0;
     this.#oldest = this.#version;
     for (const watcher of this.#watchers) watcher.wake();
   }
 
-  /** What is stored, for assertions; in order of creation. */
+  /** The stored objects in order of creation, for assertions. */
   all<T extends KubeObject>(resource: Resource<T>, namespace?: string): T[] {
     const objects = [...(this.#objects.get(resource.resource)?.values() ?? [])] as T[];
     return namespace === undefined ? objects : objects.filter((object) => object.metadata.namespace === namespace);
@@ -253,7 +253,7 @@ export class MemoryClient implements Client {
     this.#store(resource, next, 'MODIFIED', previous);
   }
 
-  /** Only a pod that has a machine needs time to stop. */
+  /** Only a pod that is bound to a node needs time to stop. */
   #grace(resource: Kinds, object: KubeObject, requested: number | undefined): number {
     if (resource.resource !== 'pods' || !(object as Pod).spec?.nodeName) return 0;
     return Number(requested ?? (object as Pod).spec?.terminationGracePeriodSeconds ?? 30);
@@ -346,7 +346,7 @@ export class MemoryClient implements Client {
   async #enter(call: Call, signal: AbortSignal | undefined): Promise<void> {
     if (signal?.aborted) throw signal.reason;
     this.calls.push(call);
-    // A real server is never there before the caller goes on.
+    // A real server never responds synchronously.
     await Promise.resolve();
     await this.intercept?.(call);
   }
@@ -365,7 +365,7 @@ function selection(options: ListOptions): (object: KubeObject) => boolean {
     fields.every(({ field, operator, value }) => (operator === '=') === (fieldOf(object, field) === value));
 }
 
-/** Watches and lists share what is stored, so whoever changes it must fail. */
+/** Watches and lists share the stored objects, so any mutation must fail. */
 function frozen(value: unknown): void {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return;
   Object.values(value).forEach(frozen);

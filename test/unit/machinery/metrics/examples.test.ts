@@ -1,4 +1,4 @@
-/** The rules and the dashboard for Prometheus in examples/ name metrics and labels that exist. */
+/** The Prometheus rules and dashboard in examples/ use only metrics and labels that exist. */
 import { readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -11,13 +11,13 @@ for (const metric of Object.values(declarations).flatMap((table) => Object.value
   const names = metric.type === 'histogram' ? ['_bucket', '_sum', '_count'].map((end) => metric.name + end) : [metric.name];
   for (const name of names) metrics.set(name, new Set([...(metrics.get(name) ?? []), ...metric.labelNames]));
 }
-/** Prometheus adds the first two; `le` is of histograms. */
+/** Prometheus adds the first two; `le` belongs to histograms. */
 const everywhere = ['instance', 'job', 'le'];
 
 const functions = new Set(['histogram_quantile', 'predict_linear']);
 const wordsOf = (text: string) => text.match(/[a-z][a-z0-9]*(?:_[a-z0-9]+)+/g) ?? [];
 
-/** What an expression names that does not exist. */
+/** The unknown names in an expression. */
 function unknownIn(expression: string): string[] {
   const bare = expression.replace(/"[^"]*"/g, '');
   const ofLabels = /(?:by|without) \(([^)]*)\)|\{([^}]*)\}/g;

@@ -1,4 +1,4 @@
-/** The addresses that load balancers may get, and who answers for them. */
+/** The IP addresses that load balancers may get, and which node announces them. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { announcedHere } from '../../../../src/agent/services/announced.ts';

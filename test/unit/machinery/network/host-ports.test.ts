@@ -1,4 +1,4 @@
-/** Who has a port of a machine, as a table, and what people are told of it. */
+/** Table tests of who holds a host port, and how that is reported. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { listenersIn, socketsIn } from '../../../../src/agent/ports/listeners.ts';

@@ -1,4 +1,4 @@
-/** What a pod asks for as a whole: the same number for quotas, the scheduler, the machine and its evictions. */
+/** A pod's total requests: the same number for quotas, the scheduler, the node and its evictions. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podCgroupLimits, podRequests } from '../../../../src/agent/pod-facts/needs.ts';

@@ -6,7 +6,7 @@ import { nodesIn, replicatedVolume } from './replicated-volume.ts';
 const behind = { b: { since: '2026-12-23T12:00:00Z' } };
 const both = ['a', 'b'];
 
-/** The record, the other nodes, and whether a drain and a removal of node a are held up. */
+/** The record, the other nodes, and whether a drain and a removal of node a are blocked. */
 const cases: [string, Parameters<typeof replicatedVolume>[1], Parameters<typeof nodesIn>[0], boolean, boolean][] = [
   ['the other replica is in sync', { current: both }, { b: 'ready' }, false, false],
   ['the other replica is out of sync', { current: ['a'], behind }, { b: 'ready' }, true, true],

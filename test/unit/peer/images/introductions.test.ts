@@ -1,4 +1,4 @@
-/** Workers without a link to each other are introduced by a machine that holds the state. */
+/** A control-plane node introduces workers that have no link to each other. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -9,14 +9,14 @@ import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
 interface TestNode {
   introductions: Introductions;
-  /** Whom its transport was told to admit, with their addresses. */
+  /** The peers that its transport must admit, with their addresses. */
   admitted: Map<string, string[]>;
   connected: Set<string>;
 }
 
 const nameOf = (id: string) => `node-${id}`;
 
-/** A cluster whose only machine with the state is 'holder'. Frames arrive one after the other. */
+/** A cluster whose only control-plane node is 'holder'. Frames arrive sequentially. */
 function cluster(workers: number) {
   const clock = new ManualClock();
   const members: Member[] = ['holder', ...Array.from({ length: workers }, (_, at) => `w${at}`)].map((id) => ({
@@ -24,7 +24,7 @@ function cluster(workers: number) {
     log: id === 'holder' ? 'held' : 'none',
   }));
   const all = new Map<string, TestNode>();
-  /** Frames by the kind of their message. */
+  /** The message type of each frame. */
   const sent: string[] = [];
   const world = { silent: new Set<string>(), away: new Set<string>(), have: [] as string[] };
   for (const { id } of members) {
@@ -58,7 +58,7 @@ function cluster(workers: number) {
   return { clock, members, all, sent, world, machine: (id: string) => all.get(id)! };
 }
 
-/** What a question gives, and how long that takes. */
+/** A query's result and duration. */
 async function timed<T>(clock: ManualClock, question: Promise<T>): Promise<[T, number]> {
   const startMs = clock.monotonicMs();
   let answer: { value: T } | undefined;

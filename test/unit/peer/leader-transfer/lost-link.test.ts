@@ -1,4 +1,4 @@
-/** Leader a; b lives, but the link between the two may be cut; c reaches both. */
+/** Leader a; b is alive, but the link between the two may be cut; c reaches both. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConsensusStatus } from '../../../../src/consensus/types.ts';

@@ -14,7 +14,7 @@ test.after(removeDirs);
 
 const textOf = ({ data }: Entry) => Buffer.from(data).toString();
 
-/** Runs what is given to it in order, each some rounds later. Resolves with its result. */
+/** Runs tasks in order, each a few event loop turns later. Resolves with the task's result. */
 function channel(random: Random) {
   let last: Promise<unknown> = Promise.resolve();
   return <T>(arrive: () => T): Promise<Awaited<T>> => {
@@ -63,7 +63,7 @@ async function loneNode(random: Random, dir = newDir(), applied: Entry[] = []) {
     return call(work);
   };
   let lookedMs = 0;
-  // Each look at the clock takes as long as a write.
+  // Each clock read takes as long as a write.
   const look = () => {
     lookedMs += world.writeMs;
     return clock.monotonicMs() + lookedMs;

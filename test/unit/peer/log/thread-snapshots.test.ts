@@ -1,4 +1,4 @@
-/** The state on its way between the store and the peer thread, whatever becomes of the other machine. */
+/** Snapshot streams between the store and the peer thread, whatever happens to the other node. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entry } from '../../../../src/consensus/types.ts';

@@ -1,4 +1,4 @@
-/** The messages of storage drivers, against bytes that another implementation has made of the same values. */
+/** CSI messages, against bytes that another implementation encoded from the same values. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type CallName, calls, rpcCapabilitiesOf } from '../../../../src/protocols/csi/calls.ts';

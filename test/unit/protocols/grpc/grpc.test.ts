@@ -1,4 +1,4 @@
-/** gRPC on one machine: our client and server against each other, and against servers that misbehave. */
+/** Local gRPC: the client and server against each other, and against misbehaving servers. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import http2 from 'node:http2';
@@ -84,7 +84,7 @@ test('a stream is told message by message, until its server ends it or its clien
 
 test('a client may name the path of the socket as its authority, as those of Go did', async () => {
   const session = http2.connect('http://localhost', { createConnection: () => connect(socket) });
-  // The second one refers to the text of the first.
+  // The second request refers to the header text of the first.
   for (let count = 0; count < 2; count++) {
     const stream = session.request({
       ':method': 'POST',

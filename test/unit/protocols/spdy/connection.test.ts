@@ -1,4 +1,4 @@
-/** The client's side, against our own server. The server's is tested with the API's streams. */
+/** The client side, against the project's own server. The server side is tested with the API's streams. */
 import { duplexPair } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { test } from 'uvu';

@@ -1,4 +1,4 @@
-/** Views of Gateways for tests, written shortly. */
+/** Concise builders of Gateway views for tests. */
 import type { Namespace, Secret, Service } from '../../../../src/machinery/types.ts';
 import type {
   BackendTlsPolicy,
@@ -24,7 +24,7 @@ const object = (name: string, spec: Loose, namespace = 'default') => {
   };
 };
 
-/** Later objects are younger. */
+/** Later objects are newer. */
 export const gateway = (name: string, listeners: Partial<Listener>[], more: Loose = {}, namespace?: string) =>
   object(name, { gatewayClassName: 'kontiki', listeners: listeners.map(listener), ...more }, namespace) as Gateway;
 
@@ -54,7 +54,7 @@ export const grant = (namespace: string, from: Loose, to: Loose) =>
     namespace,
   ) as ReferenceGrant;
 
-/** Pods of the service must show a certificate for the host that `authority` has signed. */
+/** The service's pods must present a certificate for the host, signed by the CA. */
 export const policy = (service: string, hostname: string, more: Loose = {}) => {
   const validation = { hostname, caCertificateRefs: [{ group: '', kind: 'ConfigMap', name: 'authority' }], ...more };
   return object(`for-${service}`, {
@@ -67,7 +67,7 @@ export const to = (name: string, more: Loose = {}) => ({ backendRefs: [{ name, p
 
 type Routes = Partial<Record<RouteKindName, GatewayRoute[]>>;
 
-/** Every service exists but `missing`, with the port 80. */
+/** Every service except `missing` exists, with port 80. */
 export function view(
   gateways: Gateway[],
   routes: Routes = {},

@@ -1,4 +1,4 @@
-/** Annotations by which people keep others out at Traefik, HAProxy, Kong and NGINX: they do the same here, or nobody gets in. */
+/** Access control annotations of Traefik, HAProxy, Kong and NGINX work the same here, or all requests are denied. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../../src/machinery/kind-types.ts';
@@ -128,7 +128,7 @@ test('addresses are let in or turned away', () => {
     [{ 'haproxy.org/blacklist': '10.0.0.0/8' }, undefined, ['10.0.0.0/8']],
     [{ 'nginx.ingress.kubernetes.io/denylist-source-range': 'fd00::/8' }, undefined, ['fd00::/8']],
     [{ 'haproxy-ingress.github.io/whitelist-source-range': '10.0.0.0/8' }, ['10.0.0.0/8'], undefined],
-    // Only who is in both lists.
+    // Only addresses in both lists.
     [
       { 'haproxy.org/allow-list': '10.0.0.0/8,fd00::1', 'ingress.kubernetes.io/whitelist-source-range': '10.1.0.0/16,192.0.2.1' },
       ['10.1.0.0/16'],

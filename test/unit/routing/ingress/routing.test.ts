@@ -1,4 +1,4 @@
-/** Which Ingresses are ours, and where requests go by all of them together. */
+/** Which Ingresses are ours, and the combined routing of all of them. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress, IngressClass } from '../../../../src/machinery/kind-types.ts';
@@ -11,7 +11,7 @@ import { testCa } from '../../api/certificates.ts';
 type Rule = [host: string | undefined, path: string, type: string, service: string];
 const service = (name: string) => ({ service: { name, port: { number: 80 } } });
 
-/** Younger with each character of its name. */
+/** The longer its name, the newer the Ingress. */
 function ingressOf(name: string, rules: Rule[], spec: object = {}, annotations: Record<string, string> = {}): Ingress {
   const creationTimestamp = `2026-01-01T00:00:${String(name.length).padStart(2, '0')}Z`;
   return {
@@ -122,7 +122,7 @@ test('what ingress-nginx is asked for by annotations is read with care, and told
     ['/', { affinity: 'cookie', 'session-cookie-name': 'route' }, { path: '', cookie: 'route' }],
     ['/', { 'session-cookie-name': 'route' }, { path: '' }],
     ['/', { 'whitelist-source-range': '10.0.0.0/8, 192.0.2.1' }, { path: '', sources: ['10.0.0.0/8', '192.0.2.1'] }],
-    // Closed and not open, when nobody can say for whom.
+    // An unparsable range fails closed.
     ['/', { 'whitelist-source-range': 'office' }, { path: '', sources: [], problem: 'AccessClosed' }],
     ['/', { 'auth-url': 'sign-in:80' }, { path: '', sources: [], problem: 'AccessClosed' }],
     [

@@ -1,4 +1,4 @@
-/** Kong's plugins on Ingresses and Services: what they do here, and that nobody gets in where one cannot be done. */
+/** Kong plugins on Ingresses and Services: their effect here, and that unsupported ones fail closed. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../../src/machinery/kind-types.ts';

@@ -1,4 +1,4 @@
-/** Traefik's middlewares on Ingresses: what they do here, and that nobody gets in where one cannot be done. */
+/** Traefik middlewares on Ingresses: their effect here, and that unsupported ones fail closed. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../../src/machinery/kind-types.ts';

@@ -1,4 +1,4 @@
-/** Traefik's IngressRoutes: what their rules mean, whose they are, and what their owners are told. */
+/** Traefik IngressRoutes: what their rules mean, which controller serves them, and what is reported on them. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { IngressClass } from '../../../../src/machinery/kind-types.ts';

@@ -1,4 +1,4 @@
-/** Devices, classes and claims for the tests of their allocation, in few words. */
+/** Concise builders of devices, classes and ResourceClaims for allocation tests. */
 
 import type {
   Device,
@@ -17,7 +17,7 @@ import { podOf } from '../decide.ts';
 const apiVersion = 'resource.k8s.io/v1';
 export const driver = 'gpu.example.com';
 
-/** A slice of node `a`, unless `spec` says something else. Its name is that of its pool. */
+/** A slice of node `a`, unless `spec` overrides that. It is named after its pool. */
 export function sliceOf(devices: Device[], spec: Partial<ResourceSlice['spec']> = {}): ResourceSlice {
   const { pool = { name: 'a', generation: 1, resourceSliceCount: 1 } } = spec;
   return {
@@ -50,7 +50,7 @@ export const asking = (more: Partial<Exactly> = {}, name = 'gpu'): DeviceClaim =
   requests: [{ name, exactly: exactly(more) }],
 });
 
-/** A claim that has these devices of pool `a`. */
+/** A claim that holds these devices of pool `a`. */
 export const holding = (name: string, ...devices: string[]): ResourceClaim =>
   claimOf(name, asking(), {
     allocation: { devices: { results: devices.map((device) => ({ request: 'gpu', driver, pool: 'a', device })) } },

@@ -1,4 +1,4 @@
-/** Pods with claims for devices in a whole cluster: API, control loops and scheduler. */
+/** Pods with ResourceClaims in a whole cluster: API, controllers and scheduler. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -37,7 +37,7 @@ const podWith = (name: string, claim: object, spec: Partial<PodSpec> = {}) => ({
 const own = { resourceClaimTemplateName: 'gpu' };
 const why = (pod: Pod | undefined) => pod?.status?.conditions?.find(({ type }) => type === 'PodScheduled')?.message;
 
-/** `driver/pool/device` of all claims. Fails if one is there twice. */
+/** `driver/pool/device` of all claims. Fails on a duplicate. */
 async function held({ client }: WholeCluster): Promise<string[]> {
   const { items } = await client.list(r.resourceClaims, within);
   const devices = items.flatMap(({ status }) =>
@@ -188,7 +188,7 @@ test('two schedulers at once, of which one dies again and again, give no device 
 
 type Fate = 'lost' | 'answer lost' | undefined;
 
-/** Decides what becomes of writes, as while a machine dies. Returns the function that ends it. */
+/** Injects write faults, as while a node dies. Returns a function that stops them. */
 function disturb({ store }: WholeCluster, fateOf: (key: string, value: string) => Fate | Promise<Fate>): () => void {
   const write = store.write.bind(store);
   store.write = async (transaction, signal) => {
@@ -310,7 +310,7 @@ test('pods that have waited for long soon get devices that become free one after
     for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) await client.create(r.pods, podWith(name, own) as never, within);
     const ready = () => pods.list('default').filter(isReady);
     await clock.until(() => ready().length === 3, 'three run');
-    // Each change of a machine's labels is a reason to try again.
+    // Each change of a node's labels triggers a retry.
     for (let count = 0; count < 6; count++) {
       await client.patch(r.nodes, 'two', 'merge', { metadata: { labels: { count: String(count) } } });
       await clock.advance(10_000);

@@ -1,4 +1,4 @@
-/** What Debian's package does on a machine besides bringing files. */
+/** What the Debian package does on a host besides installing files. */
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -28,7 +28,7 @@ test.before.each(() => {
 });
 test.after.each(() => rmSync(root, { recursive: true }));
 
-/** Runs a script of the package on a machine whose files are below `root`. What `before` mounts is gone afterwards. */
+/** Runs a package script on a host whose files are below `root`. What `before` mounts is gone afterwards. */
 function run(name: string, argument: string, before: string): void {
   const script = readFileSync(`scripts/package/${name}`, 'utf8').replaceAll(
     /(?<=[ =])\/(?=(var|etc|run|opt|usr\/local)\/)/g,

@@ -1,4 +1,4 @@
-/** Encrypted values: what is below the encryption is never in the clear, what is above it never encrypted, whatever the keys do meanwhile. */
+/** Values below the encryption layer are never plaintext and those above never ciphertext, through any key change. */
 
 import { randomBytes } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';

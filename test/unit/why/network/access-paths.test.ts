@@ -1,4 +1,4 @@
-/** The ways from outside to the pods, by Ingress, route of a Gateway, or a Service alone, with what is broken on them. */
+/** Paths from outside to the pods, by Ingress, Gateway route or Service alone, and what is broken on them. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../src/lib/random.ts';

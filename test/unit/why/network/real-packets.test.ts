@@ -1,4 +1,4 @@
-/** `why connection` says "passes" only after real packets have passed, or adds that it could send none. */
+/** `why connection` reports "passes" only after real packets have passed, or adds that it could send none. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../src/lib/random.ts';

@@ -1,4 +1,4 @@
-/** What the failure of a machine would do, in a small cluster: by the scheduler's own decisions. */
+/** The impact of a node failure in a small cluster, by the scheduler's own decisions. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { systemClock } from '../../../../src/lib/clock.ts';
@@ -85,7 +85,7 @@ test('pods that fit only together nowhere, those with volumes there, and those t
   const [worst, ...others] = await lookAt(
     ['a', 'b', 'c'],
     [
-      // Each machine has 4 CPUs: one of the two finds room.
+      // Each node has 4 CPUs: one of the two fits.
       ...[
         pod('large', 'a', { cpu: '2' }),
         pod('large', 'a', { cpu: '2' }),

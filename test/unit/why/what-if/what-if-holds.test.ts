@@ -1,4 +1,4 @@
-/** What `kontiki what-if` says of a random cluster is what its control loops and its scheduler then do. */
+/** What `kontiki what-if` predicts for a random cluster is what its controllers and scheduler then do. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -16,7 +16,7 @@ const namespace = 'default';
 const hostname = 'kubernetes.io/hostname';
 const zone = 'topology.kubernetes.io/zone';
 
-/** The pickiest come first and are the most important, so that it does not depend on chance who finds a place. */
+/** The most constrained come first and have the highest priority, so that scheduling does not depend on chance. */
 const kinds: readonly ((app: string) => Partial<PodSpec>)[] = [
   () => ({ nodeSelector: { [zone]: 'a' } }),
   (app) => {
@@ -32,7 +32,7 @@ const kinds: readonly ((app: string) => Partial<PodSpec>)[] = [
   () => ({}),
 ];
 
-/** Machines of 4 CPUs, and Deployments whose pods need one. All have a place. */
+/** Nodes with 4 CPUs, and Deployments whose pods need one. All are scheduled. */
 async function fill({ client, clock, addNode }: WholeCluster, random: ReturnType<typeof seededRandom>): Promise<string[]> {
   const names = ['one', 'two', 'three', 'four', 'five'].slice(0, 3 + random.int(3));
   for (const name of names.slice(3)) await addNode(name);
@@ -89,7 +89,7 @@ const waiting = (pods: readonly Pod[]) =>
 const fated = (fates: readonly PodOutcome[], fate: PodOutcome['fate']) =>
   counts(fates.filter((one) => one.fate === fate).map(({ pod }) => appOf(pod)));
 
-/** Evicts as `kubectl drain` does, until nothing more goes. */
+/** Evicts as `kubectl drain` does, until nothing more can be evicted. */
 async function drain({ client, clock, pods }: WholeCluster, node: string): Promise<void> {
   await client.patch(r.nodes, node, 'merge', { spec: { unschedulable: true } });
   for (let round = 0; round < 12; round++) {

@@ -1,4 +1,4 @@
-/** What `kontiki what-if` tells people, and whom. That it comes true: what-if-holds.test.ts. */
+/** What `kontiki what-if` reports, and to whom. what-if-holds.test.ts checks that it comes true. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { questionOf } from '../../../../src/cli/monitoring/what-if-command.ts';
@@ -14,7 +14,7 @@ import { nodeNamed } from '../../controllers/cluster.ts';
 import { MemoryClient } from '../../machinery/client/memory-client.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 
-/** `allowed`: whether the caller may read what answers name. */
+/** `allowed`: whether the caller may read the objects that answers name. */
 async function ask(change: string, of: string, { allowed = true, more = async (_: MemoryClient) => {} } = {}) {
   const client = new MemoryClient({ clock: systemClock, random: seededRandom(1) });
   for (const name of ['a', 'b', 'c']) await client.create(r.nodes, nodeNamed(name));

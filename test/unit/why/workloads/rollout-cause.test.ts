@@ -1,4 +1,4 @@
-/** Which rollouts the cluster has begun by itself, and why. */
+/** Which rollouts the cluster has started by itself, and why. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Decision } from '../../../../src/machinery/decisions.ts';

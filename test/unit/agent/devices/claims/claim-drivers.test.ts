@@ -1,4 +1,4 @@
-/** Which drivers of ResourceClaims count as there, and what becomes of the devices that others have told. */
+/** Which ResourceClaim drivers count as present, and what happens to the devices that the others have reported. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** ResourceClaims on a machine: prepared once, given back after the last pod, and never lost, wherever the agent dies. */
+/** ResourceClaims on a node: prepared once, released after the last pod, and never leaked, wherever the agent crashes. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -44,7 +44,7 @@ const podOf = (name: string, claim: string, claims: object[] = [{ name: 'gpus' }
   },
 });
 
-/** A machine whose agent can die and come back. */
+/** A node whose agent can crash and restart. */
 async function node(claims: ResourceClaim[]) {
   const root = mkdtempSync(join(dir, 'm-'));
   const find = async (name: string) => claims.find(({ metadata }) => metadata.name === name)!;
@@ -117,7 +117,7 @@ test('wherever the agent dies, the next one asks again, and no device belongs to
     claimOf('new', { one: 'a' }, ['q']),
     claimOf('look', { one: 'a' }, ['r'], { adminAccess: true }),
   ];
-  // Before and after the driver has done what it was asked.
+  // Before and after the driver has handled the request.
   for (const dies of ['before', 'after'] as const) {
     const { driver, agent } = await node(claims);
     const dying = async (work: (devices: ClaimedDevices) => Promise<void>) => {

@@ -1,4 +1,4 @@
-/** Proxies between this machine and registries: which requests take them, and that a pull does. */
+/** HTTP proxies between the node and registries: which requests use them, including a pull. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
@@ -92,7 +92,7 @@ test('what is asked of a registry goes through the proxy, by the trust of this m
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-proxy-'));
   writeFileSync(join(dir, 'company.crt'), ca.ca);
   const urls = ['http://registry.test/v2/', 'https://registry.test/v2/', `https://127.0.0.1:${portOf(plain)}`];
-  // As it is shipped.
+  // Bundled, as in a release.
   const shipped = mkdtempSync(join(tmpdir(), 'kontiki-shipped-'));
   await bundle({ connections: 'src/agent/images/registry/registry-connections.ts' }, relative('.', shipped));
   const program = `

@@ -1,4 +1,4 @@
-/** A layer comes from the least busy machine; when that is too slow, another one goes on. */
+/** A layer comes from the least busy node; if that one is too slow, another resumes the transfer. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,12 +17,12 @@ import { ManualClock } from '../../../../support/manual-clock.ts';
 const node = (nodeName: string): ImagePeer => ({ id: nodeName, nodeName, speaksForCluster: true });
 const layer = randomBytes(2_000_000);
 const diffId = digestOf(layer);
-/** The bytes that the machine which becomes slow sends. */
+/** The bytes that the slow node sends before it stalls. */
 const sentBytes = 1_500_000;
 
 async function* pieces(content: Buffer, signal?: AbortSignal): AsyncGenerator<Buffer> {
   for (let at = 0; at < content.length; at += 100_000) yield content.subarray(at, at + 100_000);
-  // Says no more, and does not end.
+  // Stalls without closing.
   signal?.throwIfAborted();
   if (signal) await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 }
@@ -53,7 +53,7 @@ test('a machine that becomes slow is left, and the next one is asked for the res
     };
     const waiting = { queueTimeoutMs: 1_000, progress };
     const download = sources.download(diffId, file, waiting, new AbortController().signal);
-    // Whatever came later would give the machine more time.
+    // Bytes that arrived later would extend the node's deadline.
     while (received < sentBytes || !existsSync(file) || statSync(file).size < 1_000_000) await setImmediate();
     await clock.advance(9_000);
     assert.is(asked.length, 1);

@@ -1,4 +1,4 @@
-/** Who gets what when machines ask each other for images, and what those who are asked learn from it. */
+/** Image requests between nodes: who gets what, and what a request reveals to its receiver. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { holdersOf, secretsMarkOf } from '../../../../../src/agent/images/image-marks.ts';

@@ -1,4 +1,4 @@
-/** What machines say about images is believed as far as it is proved. */
+/** Nodes' claims about images are trusted only as far as they are proved. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { digestOf } from '../../../../../src/agent/images/manifest.ts';

@@ -1,4 +1,4 @@
-/** What this machine refuses: pods that must be elsewhere, and ports that another pod holds. */
+/** What node admission rejects: pods that belong elsewhere, and host ports that another pod holds. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { HostPortForward } from '../../../../../src/agent/network/types.ts';
@@ -159,7 +159,7 @@ test('ports lead to a pod from when it has its address until it is gone', async 
   assert.is(seen, undefined, 'not before the pod network stands');
   await hostPorts.start();
   const old = { protocol: 'tcp', hostPort: 2, port: 1, podIp: '10.1.0.2' };
-  // Pods have no address of the other family: a port there leads nowhere, as with Kubernetes.
+  // Pods have no address of the other family, so such a port forwards nowhere, as in Kubernetes.
   assert.equal(seen, [old, { protocol: 'tcp', hostPort: 8080, port: 80, podIp: '10.1.0.3' }]);
   await hostPorts.release('a');
   assert.equal(seen, [old]);

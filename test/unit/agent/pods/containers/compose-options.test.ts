@@ -1,4 +1,4 @@
-/** The options of Compose's containers on a node. An annotation must give a pod nothing that admission has not seen. */
+/** Compose container options on a node. An annotation must grant a pod nothing that admission has not seen. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';

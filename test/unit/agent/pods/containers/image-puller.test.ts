@@ -1,4 +1,4 @@
-/** Who may run an image, and what is told while it is fetched: of pull secrets that are not there, and that a large one comes. */
+/** Who may run an image, and what a pull reports: missing pull secrets, and the progress of large images. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { AgentError } from '../../../../../src/agent/errors.ts';

@@ -1,4 +1,4 @@
-/** Hosts in pull secrets, which may have asterisks. */
+/** Wildcard hosts in pull secrets. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pullCredentials } from '../../../../../src/agent/pods/containers/pull-secrets.ts';
@@ -31,7 +31,7 @@ test('an asterisk stands for any part of one name between dots', () => {
 
 test('a pattern of thousands of asterisks is looked at once, not in every way that it could fit', () => {
   const pattern = `${'a*'.repeat(5_000)}b.test`;
-  // Backtracking would take longer than the universe is old.
+  // Backtracking would never finish.
   assert.not(fits(pattern, `${'a'.repeat(10_000)}.test`));
   assert.ok(fits(pattern, `${'a'.repeat(10_000)}b.test`));
 });

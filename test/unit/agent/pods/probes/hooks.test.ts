@@ -1,4 +1,4 @@
-/** Commands of hooks, which may take as long as the pod's grace period. */
+/** Exec hooks, which may run for the pod's whole grace period. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ const bundle = mkdtempSync(join(tmpdir(), 'kontiki-hooks-'));
 writeFileSync(join(bundle, 'config.json'), '{"process":{"env":[]}}');
 test.after(() => rmSync(bundle, { recursive: true }));
 
-/** Runs a script in place of the runtime, while the executor has no room for anything. */
+/** Runs a script in place of the runtime, while the executor has no free slot. */
 function hook(script: string, signal = new AbortController().signal): Promise<string | undefined> {
   const commands = { commandFor: async () => ({ command: 'sh', args: ['-c', script] }) };
   const executor = { run: () => Promise.reject(new Error('1000 commands wait already')) } as unknown as Executor;

@@ -1,4 +1,4 @@
-/** Pod statuses on their way to the API: only changes, only the newest, never over another pod. */
+/** Pod status writes: only changes, only the newest, never over another pod. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { StatusWriter } from '../../../../../src/agent/pods/status/status-writer.ts';

@@ -1,4 +1,4 @@
-/** Devices of the Container Device Interface: their files, and what containers get. */
+/** Container Device Interface (CDI) devices: their files, and what containers get. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ test.before.each(() => {
 });
 test.after(() => rmSync(place, { recursive: true }));
 
-/** A specification as nvidia-ctk writes it, with devices that every machine has. */
+/** A specification as nvidia-ctk writes it, with devices that every host has. */
 const graphics = `---
 cdiVersion: 0.5.0
 containerEdits:

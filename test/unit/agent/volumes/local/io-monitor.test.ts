@@ -31,7 +31,7 @@ async function world({ nodeName = 'a', annotations = {} } = {}) {
     ...{ nodeName, client, clock, logger: silentLogger, volumes: () => [volume], devices: () => [device] },
     events: { record: ({ metadata }, type, reason) => void events.push(`${metadata.name} ${type} ${reason}`) },
   }).run(stop.signal);
-  /** Lets time pass, calls `each` every second, and returns the fault that the volume then has. */
+  /** Advances time, calls `each` every second, and returns the volume's fault. */
   const after = async (ms: number, each = () => {}) => {
     for (let left = ms; left > 0; left -= 1_000) {
       each();

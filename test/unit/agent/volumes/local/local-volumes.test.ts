@@ -1,4 +1,4 @@
-/** What a machine's agent does with the volumes of its disk, as their PersistentVolumes say. The disk is one that only remembers. */
+/** How an agent reconciles its local volumes with their PersistentVolumes. The disk is a recording fake. */
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -32,7 +32,7 @@ import { podOf } from '../../../scheduler/decide.ts';
 
 const hour = 3_600_000;
 
-/** `clone` copies a volume. Resolves when the agent has ended. */
+/** `clone` copies a volume. Resolves when the agent has stopped. */
 async function withVolumes(
   clone: (original: string, handle: string) => Promise<number>,
   run: (client: MemoryClient, clock: ManualClock, removed: string[], volumes: LocalVolumes, dataDir: string) => Promise<void>,
@@ -165,7 +165,7 @@ test('files below /tmp go with their volume, unless another volume has them or t
         await client.delete(persistentVolumes, name);
         await client.patch(persistentVolumes, name, 'merge', { metadata: { finalizers: [] } });
       }
-      // It vanishes without having been deleted, as after a snapshot of the cluster was restored.
+      // It vanishes without a deletion, as after a cluster snapshot restore.
       await add('vanished', '/tmp/vanished');
       await client.patch(persistentVolumes, 'vanished', 'merge', { metadata: { finalizers: [] } });
       await client.delete(persistentVolumes, 'vanished');

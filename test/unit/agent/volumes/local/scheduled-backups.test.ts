@@ -1,4 +1,4 @@
-/** When a machine saves the volumes of its disk, as their claims ask. The disk and the place only remember. */
+/** When a node backs up its local volumes, as their PVCs request. The disk and the backup target are recording fakes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { VolumeBackupTask } from '../../../../../src/agent/volumes/local/backup-process.ts';
@@ -32,7 +32,7 @@ async function node(
     series: { id: string; reason: unknown }[];
     told: string[];
     fail: { with?: string; removing?: string };
-    /** The last one counts. */
+    /** The last one wins. */
     recipients: (string | null)[];
   }) => Promise<void>,
 ): Promise<void> {

@@ -1,4 +1,4 @@
-/** How volumes share the room of a disk that all of them together could fill several times. */
+/** How volumes share the free space of a disk that is overcommitted several times. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { loneMounts, loopMounts } from '../../../../../src/agent/host/mounts.ts';
@@ -122,7 +122,7 @@ test('the disk is told of by what is not written yet, and a volume by its own si
   });
   for (; clock.ms <= 2 * hour; clock.ms += minute) {
     const written = (clock.ms / hour) * gibibyte;
-    // The volume is given more and more of the disk, which changes nothing for anybody.
+    // The volume's share of the disk keeps growing, which changes neither forecast.
     const spare = 2 * gibibyte;
     const volume = { handle: 'db', file: 'db.ext4', device: 1, used: written, spare, held: 4 * gibibyte - written };
     await filling.check(9 * gibibyte - written, [volume]);

@@ -1,4 +1,4 @@
-/** The trash with real files: what it frees, when entries expire, and in which order they yield. */
+/** The trash with real files: what it frees, when entries expire, and in which order they are evicted. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   mkdirSync,
@@ -65,7 +65,7 @@ function started(dir: string, wall = { ms: 0 }) {
       });
       await timers.advance(1);
     },
-    /** Lets this much time pass, then does one round of maintenance and stops. */
+    /** Advances time, runs one round of maintenance, and stops. */
     async runsFor(ms: number) {
       await timers.advance(ms);
       timerSet.next = Promise.withResolvers();

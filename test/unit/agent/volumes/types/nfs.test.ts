@@ -1,4 +1,4 @@
-/** What is asked of mount(8) for NFS, which not every kernel can mount. */
+/** The mount(8) arguments for NFS, which not every kernel can mount. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

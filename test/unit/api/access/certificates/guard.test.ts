@@ -1,4 +1,4 @@
-/** Whoever loses their certificate loses what they have open with it, and nobody else does. */
+/** Revoking a certificate closes what was opened with it, and nothing else. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import http2 from 'node:http2';
@@ -86,7 +86,7 @@ test('a new certificate works at once, also where its record has not arrived and
     return { cert, user };
   };
   const [issued, unknown] = [await made(), await made()];
-  // Another machine issues it.
+  // Issued by another node.
   const elsewhere = new CertificateRegistry({ store: await store.copy(), clock });
   await elsewhere.add(issued.cert, { purpose: 'access', machine: 'two', authority: ca.cert });
   const record = elsewhere.find(fingerprintOf(issued.user) ?? '');

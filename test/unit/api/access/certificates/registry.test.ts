@@ -19,7 +19,7 @@ async function setUp() {
   const registry = new CertificateRegistry({ store, clock });
   const ca = await createCa(hostWith(clock), 'ca');
   const from = { purpose: 'access' as const, machine: 'one', authority: ca.cert };
-  /** A certificate that no record knows, and its user as the API sees them. */
+  /** An unrecorded certificate, and the user that the API derives from it. */
   const made = async (commonName: string, organizations: string[] = []) => {
     const { cert } = await issueCertificate(ca, { commonName, organizations, usage: 'client', days: 365 }, hostWith(clock));
     const user = userIn(new X509Certificate(cert).toLegacyObject());

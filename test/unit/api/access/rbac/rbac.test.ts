@@ -1,4 +1,4 @@
-/** Rules, what covers what, and decisions from the index: tables of requests and answers. */
+/** Table tests of RBAC rules, rule coverage and indexed decisions. */
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -185,7 +185,7 @@ test('components that users run beside the cluster find their roles', async () =
   for (const name of ['edit', 'view', 'system:kubelet-api-admin', 'system:persistent-volume-provisioner']) {
     await client.create(clusterRoleBindings, grant(name));
   }
-  // As Kubernetes' manual does it for a second scheduler.
+  // As the Kubernetes docs set up a second scheduler.
   await client.create(clusterRoleBindings, { ...grant('system:kube-scheduler'), metadata: { name: 'second-scheduler' } });
   const table: [who: string, verb: string, resource: string, group?: string, name?: string][] = [
     ['a:edit', 'create', 'deployments', 'extensions'],
@@ -250,7 +250,7 @@ test('nobody gives away what they do not have', async () => {
     (await failureOf(as.patch(roles, 'own', 'json', [{ op: 'add', path: '/rules/-', value: more[0] }], inDefault))).code,
     403,
   );
-  // What does not change the rules is nobody's gain.
+  // An update that leaves the rules unchanged is not an escalation.
   await client.create(roles, { metadata: { name: 'big' }, rules: more }, inDefault);
   await as.patch(roles, 'big', 'merge', { metadata: { labels: { a: 'b' } } }, inDefault);
 
@@ -316,7 +316,7 @@ test('an agent reads what its pods name now, however they have changed since it 
   await client.create(secrets, { metadata: { name: 'named' } }, inDefault);
   const containers = [{ name: 'a', image: 'x', envFrom: [{ secretRef: { name: 'named' } }] }];
   const make = (name: string, nodeName: string) => {
-    // The label looks like the pod's node.
+    // A decoy label named like the pod's nodeName field.
     const metadata = { name, labels: { nodeName: 'n3' } };
     return client.create(pods, { metadata, spec: { nodeName, containers, automountServiceAccountToken: false } }, inDefault);
   };

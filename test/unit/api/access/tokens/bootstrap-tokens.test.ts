@@ -1,4 +1,4 @@
-/** Bootstrap tokens: whom they make of their bearer, and everything that makes them worthless. */
+/** Bootstrap tokens: the user they authenticate, and everything that invalidates them. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { userOf } from '../../../../../src/api/access/tokens/bootstrap-tokens.ts';

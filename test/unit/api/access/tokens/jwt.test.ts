@@ -1,4 +1,4 @@
-/** Tokens that strangers make up. */
+/** Forged tokens. */
 import { generateKeyPairSync } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

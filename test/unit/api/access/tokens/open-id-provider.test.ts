@@ -1,4 +1,4 @@
-/** People sign in on the web page at a real provider, whose clients may do as little as at Authelia and Keycloak by default. */
+/** Dashboard sign-in against a real OIDC provider, with clients as restricted as Authelia's and Keycloak's defaults. */
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { test } from 'uvu';
@@ -8,10 +8,10 @@ import type { OpenIdSettings } from '../../../../../src/api/access/tokens/open-i
 import { testCa } from '../../certificates.ts';
 import { listeningApi } from '../../listening.ts';
 
-/** It has no types. */
+/** The package has no types. */
 const { default: Provider } = await import('oidc-provider' as string);
 
-/** The secret is one with what RFC 6749 wants to be encoded. */
+/** The secret contains characters that RFC 6749 requires to be encoded. */
 const secret = 'se same+100%:/';
 
 async function world(client: object, settings: Partial<OpenIdSettings> = {}) {
@@ -23,7 +23,7 @@ async function world(client: object, settings: Partial<OpenIdSettings> = {}) {
   const openId = { issuerUrl, ca: () => ca.ca, clientSecret: () => secret, ...common, ...settings };
   const api = await listeningApi({ openId });
   const { warn, info } = console;
-  // It says at length that it is configured for a test.
+  // Silences the provider's warnings about its test configuration.
   console.warn = () => undefined;
   console.info = () => undefined;
   const provider = new Provider(issuerUrl, {
@@ -46,7 +46,7 @@ async function world(client: object, settings: Partial<OpenIdSettings> = {}) {
   });
   server.on('request', provider.callback());
   Object.assign(console, { warn, info });
-  /** Goes where the servers lead, with its cookies, as a browser does; fills in the provider's forms. */
+  /** Follows redirects with cookies, like a browser, and fills in the provider's forms. */
   async function signIn(): Promise<{ scopes: string[]; end: string; who?: { name: string; groups: string[] } }> {
     const cookies = new Map<string, string>();
     const scopes: string[] = [];

@@ -1,4 +1,4 @@
-/** Who a token of an OpenID Connect provider stands for. */
+/** Authentication with OIDC tokens. */
 import { constants, type KeyObject, sign } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** Service account tokens: who gets one, whose it is, and everything that makes it worthless. */
+/** Service account tokens: who gets one, whom it identifies, and everything that invalidates it. */
 import { createHmac, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -13,7 +13,7 @@ import { failureOf, testRegistry } from '../../widgets.ts';
 
 const test = suite('tokens');
 const namespace = 'default';
-/** The suite's own limit of time is enough. */
+/** The suite's timeout is enough. */
 const { signal } = new AbortController();
 const here = { namespace };
 type Spec = NonNullable<TokenRequest['spec']>;

@@ -1,4 +1,4 @@
-/** Pod security: every check in its words, the levels and versions, what is warned of, and labels that say nothing. */
+/** Pod security: the message of every check, levels and versions, warnings, and invalid labels. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { evaluate, withDetails } from '../../../../../src/api/admission/pod-security/evaluate.ts';

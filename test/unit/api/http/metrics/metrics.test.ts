@@ -1,4 +1,4 @@
-/** How long the event loop was held up is told by what it did not do, and by the processor time that it used meanwhile. */
+/** Event loop stalls are measured by missed work, and by the CPU time used meanwhile. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { countRequest, metricsText } from '../../../../../src/api/http/metrics/metrics.ts';
@@ -37,7 +37,7 @@ test('a round in which the process only waits is found in the metrics', async ()
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
   await round();
   await round();
-  // The kernel lets nobody wait less than he asked for.
+  // The kernel never sleeps for less than requested.
   const stalled = await scraped();
   assert.ok(stalled >= 0.05, String(stalled));
 });

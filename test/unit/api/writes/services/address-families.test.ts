@@ -1,4 +1,4 @@
-/** Services in clusters with both address families, or with IPv6 alone: what they get, and what may change. */
+/** Services in dual-stack and IPv6-only clusters: what they get, and what may change. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../../src/machinery/resources.ts';

@@ -1,4 +1,4 @@
-/** Commands reach the API as kubectl does: by each way to log in, through proxies, by several files and by options. */
+/** Commands reach the API as kubectl does: every authentication method, proxies, multiple files and options. */
 import { once } from 'node:events';
 import { chmodSync, readFileSync } from 'node:fs';
 import http from 'node:http';
@@ -12,7 +12,7 @@ import { kubeconfigOf, type World, withMockApi } from './mock-api.ts';
 
 const ask = (options: AccessOptions) => withApi(options, (api) => api.ask<object>('GET', `/of/${api.namespace}`));
 
-/** Asks once with this kubeconfig, and returns what the API has seen. */
+/** Sends one request with this kubeconfig, and returns what the API saw. */
 async function askedBy(world: World, cluster: Cluster, user: User) {
   await ask({ kubeconfig: world.write('config', kubeconfigOf('a', cluster, user)) });
   return world.asked.at(-1)!;
@@ -78,7 +78,7 @@ printf '{"status": {"token": "t%s", "expirationTimestamp": "%s"}}' "$(wc -l <${w
     assert.match(failure, /^the kubeconfig's credential plugin no-such-plugin is not installed\ninstall it$/);
   }));
 
-/** Takes connections on loopback and leads all of them to the API. Returns what each has asked for. */
+/** Forwards all loopback connections to the API. Returns the target that each one requested. */
 async function proxied(server: Server, use: (port: number) => Promise<void>): Promise<void> {
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');

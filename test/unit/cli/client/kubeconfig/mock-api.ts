@@ -1,4 +1,4 @@
-/** An API on loopback that tells who has asked it, and the home folder of a person who asks. */
+/** A loopback API that records its callers, and a home directory for the user. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -15,28 +15,28 @@ export interface Asked {
   /** The name in the client's certificate. */
   name: string | undefined;
   headers: IncomingHttpHeaders;
-  /** The client's port, which tells its connections apart. */
+  /** The client's port, which identifies the connection. */
   from: number | undefined;
 }
 
 export interface World {
-  /** The folder is also the person's home. */
+  /** Also the user's home directory. */
   dir: string;
   port: number;
   /** The cluster, as in a kubeconfig. */
   cluster: Cluster;
   ca: string;
-  /** A certificate of a user in PEM. */
+  /** A user's certificate in PEM. */
   identity(name: string): Promise<{ cert: string; key: string }>;
-  /** What the API was asked, the latest last. */
+  /** The requests received, oldest first. */
   asked: Asked[];
-  /** Writes a file below the folder and returns its path. */
+  /** Writes a file below the directory and returns its path. */
   write(name: string, content: string | object): string;
 }
 
 const own = ['HOME', 'KUBECONFIG', 'HTTPS_PROXY', 'https_proxy', 'NO_PROXY', 'no_proxy'];
 
-/** `answer`: what the API says to everything, or to each request; a Status with a `code` is a refusal. */
+/** `answer`: the reply to all requests, or a function of each; a Status with a `code` is an error. */
 export async function withMockApi(
   answer: object | ((asked: string) => object),
   run: (world: World) => Promise<void>,

@@ -1,4 +1,4 @@
-/** `kontiki kubeconfig --at`: whoever uses its output sees the past, however the kubeconfig is written. */
+/** `kontiki kubeconfig --at`: its output reads a point in time, however the kubeconfig is written. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Kubeconfig } from '../../../../../src/cli/client/kubeconfig/file.ts';
@@ -21,7 +21,7 @@ users: [{name: u, user: {token: abc}}]
     for (const text of [yaml(`${server}`), yaml(`"${server}/"  # home`), JSON.stringify(readYaml(yaml(`${server}`)).value)]) {
       const past = await printed('kubeconfig', '--at', '5', '--kubeconfig', write('config', text));
       assert.is((readYaml(past).value as Kubeconfig).clusters[0]?.cluster.server, `${server}/kontiki/past/5`);
-      // One of the past can be set to another time.
+      // A point-in-time kubeconfig can be set to another time.
       assert.is(await printed('kubeconfig', '--at', '5', '--kubeconfig', write('past', past)), past);
     }
     assert.is(new Set(asked.map(({ path }) => path)).size, 1);

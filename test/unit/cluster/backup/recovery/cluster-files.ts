@@ -1,4 +1,4 @@
-/** Data folders as peers leave them, made without daemons, and snapshot files with a cluster's records in them. */
+/** Fixtures built without daemons: data directories as peers leave them, and snapshot files with a cluster's records. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ export const configOf = (dataDir: string, nodeName: string) =>
 export const json = (value: unknown) => Buffer.from(JSON.stringify(value));
 export const put = (key: string, value: unknown = {}): Operation => ({ type: 'put', key, value: json(value) });
 
-/** What a cluster of these machines keeps about itself. They have no addresses, so that no test asks a stranger whether he is one of them. */
+/** The records of a cluster of these nodes. They have no addresses, so that no test contacts an unrelated host. */
 export function clusterRecords(clusterId: string, members: readonly string[]): Operation[] {
   return [
     put('/kontiki/settings', { clusterId, podCidr: '10.42.0.0/16', serviceCidr: '10.43.0.0/16', nodePorts: { from: 1, to: 2 } }),
@@ -52,11 +52,11 @@ export interface PeerFiles {
   /** The entries from 1 on. */
   entries: readonly Entry[];
   committed: number;
-  /** How many the state holds. */
+  /** How many entries the state has applied. */
   applied: number;
 }
 
-/** The data folder of a member whose daemon was killed. Its peer id is `id-NAME`. */
+/** The data directory of a member whose daemon was killed. Its peer id is `id-NAME`. */
 export async function writePeer(
   dataDir: string,
   { nodeName, members, term, entries, committed, applied }: PeerFiles,
@@ -76,7 +76,7 @@ export async function writePeer(
   await store.close();
 }
 
-/** The bytes of a snapshot file, in the pieces in which they are made. */
+/** The bytes of a snapshot file, in the chunks in which they are produced. */
 export async function snapshotPieces(entries: readonly Entry[], header: Partial<SnapshotFileHeader> = {}): Promise<Buffer[]> {
   const store = await Store.open();
   store.apply(entries);
@@ -96,7 +96,7 @@ export async function snapshotPieces(entries: readonly Entry[], header: Partial<
   return pieces;
 }
 
-/** Saving for snapshots that are not encrypted. */
+/** Saves unencrypted snapshots. */
 export const saveOpenly = saveSnapshotFile as (...args: Parameters<typeof saveSnapshotFile>) => Promise<VerifiedSnapshot>;
 
 export async function codeOf(promise: Promise<unknown>): Promise<string> {

@@ -1,11 +1,11 @@
-/** Which log is gone on from, and what is known to be whole, from logs alone. */
+/** Which log recovery continues from, and what is known to be complete, from the logs alone. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Found, Inspected } from '../../../../../src/cluster/backup/recovery/recovery-plan.ts';
 import { planRecovery } from '../../../../../src/cluster/backup/recovery/recovery-plan.ts';
 import { empty } from './cluster-files.ts';
 
-/** The folder of a peer whose log ends with entry 9, as a member of a joint membership. */
+/** The directory of a peer in a joint membership, whose log ends with entry 9. */
 function dirOf(peer: string, committed: number): Inspected {
   const membership = { voters: ['a', 'b', 'e'], votersOutgoing: ['a', 'c', 'd'], learners: [] };
   const entries = [6, 7, 8, 9].map((index) => empty(index, 3));

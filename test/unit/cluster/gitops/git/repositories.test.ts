@@ -61,7 +61,7 @@ async function withRepositories(
     clock: systemClock,
     logger: silentLogger,
   });
-  /** What is known after the next news. */
+  /** The state after the next update. */
   const next = async (change = () => {}) => {
     const { promise, resolve } = Promise.withResolvers<void>();
     const stop = repositories.onChange(resolve);

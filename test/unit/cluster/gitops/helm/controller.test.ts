@@ -20,7 +20,7 @@ interface World extends WholeCluster {
   state(name: string): Promise<string | undefined>;
 }
 
-/** The stand-in for Helm stores a revision with the labels that it is given. */
+/** The fake Helm stores a revision with the labels that it is given. */
 const withController = (run: (world: World) => Promise<void>) =>
   withWholeCluster(async (cluster) => {
     const { client, store, clock } = cluster;

@@ -1,4 +1,4 @@
-/** Keys and passwords reach the server, and nobody else: a server of our own with git's backend, and a program in place of ssh. */
+/** Keys and passwords reach only the server. Uses a local server with git's backend, and a fake ssh. */
 import { execFileSync, spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:https';
@@ -16,10 +16,10 @@ import { repositoryName } from '../../../../../src/machinery/settings/repositori
 import { createCa, issueCertificate } from '../../../../../src/records/pki.ts';
 
 const password = 'a word & more';
-/** The time counts from when it is needed: all files of a suite are loaded long before. */
+/** The timeout starts on use, since all files of a suite are loaded long before. */
 const soon = () => AbortSignal.timeout(240_000);
 
-/** Serves repositories below `root` to whoever knows the password. */
+/** Serves the repositories below `root`, behind a password. */
 async function gitServer(root: string): Promise<{ server: Server; port: number; caFile: string }> {
   const ca = await createCa(linuxHost(), 'ca');
   const request = { commonName: 'localhost', organizations: [], usage: 'server' as const, days: 1, names: ['localhost'] };
@@ -126,7 +126,7 @@ test('a key and the keys of the server for ssh', async () => {
   await withHome(async (root) => {
     const programs = join(root, 'programs');
     mkdirSync(programs);
-    // It notes its options and the files that they name, and runs what the server would run.
+    // Records its options and the files that they name, and runs the server's command.
     const ssh = `#!/bin/sh
 for word; do
   case "$word" in

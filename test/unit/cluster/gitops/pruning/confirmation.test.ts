@@ -1,4 +1,4 @@
-/** What waits for `kontiki manifests prune`, what is kept, and that exactly the confirmed list goes. */
+/** What waits for `kontiki manifests prune`, what is kept, and that exactly the confirmed list is deleted. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pruneListLines } from '../../../../../src/cli/manifests/manifests-commands.ts';

@@ -1,4 +1,4 @@
-/** Sources that are broken, empty, renamed, stale or only partly read prune nothing by themselves. */
+/** Sources that are broken, empty, renamed, stale or partly read prune nothing automatically. */
 import { mkdirSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';

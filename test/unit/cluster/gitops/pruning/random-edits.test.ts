@@ -13,7 +13,7 @@ const seeds = Number(process.env.MANIFEST_SEEDS ?? 4);
 const stepsPerSeed = 50;
 const pauses = [500, 3_000, 9_000, 15_000, 30_000, 30_000];
 
-/** The prefix of a name says what the object is: a plain, a kept or a hand-made ConfigMap, or a PVC. */
+/** A name's prefix gives the object's type: a plain, kept or hand-made ConfigMap, or a PVC. */
 function manifestOf(name: string, value: number): string {
   if (!name.startsWith('pvc'))
     return map(name, String(value), name.startsWith('kept') ? 'annotations: {helm.sh/resource-policy: keep}' : '');
@@ -31,7 +31,7 @@ function namesIn(text: string): string[] | undefined {
   }
 }
 
-/** A user with bad luck. Files whose path begins with `git/` are in the repository, the others in the directory. */
+/** An accident-prone user. Files under `git/` are in the repository, the others in the directory. */
 class User {
   readonly files = new Map<string, string>();
   /** The last intact content of each damaged file. */
@@ -85,7 +85,7 @@ class User {
     this.#write(path, text);
   }
 
-  /** Whether no source is out of reach or broken. */
+  /** Whether every source is reachable and intact. */
   get isComplete(): boolean {
     const isReachable = !this.#isUnmounted && !this.#home.trouble && this.#symlinks.size === 0;
     return isReachable && [...this.files.values()].every((text) => namesIn(text) !== undefined);
@@ -112,7 +112,7 @@ class User {
     this.#push();
   }
 
-  /** Does one thing, and returns its name. */
+  /** Performs one action, and returns its name. */
   act(): string {
     const paths = [...this.files.keys()].filter((path) => !this.#intact.has(path) && !this.#symlinks.has(path));
     const isDamaged = !this.isComplete || this.#intact.size > 0;

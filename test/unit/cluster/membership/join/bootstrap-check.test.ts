@@ -1,4 +1,4 @@
-/** When a machine without data founds a cluster, returns to its own, or ends with what to type. */
+/** When a node without data bootstraps a cluster, rejoins its own, or exits with instructions. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -35,7 +35,7 @@ const memberAt = (id: string, port: number) => ({ id, nodeName: id, addresses: [
 const self = memberAt('me', 1);
 const living = () => memberAt('two', (server.address() as AddressInfo).port);
 
-/** A machine that was a member with these others. */
+/** A node that was a member with these others. */
 function nodeWith(...others: ReturnType<typeof memberAt>[]) {
   const config = parseConfig(JSON.stringify({ nodeName: 'one', dataDir: join(root, 'data') }), 'test');
   mkdirSync(config.dataDir);

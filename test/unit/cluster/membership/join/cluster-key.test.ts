@@ -1,4 +1,4 @@
-/** The cluster key: made once, told to members alone, kept in a file that only root reads. */
+/** The cluster key: generated once, sent only to members, and stored in a file that only root can read. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -34,7 +34,7 @@ const member = (id: string, nodeName: string): MemberRecord => ({
   apiPort: 6443,
 });
 
-/** A cluster of one whose log is an array. */
+/** A single-node cluster whose log is an array. */
 async function cluster() {
   const store = await Store.open();
   let index = 0;

@@ -23,7 +23,7 @@ const recordOf = (id: string, ip: string): MemberRecord => ({
   apiPort: 6443,
 });
 
-/** A cluster of one behind NAT, and a new node. Their network is two functions. */
+/** A single-node cluster behind NAT, and a new node. Their network is two functions. */
 async function world() {
   let index = 0;
   const propose = async (data: Uint8Array) => {

@@ -31,7 +31,7 @@ for (const command of ['up', 'restore', 'recover']) {
     const config = parseConfig(`{dataDir: ${dataDir}, agent: {cgroupRoot: kontiki-reset-test-${process.pid}}}`, 'test');
     const { run, lock } = pathsOf(dataDir);
     mkdirSync(run);
-    // Whoever has the lock keeps the folder open.
+    // The lock's holder keeps the directory open.
     const dir = openSync(run, 'r');
     const holder = spawn('sh', ['-c', 'echo on; read line', 'kontiki', command], { stdio: ['pipe', 'pipe', 'ignore', dir] });
     closeSync(dir);
@@ -73,7 +73,7 @@ asRoot(test)('what is mounted below the data folder stays, also when that is wri
     await resetNode(configOf(`${dataDir}/`));
     assert.equal([existsSync(dataDir), readdirSync(theirs)], [false, ['file']]);
   } finally {
-    // Where the reset has left it.
+    // In case the reset left it mounted.
     spawnSync('umount', [volume]);
     rmSync(dir, { recursive: true, force: true });
   }
@@ -98,7 +98,7 @@ asRoot(test)(
       await resetNode(config);
       assert.equal([existsSync(agent), readdirSync(theirs)], [false, ['file']]);
     } finally {
-      // Where the reset has left it.
+      // In case the reset left it mounted.
       spawnSync('umount', [volume]);
       rmSync(dir, { recursive: true, force: true });
     }

@@ -1,4 +1,4 @@
-/** What keeps a machine from starting is said in one line that names the key, before anything is made. */
+/** A failed start check is reported in one line that names the key, before anything is created. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ test.after(() => rmSync(dataDir, { recursive: true }));
 
 const member: Identity = { id: 'a', privateKey: '', incarnation: 1, nodeName: 'n', member: true, founder: true };
 
-/** What is wrong; empty when it may start. */
+/** The problem; empty if the node may start. */
 async function problem(
   change: { nodeIp?: string; peerPort?: number; apiPort?: number; apiAddress?: string },
   identity?: Identity,
@@ -40,7 +40,7 @@ async function listen(): Promise<{ port: number; close: () => Promise<void> }> {
   return { port, close: () => new Promise((resolve) => server.close(() => resolve())) };
 }
 
-// Reserved for documentation: no machine has it.
+// Reserved for documentation: no host has it.
 const strange = '192.0.2.1';
 
 test('an address that the machine does not have is named, with those that it has', async () => {

@@ -1,4 +1,4 @@
-/** What a starting machine learns from the others about its own log. */
+/** What a starting node learns from its peers about its own log. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { askConfirmed } from '../../../../../src/cluster/membership/replace/confirmed-index.ts';

@@ -1,4 +1,4 @@
-/** How a peer whose log is damaged gets a new identity in its place, and what it does when nobody can give it one. */
+/** How a peer with a corrupt log gets a replacement identity, and what it does when no member can grant one. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ const record = (id: string, nodeName: string, more: Partial<MemberRecord> = {}):
   return { id, nodeName, addresses: [`/ip4/10.0.0.1/tcp/${id.length}`], apiAddress: '10.0.0.1', apiPort: 6443, ...more };
 };
 
-/** A machine 'one' with the identity 'old' and a log and state on disk, beside the member 'other'. */
+/** A node 'one' with the identity 'old' and a log and state on disk, beside the member 'other'. */
 async function node(more: Partial<Identity> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-replaced-'));
   dirs.push(dataDir);
@@ -113,12 +113,12 @@ test('a crash at any point leaves the old identity spent, and the rest is done a
   const again = await openIdentity(linuxHost(), dataDir, paths, 'one');
   assert.is(again.replacement?.id, identity.replacement?.id, 'decided before anybody was asked');
   await replace();
-  // Asked again after the old record is gone for good.
+  // A retry after the old record was deleted.
   await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('old') }] });
   await replace();
   assert.is(recordIn(store, again.replacement!.id)?.nodeName, 'one');
   finishReplacement(linuxFiles, dataDir, paths, again, logger);
-  // The crash came before the new identity was on disk, and the next start has opened an empty state meanwhile.
+  // The crash preceded saving the new identity, and the next start has opened an empty state meanwhile.
   saveIdentity(linuxFiles, paths, again);
   mkdirSync(paths.store);
   finishReplacement(linuxFiles, dataDir, paths, again, logger);
@@ -172,7 +172,7 @@ test('nobody can give away the place of another, nor with a record that is none'
     assert.is(await outcome('old', bad), 'malformed request');
   }
   assert.is(recordIn(store, 'old')?.wanted, 'voter');
-  // Whatever name it asks for, it gets its own.
+  // Whatever name it requests, it gets its own.
   assert.is(await outcome('old', record('new', 'two')), 'replaced');
   assert.is(recordIn(store, 'new')?.nodeName, 'one');
 });

@@ -1,4 +1,4 @@
-/** What a machine without a log lives by: whom it asks, what it is told, and what its record says. */
+/** Worker nodes: whom they query, what they receive, and what their record holds. */
 
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';

@@ -1,4 +1,4 @@
-/** People get kubeconfigs with roles of their own and lose both again, by the command and by the page. */
+/** Granting and revoking users' kubeconfigs and roles, through the CLI and the dashboard. */
 import https from 'node:https';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -30,7 +30,7 @@ async function setUp() {
   const server = { commonName: 'one', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
   const tls = { ca: ca.cert, ...(await issueCertificate(ca, server, linuxHost())) };
   const port = await it.api.listen({ host: '127.0.0.1', port: 0, tls });
-  /** The codes of requests with a kubeconfig. */
+  /** The status codes of requests made with a kubeconfig. */
   const codes = (kubeconfig: string, ...paths: string[]) => {
     const { clusters, users } = readYaml(kubeconfig).value as Kubeconfig;
     const text = (data = '') => Buffer.from(data, 'base64').toString();

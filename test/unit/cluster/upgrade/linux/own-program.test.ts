@@ -1,4 +1,4 @@
-/** A new program on trial, with the script that shells run in its place. */
+/** A new binary on trial, with the wrapper script that shells run in its place. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ test.after(() => {
   for (const dir of dirs) rmSync(dir, { recursive: true });
 });
 
-/** A machine whose programs are scripts. */
+/** A node whose binaries are scripts. */
 function node(next: string, limits = { startsMax: 2, worksSeconds: 20, confirmedSeconds: 20 }) {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-own-'));
   dirs.push(dir);

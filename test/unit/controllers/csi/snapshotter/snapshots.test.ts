@@ -1,4 +1,4 @@
-/** Snapshots that storage drivers take: of claims, given ones, volumes made from them, and what becomes of them when calls are lost. */
+/** CSI snapshots: of PVCs, pre-provisioned, as volume sources, and after lost calls. */
 import { readdirSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -21,7 +21,7 @@ interface Snapshots {
   end(name: string): Promise<unknown>;
 }
 
-/** Runs with a bound claim `db` of the driver, and a class `deletes` that is the default. */
+/** Runs with a bound PVC `db` of the driver, and a default class `deletes`. */
 const withSnapshots = (run: (snapshots: Snapshots) => Promise<void>) =>
   withStorage(async (storage) => {
     const { client } = storage;

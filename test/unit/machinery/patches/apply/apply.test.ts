@@ -1,4 +1,4 @@
-/** Who owns what after updates and applies, and what becomes of the object. */
+/** Field ownership after updates and applies, and the resulting object. */
 import '../../generated.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -23,7 +23,7 @@ import { shapeOf } from '../../../../../src/machinery/patches/apply/shapes.ts';
 
 type Loose = Record<string, unknown>;
 
-/** One object with its record of owners, as the registry would hold them. */
+/** One object with its managedFields, as the registry would hold them. */
 class Cluster {
   object: Loose | undefined;
   entries: readonly ManagedEntry[] = [];
@@ -266,7 +266,7 @@ test('entries that callers send are read, reset or refused', () => {
   assert.is(managerOfAgent(''), 'unknown');
 });
 
-/** A configuration of few fields, so that managers meet. */
+/** A configuration of few fields, so that managers overlap. */
 function randomConfig(random: ReturnType<typeof seededRandom>): Loose {
   const pick = <T>(...values: T[]): T => values[random.int(values.length)] as T;
   const container = (name: string): Loose => ({
@@ -313,7 +313,7 @@ test('random applies and updates: applying again, or what one owns already, chan
       it.apply(manager, it.extract(own));
       assert.equal(it.object, object, `seed ${seed}: applying what is owned`);
       const after = it.entries.find((entry) => entry.manager === manager && entry.operation === 'Apply')!;
-      // Keys come along with what is in their items, so they may be owned anew.
+      // Keys are owned along with their items' fields, so they may be owned again.
       assert.equal(pathsOf(difference(own.fieldsV1, after.fieldsV1)), [], `seed ${seed}`);
       it.object = object;
       it.entries = entries;

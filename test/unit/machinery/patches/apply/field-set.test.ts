@@ -1,4 +1,4 @@
-/** Sets of fields: their form, their algebra, what they hold of an object, and what differs between two. */
+/** Field sets: format, algebra, extraction from an object, and the difference between two. */
 import '../../generated.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -159,7 +159,7 @@ test('neither is a list with very many items', () => {
   assert.equal(removeFields({ spec: { ports } }, first, service), { spec: { ports: ports.slice(1) } });
 });
 
-/** Random paths of few steps, so that sets meet. */
+/** Short random paths, so that sets overlap. */
 function randomSet(random: ReturnType<typeof seededRandom>): FieldSet {
   const builder = new FieldSetBuilder();
   for (let count = random.int(9); count > 0; count--) {

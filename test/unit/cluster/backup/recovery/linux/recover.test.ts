@@ -1,4 +1,4 @@
-/** Restoring and recovering with data folders made without daemons: what is chosen, what is kept, what is shut out. */
+/** Restore and recovery on data directories built without daemons: what is chosen, kept and locked out. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -259,7 +259,7 @@ test('restore: the revision is above all that clients saw before, of recoveries 
     );
     assert.is(new Set(revisions).size, 4);
     assert.ok(revisions.every((revision) => revision < 2 ** 48));
-    // A clock that is behind: the snapshot's own time counts. One that is absurd: nothing but the margin is sure.
+    // With a slow clock the snapshot's own time counts. With an absurd one only the margin is guaranteed.
     assert.ok((await restored('c', 0)) > 10 * revisionMargin);
     assert.is(await restored('d', Date.UTC(2500, 0)), 5 + revisionMargin);
   });

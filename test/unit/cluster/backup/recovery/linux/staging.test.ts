@@ -1,4 +1,4 @@
-/** Files are replaced as a whole: whatever the moment of a crash, the next start finds the old ones or the new ones. */
+/** Files are replaced atomically: after a crash at any point, the next start finds the old set or the new one. */
 import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
@@ -62,7 +62,7 @@ test('what was not committed is gone at the next attempt, and the old files stan
   });
 });
 
-/** The renames of a commit of all pieces over old ones, and its clean-up; a crash may fall behind any of them. */
+/** The renames of a commit of all pieces over old ones, and its cleanup; a crash may follow any of them. */
 const steps = stagedPieces.flatMap((piece) => [
   (dir: string) => {
     mkdirSync(join(dir, 'replaced'), { recursive: true });
