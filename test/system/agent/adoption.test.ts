@@ -112,7 +112,7 @@ test('an exit code is awaited as long as its monitor lives', async () => {
   await lab.podUntil('slow', 'failed', ({ phase }) => phase === 'Failed');
 });
 
-test('after a restart of the machine a pod begins anew, with its init containers', async () => {
+test('after a node reboot a pod starts over, with its init containers', async () => {
   const volumeMounts = ['memory', 'image'].map((name) => ({ name, mountPath: `/${name}` }));
   await lab.createPod('rebooted', {
     volumes: [
@@ -140,7 +140,7 @@ test('after a restart of the machine a pod begins anew, with its init containers
   assert.is(lab.events.filter((event) => event.pod === 'rebooted' && event.reason === 'SandboxChanged').length, 1);
 });
 
-test('a pod deleted while no agent was there is taken down, but only once the API says so', async () => {
+test('a pod deleted while the agent was down is torn down, but only once the API confirms it', async () => {
   await lab.createPod('deleted', { containers: [shell('exec sleep 1000')] });
   const { metadata } = await lab.running('deleted');
   const pid = pidOf(metadata.uid!);
@@ -163,7 +163,7 @@ test('a pod deleted while no agent was there is taken down, but only once the AP
   });
 });
 
-test('pods go on while the API is away, and tell when it is back', async () => {
+test('pods keep running during an API outage, and report their status afterwards', async () => {
   await lab.createPod('alone', { containers: [shell('exec sleep 1000')] });
   const { metadata } = await lab.running('alone');
   lab.api.setAway(true);
@@ -177,7 +177,7 @@ test('pods go on while the API is away, and tell when it is back', async () => {
   await lab.podUntil('alone', 'shows the restart', ({ containerStatuses }) => containerStatuses?.[0]?.restartCount === 1);
 });
 
-test('optional files stay until the API has said that their ConfigMap is gone', async () => {
+test('optional files stay until the API confirms that their ConfigMap is gone', async () => {
   await lab.api.create(configMaps, { metadata: { name: 'settings', namespace: 'default' }, data: { colour: 'red' } });
   await lab.createPod('reader', {
     volumes: [
@@ -207,7 +207,7 @@ test('optional files stay until the API has said that their ConfigMap is gone', 
   await until('the file has gone', async () => (await lab.shell('reader', 'ls /settings')) === '');
 });
 
-test('a pod on the network of the machine waits until the services are known that its variables name', async () => {
+test('a hostNetwork pod waits until the Services for its environment variables are known', async () => {
   await lab.stopAgent();
   const spec = { clusterIP: '10.96.0.1', ports: [{ port: 443 }] };
   await lab.api.create(services, { metadata: { name: 'kubernetes', namespace: 'default' }, spec });

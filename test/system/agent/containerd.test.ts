@@ -151,7 +151,7 @@ test('an agent that starts later adopts pods, and containerd may restart meanwhi
   assert.is(await logOf('stays'), log);
 });
 
-test('ends are told with their codes, and containers start again', async () => {
+test('exit codes are reported, and containers restart', async () => {
   await lab.createPod('fails', { hostNetwork: true, restartPolicy: 'Never', containers: [shell('exit 7')] });
   const failed = await lab.podUntil('fails', 'has failed', ({ phase }) => phase === 'Failed');
   assert.is(failed.status?.containerStatuses?.[0]?.state?.terminated?.exitCode, 7);
@@ -184,7 +184,7 @@ test('an end can restart all containers in their sandbox', async () => {
   await lab.podUntil('anew', 'has started anew', isAnew);
 });
 
-test('what cannot start says why', async () => {
+test('a container that cannot start reports the reason', async () => {
   await lab.createPod('odd', { containers: [{ name: 'main', image, command: ['/missing'] }] });
   const pod = await lab.podUntil('odd', 'waits', ({ containerStatuses: [main] = [] }) => main?.lastState?.terminated);
   assert.match(pod.status?.containerStatuses?.[0]?.lastState?.terminated?.message ?? '', /\/missing.*no such file/);
@@ -193,7 +193,7 @@ test('what cannot start says why', async () => {
   assert.match(refused.status?.message ?? '', /spec.hostUsers=false is not supported by this node's container runtime/);
 });
 
-test('containers share processes where the pod says so, and get the signal to stop', async () => {
+test('containers share a PID namespace if the pod requests it, and get the stop signal', async () => {
   const told = mkdtempSync(join(dir, 'told-'));
   const main = {
     ...shell('trap "echo bye > /told/last; exit" TERM; echo set; while :; do sleep 0.1; done'),
@@ -208,7 +208,7 @@ test('containers share processes where the pod says so, and get the signal to st
   await until('the last word', () => readFileSync(join(told, 'last'), 'utf8') === 'bye\n');
 });
 
-test('a machine that leaves the cluster takes its pods from containerd, and nothing of others', async () => {
+test('a node that leaves the cluster removes its own pods from containerd, and nothing else', async () => {
   await lab.createPod('ours', { containers: [shell('exec sleep 1000')] });
   await lab.running('ours');
   // runc's container names are shared by all containerd instances.

@@ -19,7 +19,7 @@ const spec = (resources: object): PodSpec => ({
 const cpusOf = async (pod: string) =>
   parseList((await lab.shell(pod, 'grep Cpus_allowed_list /proc/self/status')).split(':')[1]!);
 
-test('a container keeps its processor to itself, over restarts of the agent and until the configuration changes', async () => {
+test('a container keeps its exclusive CPU across agent restarts, until the configuration changes', async () => {
   await lab.createPod('shared', spec({}));
   await lab.running('shared');
   const all = await cpusOf('shared');

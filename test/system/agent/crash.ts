@@ -87,7 +87,7 @@ function kill(pid: number | undefined): boolean {
   }
 }
 
-test('a machine whose software is killed again and again holds what the API says', async () => {
+test('a node whose processes are killed repeatedly converges to the state in the API', async () => {
   const host: Host = {
     dataDir: join(peer().dataDir, 'agent'),
     cgroupRoot: `kontiki-${lab.state.id}/${peer().name}`,

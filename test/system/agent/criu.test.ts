@@ -50,7 +50,7 @@ test.after.each(async () => {
   rmSync(place, { recursive: true });
 });
 
-test('a checkpoint that takes too long is not killed: it ends when its folder has gone, and sets the container free', async () => {
+test('a checkpoint that times out is not killed: it ends once its directory is removed, and unfreezes the container', async () => {
   const gate = join(place, 'gate');
   await executor.check('mkfifo', [gate]);
   const { runc, calls } = fakeRunc(place, `cat ${gate} && mkdir checkpoint && touch ${place}/written`);
@@ -62,7 +62,7 @@ test('a checkpoint that takes too long is not killed: it ends when its folder ha
   assert.not(existsSync(join(place, 'written')));
 });
 
-test('a CRIU that somebody kills leaves the pod its network', async () => {
+test('the pod keeps its network when CRIU is killed', async () => {
   const pod = spawn('unshare', ['--net', 'sleep', '1000'], { stdio: 'ignore' });
   try {
     const pid = pod.pid!;

@@ -80,7 +80,7 @@ test('a log is read on from a file that replaced it', async () => {
   assert.is(text, 'two\nthree\n');
 });
 
-test('a log that the monitor has begun anew is followed there, not in the older one that was put aside', async () => {
+test('after the monitor starts a new log, that one is followed, not the rotated one', async () => {
   const file = join(dir, 'loud.log');
   writeFileSync(`${file}.1`, 'older\n');
   utimesSync(`${file}.1`, 1, 1);
@@ -98,7 +98,7 @@ test('a log that the monitor has begun anew is followed there, not in the older 
   assert.is(text, 'one\ntwo\n');
 });
 
-test('a log that is not followed ends where it ended when it was asked for, however quickly it grows', async () => {
+test('a log read without follow ends at its size at request time, however fast it grows', async () => {
   const file = join(dir, 'growing.log');
   writeFileSync(file, 'one\ntwo\n');
   let text = '';
@@ -109,7 +109,7 @@ test('a log that is not followed ends where it ended when it was asked for, howe
   assert.is(text, 'two\n');
 });
 
-test('the last line is one, though the program writes more while it is looked for', async () => {
+test('tailing one line returns one line, although the container keeps writing', async () => {
   const file = join(dir, 'busy.log');
   let text = '';
   const write = () => {
@@ -174,7 +174,7 @@ test('files of a volume change all at once, and stay untouched when nothing chan
   assert.is(readdirSync(dir).filter((name) => name.startsWith('..')).length, 2);
 });
 
-test('files whose links an agent did not live to make are seen when the next one looks', async () => {
+test("files whose symlinks a crashed agent did not create become visible at the next agent's sync", async () => {
   const files = new Map([['a', { data: Buffer.from('1'), mode: 0o644 }]]);
   await writeVolume({ dir, files, group: undefined, nowMs: 0 });
   rmSync(join(dir, 'a'));
@@ -182,7 +182,7 @@ test('files whose links an agent did not live to make are seen when the next one
   assert.is(readFileSync(join(dir, 'a'), 'utf8'), '1');
 });
 
-test('no path of an object leads out of its volume, whoever let it into the API', () => {
+test('no path in an object escapes its volume, even if the API admitted it', () => {
   const object = { data: { key: 'text' } } as unknown as ConfigMap;
   const sources = {
     configMap: () => object,
@@ -199,7 +199,7 @@ test('no path of an object leads out of its volume, whoever let it into the API'
   for (const path of ['', '/etc/passwd', 'a/../../b', '..data']) assert.throws(() => filesAt(path), /invalid path/, path);
 });
 
-test('mount points below a folder are found deepest first', () => {
+test('mount points below a directory are found deepest first', () => {
   const table = ['/a', '/a/b', '/a/b/c', '/ab', '/a/with\\040space']
     .map((point, index) => `${index} 1 0:1 / ${point} rw - tmpfs x rw`)
     .join('\n');
@@ -209,7 +209,7 @@ test('mount points below a folder are found deepest first', () => {
   );
 });
 
-test('links inside a root never lead out of it', async () => {
+test('symlinks inside a root never escape it', async () => {
   mkdirSync(join(dir, 'etc'));
   symlinkSync('/etc/real', join(dir, 'etc', 'absolute'));
   symlinkSync('../../../../etc/real', join(dir, 'etc', 'climbing'));
@@ -223,7 +223,7 @@ test('links inside a root never lead out of it', async () => {
   assert.is(code, 'ELOOP');
 });
 
-test('a folder is mounted that was checked, whatever is at its path by then', async () => {
+test('the directory that was checked is mounted, whatever is at its path by then', async () => {
   const [volume, outside, target] = ['volume', 'outside', 'target'].map((name) => join(dir, name)) as [string, string, string];
   const part = join(volume, 'part');
   mkdirSync(part, { recursive: true });

@@ -48,7 +48,7 @@ test('a service that serves passes, with its name or without', async () => {
   assert.equal(asked, ['/grpc.health.v1.Health/Check ', '/grpc.health.v1.Health/Check up']);
 });
 
-test('every other answer fails, and says why', async () => {
+test('every other response fails with a reason', async () => {
   assert.is((await check('down')).message, 'service unhealthy (responded with "NOT_SERVING")');
   assert.is((await check('none')).message, 'error: health rpc probe failed: code 5: unknown');
   assert.match((await check('old')).message, /does not implement the grpc health protocol .*: unknown service$/);

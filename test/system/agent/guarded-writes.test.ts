@@ -27,7 +27,7 @@ const refuse = (...refused: Partial<GuardedWrite>[]) => {
   };
 };
 
-test('a machine whose Node may not be changed still tells its labels and that it is ready', async () => {
+test('a node whose Node object must not be changed still reports its labels and readiness', async () => {
   await lab.stopAgent();
   refuse({ resource: 'nodes', verb: 'patch' }, { resource: 'nodes', verb: 'update' });
   const conditions = [{ type: 'Ready', status: 'Unknown', reason: 'NodeStatusUnknown' }];

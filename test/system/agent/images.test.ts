@@ -209,7 +209,7 @@ test('a full disk costs unused images, not those of pods, and the Node hears of 
   });
 });
 
-test('without an agent the command says so', async () => {
+test('without an agent the command reports that', async () => {
   await lab.stopAgent();
   assert.match(await refused('list'), 'no daemon is listening on');
 });

@@ -21,7 +21,7 @@ function withoutInotify(script: string): string {
   return execFileSync('unshare', args, { encoding: 'utf8', timeout: 60_000 });
 }
 
-test('exits of containers are seen, and the loss of the watch is told with the setting that helps', () => {
+test('container exits are detected, and the lost watch is reported with the setting that fixes it', () => {
   const output = withoutInotify(`
     import { writeFileSync } from 'node:fs';
     import { exhaustedSetting } from '${process.cwd()}/src/agent/host/inotify.ts';
@@ -51,7 +51,7 @@ test('a log is followed', () => {
   assert.is(output, 'one two');
 });
 
-test('an agent starts and runs pods, and an event on its Node tells the loss', async () => {
+test('an agent starts and runs pods, and an Event on its Node reports the lost watch', async () => {
   const { watch } = fs;
   fs.watch = () => {
     throw Object.assign(new Error('EMFILE: too many open files, watch'), { code: 'EMFILE' });

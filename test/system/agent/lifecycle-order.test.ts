@@ -71,7 +71,7 @@ test('the end of the log stands in for a termination message, but only of a fail
   assert.equal(messages, { failed: last80, written: 'file', well: undefined, plain: undefined, elsewhere: 'there' });
 });
 
-test('of a long termination message the end is told, and less of it the more containers there are', async () => {
+test('the tail of a long termination message is reported, and less of it the more containers there are', async () => {
   const long = (name: string) =>
     shell(name, 'yes 1234567 | head -c 5000 > /dev/termination-log; echo -n end >> /dev/termination-log');
   const messagesOf = async (name: string, containers: Container[]) => {
@@ -150,7 +150,7 @@ test('preStop hooks run at once, also that of a sidecar which others still need'
   await gone('needing');
 });
 
-test('a pod past its deadline ends as a whole, and is called failed when nothing of it runs any more', async () => {
+test('a pod past its deadline is terminated as a whole, and is Failed once none of its containers runs', async () => {
   const slowly = (name: string) =>
     shell(
       name,
@@ -169,7 +169,7 @@ test('a pod past its deadline ends as a whole, and is called failed when nothing
   assert.is(over.status?.reason, 'DeadlineExceeded');
 });
 
-test('a probe whose program is not there says nothing of the container', async () => {
+test('a probe whose binary is missing does not count against the container', async () => {
   // An attempt that times out would count as a container failure.
   const livenessProbe = { ...exec('no-such-program'), periodSeconds: 1, timeoutSeconds: 60, failureThreshold: 1 };
   await lab.createPod('unprobed', { volumes: onHost(), containers: [shell('main', 'sleep 1000', { livenessProbe })] });
@@ -298,7 +298,7 @@ test('each probe has a grace period of its own', async () => {
   await gone('deaf');
 });
 
-test('a readiness gate keeps a pod unready until somebody says that it is met', async () => {
+test('a readiness gate keeps a pod unready until its condition is set', async () => {
   const conditionType = 'example.com/balanced';
   await lab.createPod('gated', {
     readinessGates: [{ conditionType }],
@@ -322,7 +322,7 @@ test('a readiness gate keeps a pod unready until somebody says that it is met', 
   await lab.podUntil('gated', 'is ready', (status) => condition('Ready')(status) === 'True');
 });
 
-test('huge pages that the machine lacks are told as the kubelet tells them', async () => {
+test('missing huge pages are reported as the kubelet reports them', async () => {
   const resources = { limits: { memory: '64Mi', 'hugepages-2Mi': '4Mi' }, requests: { memory: '64Mi', 'hugepages-2Mi': '4Mi' } };
   await lab.createPod('pages', { volumes: onHost(), containers: [shell('main', 'sleep 1000', { resources })] });
   const refused = await lab.podUntil('pages', 'failed', ({ phase }) => phase === 'Failed');

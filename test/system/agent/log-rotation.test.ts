@@ -30,7 +30,7 @@ test('a rotation that an agent did not live to finish is finished by the next on
   }
 });
 
-test('the monitor itself bounds a log that fills faster than the agent looks, and leaves the usual size to the agent', async () => {
+test('the monitor bounds a log that grows faster than the agent polls, and leaves the normal size to the agent', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-rotation-'));
   let given: string[] = [];
   const executor = {

@@ -34,7 +34,7 @@ const containers = (volumeMounts: { name: string; mountPath: string }[] = []) =>
 const run = (pod: string, script: string) => lab!.shell(pod, script);
 const totalOf = (meminfo: string) => Number(/MemTotal:\s+(\d+)/.exec(meminfo)?.[1]);
 
-test('the configuration says no, maybe, or must; a must without lxcfs is refused', () => {
+test('lxcfs can be off, optional or required; requiring it fails if it is missing', () => {
   assert.equal(parseConfig('', 'x').agent.lxcfs, { mode: 'off', path: '/var/lib/lxcfs' });
   assert.is(parseConfig('agent: {lxcfs: {mode: auto, path: /nowhere}}', 'x').agent.lxcfs.path, '/nowhere');
   assert.throws(

@@ -69,7 +69,7 @@ test.after(async () => {
   rmSync(root, { recursive: true });
 });
 
-test('a stick that is taken out of one machine and put into another takes its pod there', async () => {
+test('when a USB device is moved to another node, its pod moves there', async () => {
   const client = api.client();
   const labels = { app: 'zigbee' };
   const command = ['sh', '-c', 'test -c /dev/zigbee && exec sleep 100000'];

@@ -29,7 +29,7 @@ async function firstIdOf(pod: Pod): Promise<number> {
   return record!.firstUserId!;
 }
 
-test('root of such a pod is nobody on the machine, and owns its files and volumes all the same', async () => {
+test('root in such a pod is unprivileged on the host, and still owns its files and volumes', async () => {
   const host = mkdtempSync(join(tmpdir(), 'kontiki-own-users-'));
   writeFileSync(join(host, 'page'), 'of the machine');
   chownSync(join(host, 'page'), 7, 8);
@@ -117,7 +117,7 @@ test('two pods have no id in common; a pod keeps its ids when the agent comes ba
   assert.is(await firstIdOf(await lab.running('fourth')), ids[0]);
 });
 
-test('ids that the machine has given to others are left alone', async () => {
+test('ids that the host has assigned to others are skipped', async () => {
   assert.equal(parseSubordinateIds('web:100000:65536\n# x\nbroken\n1000:70000:1\n'), [
     [100_000, 65_536],
     [70_000, 1],
@@ -134,7 +134,7 @@ test('ids that the machine has given to others are left alone', async () => {
   assert.match(String(await full.take('a').catch(String)), /could not find an empty slot to allocate a user namespace/);
 });
 
-test('a test of the machine that breaks off refuses no pod, and the next one takes down what it leaves', async () => {
+test('an interrupted host check rejects no pod, and the next check cleans up after it', async () => {
   const { executor } = lab;
   const lost = new AgentError('ExecutorLost', 'killed');
   const pod = { spec: { hostUsers: false } } as Pod;
@@ -153,7 +153,7 @@ test('a test of the machine that breaks off refuses no pod, and the next one tak
   assert.equal(left(), []);
 });
 
-test('a machine that cannot do it says why, and what was tried is taken down', async () => {
+test('a host without support reports the reason, and the attempt is cleaned up', async () => {
   assert.is(await whyNoUserNamespaces(lab.executor, lab.dataDir), undefined);
   const { executor } = lab;
   // Provokes the kernel's error for disabled namespaces by running as a user who may not create any.

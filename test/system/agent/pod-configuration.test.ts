@@ -109,7 +109,7 @@ test('a missing ConfigMap is waited for', async () => {
   assert.is(pod.status?.containerStatuses?.[0]?.restartCount, 0);
 });
 
-test('files of ConfigMaps and Secrets follow their objects; secrets are never on the disk', async () => {
+test('ConfigMap and Secret files track their objects; secrets never reach the disk', async () => {
   await lab.api.create(configMaps, { metadata: { name: 'pages', namespace: 'default' }, data: { index: 'one', extra: 'x' } });
   await lab.api.create(secrets, {
     metadata: { name: 'cert', namespace: 'default' },
@@ -222,7 +222,7 @@ test('an emptyDir is shared by the containers of a pod, in memory with a limit i
   assert.match(await run('shared', 'dd if=/dev/zero of=/memory/big bs=1k count=2048'), /No space left on device/);
 });
 
-test('a subPath that a link leads out of its volume is refused', async () => {
+test('a subPath that escapes its volume through a symlink is rejected', async () => {
   const host = mkdtempSync(join(tmpdir(), 'kontiki-host-'));
   try {
     symlinkSync('/etc', join(host, 'escape'));
@@ -327,7 +327,7 @@ test('the pod has its own host name, hosts file, shared memory and cgroup limits
   assert.match(text, /nameserver 9\.9\.9\.9\nsearch a\.b\noptions ndots:2\n$/);
 });
 
-test("each new pod gets the DNS servers that stand in the machine's resolver file at the time, but none on its loopback", async () => {
+test("each new pod gets the DNS servers currently in the host's resolver file, except those on loopback", async () => {
   lab.options.resolvConf = join(lab.dataDir, 'resolv.conf');
   for (const server of ['10.1.2.3', '10.1.2.4']) {
     writeFileSync(lab.options.resolvConf, `nameserver 127.0.0.1\nnameserver ${server}\n`);
@@ -335,7 +335,7 @@ test("each new pod gets the DNS servers that stand in the machine's resolver fil
   }
 });
 
-test('a privileged container sees the devices of the machine', async () => {
+test("a privileged container sees the host's devices", async () => {
   assert.match(
     await outputOf('privileged', 'ls /dev/kmsg; mount -t tmpfs t /tmp && echo mounted', {
       securityContext: { privileged: true },

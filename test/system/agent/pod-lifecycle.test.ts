@@ -162,7 +162,7 @@ test('a second delete may shorten the grace period', async () => {
   await gone('hurry');
 });
 
-test('what the machine cannot hold is refused for good', async () => {
+test('a pod that does not fit the node is rejected permanently', async () => {
   await lab.createPod('large', { containers: [{ ...shell('sleep 1'), resources: { requests: { cpu: '64' } } }] });
   await lab.createPod('elsewhere', { nodeSelector: { zone: 'b' }, containers: [shell('sleep 1')] });
   const large = await lab.podUntil('large', 'failed', ({ phase }) => phase === 'Failed');
@@ -178,7 +178,7 @@ test('what the machine cannot hold is refused for good', async () => {
   );
 });
 
-test('what an administrator says that the machine has can be had by its pods, and no more of it', async () => {
+test('pods can use the extended resources that an administrator declares for the node, and no more', async () => {
   const dongle = 'example.com/dongle';
   const node = lab.options.nodeName;
   const say = (amount: string | null) =>
@@ -214,7 +214,7 @@ test('a memory hog is killed and reported', async () => {
   assert.is(terminated?.exitCode, 137);
 });
 
-test('who is killed for the limit of the pod is told so, and nobody else', async () => {
+test("only the container that is killed for the pod's memory limit is reported as such", async () => {
   const resources = { limits: { cpu: '1', memory: '200Mi' } };
   // Spawns nothing: while the victim's memory is being freed, the kernel kills any other process that allocates.
   const quiet = { ...shell('echo set; read line'), stdin: true, resources };
@@ -294,7 +294,7 @@ test('an image that cannot be pulled backs off', async () => {
   assert.ok(['Pulling', 'Failed', 'BackOff'].every((reason) => reasonsOf('unpullable').includes(reason)));
 });
 
-test('an image name that is none is said to be so', async () => {
+test('an invalid image name is reported as such', async () => {
   await lab.createPod('misnamed', { containers: [{ name: 'main', image: 'Web', imagePullPolicy: 'IfNotPresent' }] });
   const pod = await lab.podUntil(
     'misnamed',
@@ -332,7 +332,7 @@ test('hooks run after the start and before the stop', async () => {
   }
 });
 
-test('a pod on the network of the machine has its address and name', async () => {
+test("a hostNetwork pod has the host's address and name", async () => {
   await lab.createPod('hostnet', {
     restartPolicy: 'Never',
     hostNetwork: true,

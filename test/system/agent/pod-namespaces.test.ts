@@ -17,7 +17,7 @@ const container = (name: string, script = 'exec sleep 1000') => ({ name, image, 
 const run = async (pod: string, name: string, script: string) => (await lab.shell(pod, script, name)).trim();
 const pauseOf = async (uid: string) => (await readRecord(podPaths(lab.dataDir, uid).state))?.pause;
 
-test('with shareProcessNamespace containers see each other, and nobody is left a zombie', async () => {
+test('with shareProcessNamespace containers see each other, and no zombie remains', async () => {
   await lab.createPod('shared', {
     shareProcessNamespace: true,
     containers: [container('one'), container('two', 'exec sleep 2000')],
@@ -52,7 +52,7 @@ test('a container of a shared namespace restarts alone; when the first process d
   assert.is(again.status?.phase, 'Running');
 });
 
-test('host namespaces are the machine’s, all others are not', async () => {
+test('host namespaces are shared with the host, all others are not', async () => {
   const own = (kind: string) => readlinkSync(`/proc/self/ns/${kind}`);
   const kinds = ['pid', 'ipc', 'net', 'uts'];
   const seen = async (pod: string) => {

@@ -22,7 +22,7 @@ test('as few go as can be, and of the better classes only for what the others ca
   assert.is(choose(pods, 'pods', 1)?.length, 1);
 });
 
-test('a critical pod is taken up by a full machine; another that finds nobody to go is refused', async () => {
+test('a full node admits a critical pod; another that finds no victim is rejected', async () => {
   const lab = await Lab.open();
   const container = (cpu: string) => ({ name: 'main', image, command: ['sleep', '1000'], resources: { requests: amounts(cpu) } });
   try {

@@ -52,7 +52,7 @@ const conditionOfNode = async (type: string) => {
   return node.status?.conditions?.find((condition) => condition.type === type);
 };
 
-test('short of memory, the pod above its request goes, and the node says so until it is over', async () => {
+test('under memory pressure the pod above its request is evicted, and the node reports the pressure until it ends', async () => {
   await lab.createPod('modest', sleeper({ memory: '1Gi' }));
   await lab.createPod('greedy', { ...sleeper({}), priority: 1 });
   await Promise.all([lab.running('modest'), lab.running('greedy')]);

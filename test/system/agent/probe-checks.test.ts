@@ -50,7 +50,7 @@ test('answers from 200 to 399 are success', async () => {
   assert.equal(await http('/bad'), { ok: false, message: 'HTTP probe failed with statuscode: 500' });
 });
 
-test('HTTPS is spoken where the probe says so, whoever signed, with its headers, and to the host that it names', async () => {
+test('an HTTPS probe accepts any certificate, sends its headers, and connects to the host that it names', async () => {
   const ca = await createCa(linuxHost(), 'nobody knows it');
   const request = { commonName: 'pod', organizations: [], usage: 'server' as const, names: ['elsewhere'], days: 1 };
   const heard: unknown[] = [];
@@ -75,7 +75,7 @@ test('HTTPS is spoken where the probe says so, whoever signed, with its headers,
   assert.equal(heard, [['name.example', '1', 'kube-probe/1.37']]);
 });
 
-test('a redirect is followed on the same host, and is success when it leads elsewhere', async () => {
+test('a redirect is followed on the same host, and counts as success if it points elsewhere', async () => {
   assert.ok((await http('/to-ok')).ok);
   assert.is((await http('/to-bad')).message, 'HTTP probe failed with statuscode: 500');
   assert.equal(await http('/away'), { ok: true, message: 'Probe terminated redirects, Response body: elsewhere' });

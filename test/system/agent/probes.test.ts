@@ -106,7 +106,7 @@ test('a probe begins after its delay, is tried each period, and counts up to its
   probes.stopAll();
 });
 
-test('a command that could not be run says nothing of the container', async () => {
+test('a command that could not be run does not count against the container', async () => {
   const said: string[] = [];
   const { probes, underWay, told } = probesOf((message) => said.push(message));
   const livenessProbe = { exec: { command: ['x'] }, periodSeconds: 0, failureThreshold: 1 };
@@ -121,7 +121,7 @@ test('a command that could not be run says nothing of the container', async () =
   assert.equal(told, [unknown, unknown, 'Unhealthy: Liveness probe failed: why']);
 });
 
-test('what was ready when an agent ended is so for the next one, until a probe says otherwise', async () => {
+test('a ready container stays ready across an agent restart, until a probe fails', async () => {
   const { probes, underWay } = probesOf();
   const container = {
     name: 'c',

@@ -71,7 +71,7 @@ test('a container gets more and less while it runs', async () => {
   }
 });
 
-test('a memory limit below what is in use is refused, and nobody is killed for it', async () => {
+test('a memory limit below current usage is rejected, and nothing is killed', async () => {
   const script = 'dd if=/dev/zero of=/dev/shm/held bs=1048576 count=24 2>/dev/null; exec sleep 1000';
   const both = (memory: string) => ({ requests: amounts('100m', memory), limits: amounts('100m', memory) });
   const command = ['sh', '-c', script];
@@ -126,7 +126,7 @@ test('a container that wants a restart for it gets one, whatever its exit code a
   );
 });
 
-test('what the machine never has, and what it has not now, is said; a new agent goes on with it', async () => {
+test('infeasible and deferred resizes are reported; a new agent continues them', async () => {
   await lab.createPod('grows', { containers: [container({ requests: { cpu: '1' } })] });
   await lab.createPod('other', { containers: [container({ requests: { cpu: '2' } })] });
   await lab.running('grows');

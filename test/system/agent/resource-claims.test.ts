@@ -52,7 +52,7 @@ async function createPair(pod: string, devices: [string, string]): Promise<void>
 const devicesIn = async (pod: string, container: string) =>
   (await lab.shell(pod, 'env | grep ^DEVICE | sort', container)).trim().split('\n');
 
-test('a pod waits for its driver and says so, then each container has the devices that it names', async () => {
+test('a pod waits for its driver and reports that, then each container gets the devices that it names', async () => {
   await createPair('first', ['a', 'b']);
   await until('the missing driver is named', () =>
     lab.events.some(

@@ -35,7 +35,7 @@ const restarts = ({ initContainerStatuses = [], containerStatuses = [] }: PodSta
   Object.fromEntries([...initContainerStatuses, ...containerStatuses].map(({ name, restartCount }) => [name, restartCount]));
 const restartingAll = ({ conditions }: PodStatus) => conditions?.find(({ type }) => type === 'AllContainersRestarting')?.status;
 
-test('each container follows its own policy and rules, and the pod ends with the last of them', async () => {
+test('each container obeys its own policy and rules, and the pod ends with the last of them', async () => {
   await lab.createPod('own', {
     restartPolicy: 'Never',
     volumes: onHost(),

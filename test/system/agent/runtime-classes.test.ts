@@ -85,7 +85,7 @@ test('under crun: commands with input, exit codes and terminals', async () => {
   assert.is((await terminal.ended).details?.causes?.[0]?.message, '4');
 });
 
-test('a command on a terminal whose client goes away ends with all that it began, under either', async () => {
+test('a command on a terminal ends with all its children when its client disconnects, under either runtime', async () => {
   for (const runtimeClass of ['fast', 'plain']) {
     const pod = await create(`asleep-${runtimeClass}`, runtimeClass, { containers: [shell('exec sleep 1000')] });
     await lab.running(pod.metadata.name);
@@ -188,7 +188,7 @@ test('under crun: the end is as polite, and nothing is left of a program that ca
   assert.match(terminated?.message ?? '', /\/no\/such\/program.*[Nn]o such file/);
 });
 
-test('a handler that is not installed, and a class that is not there, are told as the kubelet does', async () => {
+test('a missing handler and a missing RuntimeClass are reported as the kubelet reports them', async () => {
   await create('gone', 'missing', { containers: [shell('sleep 1000')] });
   await create('odd', 'exotic', { containers: [shell('sleep 1000')] });
   const messages = {

@@ -90,7 +90,7 @@ test('a profile that cannot be had is refused, never left out', async () => {
   assert.is(await unconfined.filter({ type: 'Unconfined' }, none), undefined);
 });
 
-test('a pod that asks for what the machine lacks is refused with the reason; what a kubelet ignores is ignored', () => {
+test('a pod that needs what the host lacks is rejected with the reason; what a kubelet ignores is ignored', () => {
   const said = (spec: object, pause = true) => unsupported({ containers: [{ name: 'c' }], ...spec } as PodSpec, { pause });
   const onWindows = { runAsUserName: 'ContainerUser' };
   assert.is(said({ securityContext: { seLinuxOptions: { level: 's0' }, windowsOptions: onWindows } }), undefined);
@@ -101,7 +101,7 @@ test('a pod that asks for what the machine lacks is refused with the reason; wha
   assert.ok(said({ shareProcessNamespace: true }, false));
 });
 
-test('without the program that loads its default profile, AppArmor confines nothing, and the log says once what to install', async () => {
+test('without the profile loader AppArmor confines nothing, and the package to install is logged once', async () => {
   const warnings: { code: string; error: Error }[] = [];
   const logger = { warn: (fields: never) => warnings.push(fields) } as unknown as Logger;
   const appArmor = new AppArmor({ executor: {} as Executor, logger, enabled: true, parser: '/nowhere/apparmor_parser' });
@@ -122,7 +122,7 @@ test('a pod that wants to be confined by AppArmor waits where that is off', () =
   assert.equal(said({ containers: [{ name: 'c', ...confined('Localhost') }] }), refusal);
 });
 
-test('containers run under RuntimeDefault unless they say otherwise', async () => {
+test('containers run under RuntimeDefault unless they specify otherwise', async () => {
   mkdirSync(join(lab.dataDir, 'seccomp'), { recursive: true });
   const noDirs = {
     defaultAction: allow,

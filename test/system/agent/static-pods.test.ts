@@ -54,7 +54,7 @@ const says = (word: string) =>
     return code === 200 && text === `${word}\n`;
   });
 
-test('it runs, its mirror shows it and comes back when somebody deletes it', async () => {
+test('it runs, and its mirror pod shows it and is recreated after deletion', async () => {
   put(manifest('one'));
   const mirror = await lab.running(name);
   const { annotations = {}, ownerReferences } = mirror.metadata;
@@ -115,7 +115,7 @@ test('a new agent takes it up again, and removes mirrors of what is not here', a
   assert.is(after.metadata.uid, before.metadata.uid);
 });
 
-test('a mirror that the API refuses is told of, and keeps no other from being made', async () => {
+test('a mirror pod that the API rejects is reported, and does not block the others', async () => {
   const { create } = lab.api;
   lab.api.create = (resource, object, options) => {
     const { name = '' } = (object as { metadata: { name?: string } }).metadata;
@@ -197,7 +197,7 @@ for (const [text, why] of refusals) {
   });
 }
 
-test('a folder keeps the last good form of a file, and leaves out what is none', async () => {
+test('a directory keeps the last valid version of a file, and skips invalid ones', async () => {
   const path = mkdtempSync(join(tmpdir(), 'kontiki-static-'));
   try {
     const options = { path, nodeName: 'n', clock: systemClock, logger: silentLogger };
@@ -231,7 +231,7 @@ test('a folder keeps the last good form of a file, and leaves out what is none',
   }
 });
 
-test('the uid is a function of machine, file and text', () => {
+test('the uid is a function of node, file and text', () => {
   const text = manifest('x');
   const uid = (more: object = {}, wanted = text) => podOfManifest(wanted, { ...place, ...more }).pod.metadata.uid;
   assert.is(uid(), uid({ nowMs: 5 }));

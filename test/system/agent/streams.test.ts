@@ -33,7 +33,7 @@ test('exec passes input on and sees its end', async () => {
   assert.is(session.stdout, text);
 });
 
-test('exec on a terminal has one, with the size the client says', async () => {
+test('exec with a TTY gets one, of the size that the client sends', async () => {
   const session = await Session.open(socket(), execPath('host', ['sh'], 'stdin=true&stdout=true&tty=true'));
   session.resize(123, 45);
   // As with a window that is being resized: the program sees the new size soon, not at once.
@@ -120,7 +120,7 @@ test('requests that cannot be served are answered with a Status', async () => {
   assert.is((await getText(socket(), '/nothing')).code, 404);
 });
 
-test('a checkpoint that cannot be made says why, and leaves nothing', async () => {
+test('a failed checkpoint reports the reason and leaves nothing behind', async () => {
   const ask = async (path: string) => {
     const { code, text } = await getText(socket(), `/checkpoint/default/${path}`, 'POST');
     return [code, (JSON.parse(text) as Status).message] as const;
@@ -178,7 +178,7 @@ test('a followed log gives lines as they come and ends with the container', asyn
   assert.is(attached.stdout, 'got hello\n');
 });
 
-test('a follower loses and doubles no line while the log is put aside again and again', async () => {
+test('a followed log neither loses nor repeats a line across repeated rotations', async () => {
   const [batches, size] = [5, 4_000];
   const script = `i=0; while read go; do end=$((i+${size})); while [ $i -lt $end ]; do i=$((i+1)); echo $i; done; done`;
   await lab.createPod('endless', {
@@ -262,14 +262,14 @@ test('a forwarded port reaches 127.0.0.1 of the pod', async () => {
   stream.destroy();
 });
 
-test('of a port that nobody listens on the client is told', async () => {
+test('the client gets an error for a port without a listener', async () => {
   const refused = await upgrade(socket(), '/portforward/default/host?port=81').catch(
     (error: { status?: Status }) => error.status,
   );
   assert.is((refused as Status).message, 'dial tcp 127.0.0.1:81: connect: connection refused');
 });
 
-test('the summary tells what is reserved', async () => {
+test('the summary reports reserved resources', async () => {
   await lab.createPod('asker', {
     containers: [{ name: 'main', image, command: ['sleep', '1000'], resources: { requests: { cpu: '250m', memory: '64Mi' } } }],
   });

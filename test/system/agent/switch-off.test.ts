@@ -11,7 +11,7 @@ import { image, Lab, until } from './support/lab.ts';
 
 const ownedBy = (kind: string): OwnerReference[] => [{ apiVersion: 'apps/v1', kind, name: 'o', uid: 'u', controller: true }];
 
-test('a pod moves when its owner makes another one and a machine can take it; one that must not run twice has failed', () => {
+test('a pod moves if its owner replaces it and a node can take it; one that must not run twice is marked Failed', () => {
   const fate = (restartPolicy: PodSpec['restartPolicy'], kind: string | undefined, othersTakePods = true) =>
     shutdownActionOf(
       { metadata: { name: 'p', ...(kind && { ownerReferences: ownedBy(kind) }) }, spec: { containers: [], restartPolicy } },

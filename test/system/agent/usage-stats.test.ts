@@ -45,7 +45,7 @@ test('usage is read from the files of both versions of cgroups', () => {
   assert.is(readUsage(2, { 'cpu.stat': 'usage_usec 1\n' }), undefined, 'a cgroup that has gone');
 });
 
-test('the machine is read from /proc', () => {
+test('node usage is read from /proc', () => {
   const dev =
     'Inter-| Receive | Transmit\n face |bytes\n    lo: 9 9 0 0 0 0 0 0 9 9 0 0 0 0 0 0\n  eth0:1000 5 1 0 0 0 0 0 2000 6 2 0 0 0 0 0\n veth1: 7 0 0 0 0 0 0 0 7 0 0 0 0 0 0 0\n' +
     `${deviceOf('a pod')}: 7 0 0 0 0 0 0 0 7 0 0 0 0 0 0 0\n`;
@@ -118,7 +118,7 @@ function sampleAt(ms: number, podNanos: number, containerNanos: number | undefin
   };
 }
 
-test('a rate is what was used between two looks, or since the start of what is new', () => {
+test('a rate covers the time between two samples, or since the start for a new container', () => {
   const rates = ratesBetween(sampleAt(4_000, 1e9, undefined), sampleAt(6_000, 2e9, 5e8));
   assert.is(rates('u1', usage(2e9), 0), 5e8, 'one second of work in two');
   assert.is(rates('c1', usage(5e8), 5_000), 5e8, 'it runs for one second');
@@ -126,7 +126,7 @@ test('a rate is what was used between two looks, or since the start of what is n
   assert.is(ratesBetween(undefined, sampleAt(6_000, 0, 0))('x', usage(1), 6_000), undefined);
 });
 
-test('metrics are told in the text format, with the time in milliseconds', () => {
+test('metrics are served in the text format, with timestamps in milliseconds', () => {
   const text = resourceMetrics(sampleAt(6_000, 2e9, 5e8));
   const lines = text.split('\n');
   for (const line of [
@@ -142,7 +142,7 @@ test('metrics are told in the text format, with the time in milliseconds', () =>
   }
 });
 
-test('a count of folders that takes long is not waited for, and told when it has ended', async () => {
+test('a slow directory scan is not awaited, and is reported once it finishes', async () => {
   const stop = new AbortController();
   const gate = Promise.withResolvers<void>();
   let nowMs = 0;
@@ -178,14 +178,14 @@ test('a count of folders that takes long is not waited for, and told when it has
   assert.is(counts, 4, 'what is new is counted');
 });
 
-test('folders are counted on a machine that had no pods at first', async () => {
+test('directories are scanned on a node that had no pods at first', async () => {
   const disk = { measure: async (dirs: readonly string[]) => new Map(dirs.map((dir) => [dir, 1])) };
   const stats = new DiskStats({ disk, clock: systemClock, logger: silentLogger, signal: new AbortController().signal });
   assert.is((await stats.counts([])).size, 0);
   assert.is((await stats.counts(['/a'])).get('/a')?.usedBytes, 1);
 });
 
-test('whoever asks often does not shorten the time over which use is measured', async () => {
+test('frequent requests do not shorten the measurement window', async () => {
   let nowMs = 0;
   const setTimer = (ms: number, callback: () => void) => {
     nowMs += ms;
@@ -209,7 +209,7 @@ test('whoever asks often does not shorten the time over which use is measured', 
 let lab: Lab | undefined;
 test.after(() => lab?.close());
 
-test('the summary tells what each container, pod, volume and the machine use', async () => {
+test('the summary reports the usage of each container, pod, volume and the node', async () => {
   lab = await Lab.open();
   const { agentSocket } = lab.options;
   const busy =
@@ -269,7 +269,7 @@ test('the summary tells what each container, pod, volume and the machine use', a
   assert.ok(little.pods[0]!.containers[0]!.cpu);
 });
 
-test('metrics and pods are told under the paths that clients of a kubelet know', async () => {
+test("metrics and pods are served at the kubelet's paths", async () => {
   const { agentSocket } = lab!.options;
   const { text } = await getText(agentSocket, '/metrics/resource');
   assert.match(text, /^container_cpu_usage_seconds_total\{container="app",namespace="default",pod="busy"\} [\d.]+ \d{13}$/m);

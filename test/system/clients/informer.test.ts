@@ -85,7 +85,7 @@ function follow(cluster: TestCluster) {
   };
 }
 
-test('a server that restarts is followed from where it was', async ({ cluster }) => {
+test('the watch resumes where it was after a server restart', async ({ cluster }) => {
   const follower = follow(cluster);
   const { core, ledger, informer, agrees } = follower;
   await informer.start();
@@ -107,7 +107,7 @@ test('a server that restarts is followed from where it was', async ({ cluster })
   await follower.stop();
 });
 
-test('a watch whose beginning is forgotten begins anew, and tells nothing twice', async ({ cluster }) => {
+test('a watch whose start is compacted starts over, and delivers nothing twice', async ({ cluster }) => {
   const follower = follow(cluster);
   const { core, ledger, informer, agrees } = follower;
   await informer.start();

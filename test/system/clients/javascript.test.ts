@@ -136,7 +136,7 @@ test('errors are ApiExceptions with a Status', async ({ core }) => {
   );
 });
 
-test('a watch tells what happens, and ends when it is asked to', async ({ core, cluster }) => {
+test('a watch delivers events, and ends on request', async ({ core, cluster }) => {
   const seen: string[] = [];
   const { metadata } = await core.listNamespacedConfigMap({ namespace });
   const ended = Promise.withResolvers<unknown>();
@@ -154,7 +154,7 @@ test('a watch tells what happens, and ends when it is asked to', async ({ core, 
   await ended.promise;
 });
 
-test('initial events end with a bookmark that says so', async ({ core, cluster }) => {
+test('initial events end with an annotated bookmark', async ({ core, cluster }) => {
   await core.createNamespacedConfigMap({ namespace, body: { metadata: { name: 'initial', labels: { initial: 'yes' } } } });
   const seen: string[] = [];
   const query = {
@@ -176,7 +176,7 @@ test('initial events end with a bookmark that says so', async ({ core, cluster }
   watch.abort();
 });
 
-test('exec, logs and port-forward reach the machine of the pod', async ({ core, cluster, world }) => {
+test("exec, logs and port-forward reach the pod's node", async ({ core, cluster, world }) => {
   await core.createNamespacedPod({ namespace, body: { metadata: { name: 'web' }, spec: { ...spec, nodeName: 'n1' } } });
   const pod = await core.readNamespacedPod({ namespace, name: 'web' });
   await core.replaceNamespacedPodStatus({ namespace, name: 'web', body: { ...pod, status: { phase: 'Running' } } });

@@ -34,7 +34,7 @@ async function insist<T>(what: string, ask: () => Promise<T>, done: number[] = [
   ).value;
 }
 
-test('a leader that dies in the middle costs it no event, and everything ends as it should', async () => {
+test('it misses no event when the leader dies, and converges to the desired state', async () => {
   const shelves = new Shelves(config);
   const core = config.makeApiClient(CoreV1Api);
   await insist(

@@ -6,7 +6,7 @@ import { alone } from '../../support/browser.ts';
 import { startProvider } from '../../support/open-id-provider.ts';
 import { listeningApi } from '../../unit/api/listening.ts';
 
-test('somebody signs in with the account of their organization, and out again', async () => {
+test("a user signs in with their organization's account, and out again", async () => {
   const provider = await startProvider();
   const { issuerUrl, ca } = provider;
   const settings = { clientId: 'kubernetes', usernameClaim: 'sub', groupsPrefix: '', requiredClaims: {} };

@@ -40,7 +40,7 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
     assert.match(missing.stderr, /error looking up service account default\/x: serviceaccount "x" not found/);
   });
 
-  test('whoever loses their certificate is refused on every machine, and what they have open ends', async () => {
+  test('a user who loses their certificate is rejected on every node, and their open connections are closed', async () => {
     const { peers } = lab.state;
     const access = async (...words: string[]) => {
       const { code, stdout, stderr } = await execute('./kontiki', ['access', ...words, '--config', peers[0]?.configFile ?? '']);

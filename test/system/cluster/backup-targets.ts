@@ -9,7 +9,7 @@ import type { AddTest } from './lanes.ts';
 const diskBytes = 12 << 20;
 
 export function addBackupPlaceTests(test: AddTest, lab: Lab): void {
-  test('a place for backups that fills up, can only be read or hangs is named, and delays nothing else', async () => {
+  test('a backup target that is full, read-only or hung is reported, and delays nothing else', async () => {
     const [disk, mounted] = [join(lab.dir, 'nas.disk'), join(lab.dir, 'nas')];
     const place = join(mounted, 'kontiki');
     const { configFile } = lab.state.peers[(await lab.leader()) - 1]!;

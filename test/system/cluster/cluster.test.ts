@@ -108,7 +108,7 @@ test('kontiki doctor finds nothing wrong on a peer, nor on its ways to the other
   assert.equal(ways, ['way to peer-2', 'way to peer-3']);
 });
 
-test('a network of a member that overlaps the addresses of pods is told with the numbers', async () => {
+test("a member's network that overlaps the pod CIDR is reported with both ranges", async () => {
   const ip = (...words: string[]) => lab.on('1', 'ip', ...words);
   await ip('link', 'add', 'docker0', 'up', 'type', 'bridge');
   try {

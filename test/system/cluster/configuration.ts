@@ -41,14 +41,14 @@ export function addConfigurationTests(test: AddTest, lab: Lab): void {
     assert.match(environment, /tmpfs on \/secret/);
   });
 
-  test('the files follow the ConfigMap', async () => {
+  test('the files are updated with the ConfigMap', async () => {
     await lab.ok(['patch', 'configmap', 'ui-config', '-p', '{"data":{"colour":"green"}}']);
     const wait = 'until [ "$(cat /config/colour)" = green ]; do sleep 0.5; done';
     await lab.ok(['exec', 'website', '--', 'sh', '-c', wait]);
     await endPods(lab, 'website');
   });
 
-  test('a pod whose ConfigMap is missing waits and says so, and starts once it is there', async () => {
+  test('a pod whose ConfigMap is missing waits and reports that, and starts once it exists', async () => {
     await runPod(lab, 'waiting', {
       command: 'sleep 1000',
       container: { env: [{ name: 'A', valueFrom: { configMapKeyRef: { name: 'late', key: 'a' } } }] },

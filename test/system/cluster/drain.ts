@@ -33,7 +33,7 @@ const serves = ({ metadata, status }: Pod) =>
   !metadata.deletionTimestamp && status?.conditions?.some(({ type, status: is }) => type === 'Ready' && is === 'True');
 
 export function addDrainTests(test: AddTest, lab: Lab): void {
-  test('draining machines never takes a StatefulSet or a Deployment below its budget, and leaves DaemonSets', async () => {
+  test('draining nodes never takes a StatefulSet or a Deployment below its budget, and leaves DaemonSets', async () => {
     const budgets = [budget(set, { minAvailable: least }), budget(deployment, { maxUnavailable: replicas - least })];
     const items = [set, deployment, daemons, ...budgets];
     await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });

@@ -49,7 +49,7 @@ export function addHistoryTests(test: AddTest, lab: Lab): void {
     return stdout;
   };
 
-  test('each peer tells the past, and a deleted namespace comes back as it was', async () => {
+  test('each peer serves the history, and a deleted namespace is restored as it was', async () => {
     const inPast = (...words: string[]) => ['-n', 'past', ...words];
     await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(objects) });
     const then = await lab.ok(inPast('get', 'secret', 'word', '-o', 'jsonpath={.metadata.resourceVersion}'));

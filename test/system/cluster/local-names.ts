@@ -26,7 +26,7 @@ const films = [
 ];
 
 export function addLocalNameTests(test: AddTest, lab: Lab): void {
-  test('a desktop with avahi finds hosts and services that end in .local, also when their machine has failed; its own names it keeps', async () => {
+  test('a desktop with avahi resolves hosts and services under .local, also after their node fails, and keeps its own names', async () => {
     const dir = `${lab.dir}/avahi`;
     unpackAvahi(dir);
     const desktop = new AvahiNode({ name: 'desktop', netnsFile: new LabNetwork(lab.state.id).bridgeFile }, dir);

@@ -21,7 +21,7 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     return (JSON.parse(told) as { manifests: ManifestStatus[] }).manifests;
   };
 
-  test('a folder and a repository are followed, whoever leads, and are pruned after a confirmation', async () => {
+  test('a directory and a repository are synced under any leader, and are pruned after confirmation', async () => {
     // Earlier tests leave one peer dead.
     for (const peer of lab.state.peers) if (!isAlive(peer)) await lab.startPeer(peer.name);
     const first = await lab.leader();

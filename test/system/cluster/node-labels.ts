@@ -16,7 +16,7 @@ const items = [
 ];
 
 export function addNodeLabelTests(test: AddTest, lab: Lab): void {
-  test('a machine begins and ceases to serve a class of Gateways when its labels change', async () => {
+  test('a node starts and stops serving a GatewayClass when its labels change', async () => {
     const listens = (peer: string, wanted: boolean) =>
       lab.eventually(`machine ${peer} ${wanted ? 'at' : 'gone from'} the port`, async () => {
         return (await lab.on(peer, 'ss', '-Hltn', `sport = :${port}`)).includes(`:${port}`) === wanted ? true : undefined;

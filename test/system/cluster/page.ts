@@ -70,7 +70,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     );
   };
 
-  test('kontiki ui signs a browser in, and the first page says what is broken, why, and what its log ends with', async () => {
+  test('kontiki ui signs a browser in, and the first page shows what is broken, why, and the tail of its log', async () => {
     // Uses kubectl, since the dashboard lists changes made by users.
     await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }) });
     await lab.ok(['create', 'namespace', 'page-changes']);
@@ -202,7 +202,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await rolledOut(lab, 'page-talks');
   });
 
-  test('the command for another machine, and a snapshot that is whole', async () => {
+  test('the command that adds a node, and a complete snapshot', async () => {
     await page.getByRole('link', { name: 'Nodes', exact: true }).click();
     await page.getByRole('button', { name: 'Add node' }).click();
     await see(/^echo kontiki\.\S+ \| kontiki install --join \S+:\d+ --token-file -$/);
@@ -250,7 +250,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await shell.close();
   });
 
-  test('somebody who signs in by a token sees no button that they may not use', async () => {
+  test('a user who signs in with a token sees no button that they may not use', async () => {
     await lab.ok(['create', 'serviceaccount', 'reader']);
     await lab.ok(['create', 'rolebinding', 'reader', '--clusterrole=view', '--serviceaccount=default:reader']);
     const token = (await lab.ok(['create', 'token', 'reader'])).trim();
@@ -287,7 +287,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
 
 /** Kills the leader. */
 export function addLaterPageTests(test: AddTest, lab: Lab): void {
-  test('the page goes on with another machine when its own one dies', async () => {
+  test('the dashboard fails over to another node when its own dies', async () => {
     // Uses the leader, so that later tests need not kill another node.
     const leader = await lab.leader();
     await page.goto(await signInLink(lab, leader));

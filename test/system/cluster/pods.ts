@@ -48,7 +48,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
     await endPods(lab, 'counter');
   });
 
-  test('a crashing container restarts with growing pauses and says so', async () => {
+  test('a crashing container restarts with growing backoff and reports it', async () => {
     await runPod(lab, 'crasher', { command: 'exit 7' });
     await when(lab, pods, 'crasher', (pod) => {
       const status = pod?.status?.containerStatuses?.[0];
@@ -82,7 +82,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
 
   const shells = ['peer-1', 'peer-2', 'peer-3'].map((peer) => [`shell-${peer}`, peer] as const);
 
-  test('exec gives output, exit code and standard input, on whatever machine the pod is', async () => {
+  test('exec carries output, exit code and standard input, on whichever node the pod runs', async () => {
     for (const [name, nodeName] of shells) await runPod(lab, name, { command: 'sleep 1000', spec: { nodeName } });
     for (const [name] of shells) {
       await podsReady(lab, name);

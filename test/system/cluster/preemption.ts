@@ -16,7 +16,7 @@ function seated(name: string, count: number, more: object = {}, metadata: object
 }
 
 export function addPreemptionTests(test: AddTest, lab: Lab): void {
-  test('a critical pod takes the place of the least important one, which says so', async () => {
+  test('a critical pod preempts the least important one, whose status reports it', async () => {
     const capacity = [{ op: 'add', path: `/status/capacity/${seats.replace('/', '~1')}`, value: '5' }];
     await lab.ask((client) => client.patch(nodes, 'peer-1', 'json', capacity, { subresource: 'status' }));
     const important = { apiVersion: 'scheduling.k8s.io/v1', kind: 'PriorityClass', metadata: { name: 'important' }, value: 1000 };

@@ -37,7 +37,7 @@ export function addRestartTests(test: AddTest, lab: Lab): void {
 
 /** Tests for after the restart. */
 export function addRegistryTests(test: AddTest, lab: Lab): void {
-  test('an image is pulled from a registry, with events, and a missing one says so', async () => {
+  test('an image is pulled from a registry, with Events, and a missing one is reported', async () => {
     const peer = lab.state.peers[2]!;
     const { netnsFile } = new LabNetwork(lab.state.id).peer(peer.number);
     const registry = await startRegistry(lab, { netnsFile, host, dir: `${lab.dir}/registry` });
@@ -63,7 +63,7 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
     }
   });
 
-  test('a Deployment follows its tag and its ConfigMap, and why tells it', async () => {
+  test('a Deployment rolls out when its tag or ConfigMap changes, and why reports the cause', async () => {
     const peer = lab.state.peers.at(-1)!;
     const { netnsFile } = new LabNetwork(lab.state.id).peer(peer.number);
     const registry = await startRegistry(lab, { netnsFile, host: followedHost, dir: `${lab.dir}/followed-registry` });

@@ -20,7 +20,7 @@ export function addSettingsTests(test: AddTest, lab: Lab): void {
     return JSON.parse(await lab.on(String(peer), resolve('kontiki'), 'config', 'show', '--config', configFile, '-o', 'json'));
   };
 
-  test('a setting of the cluster counts at once, and with the next leader, whose file says something else', async () => {
+  test('a cluster setting takes effect at once, also under a next leader whose file differs', async () => {
     const first = await lab.leader();
     const others = [1, 2, 3].filter((number) => number !== first);
     await lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', spec([ofCluster])]);
@@ -50,7 +50,7 @@ export function addSettingsTests(test: AddTest, lab: Lab): void {
     await lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', spec([])]);
   });
 
-  test('backups are made where the cluster says, without a restart, and found while the daemon is down', async () => {
+  test("backups go to the cluster's target without a restart, and are found while the daemon is down", async () => {
     const to = mkdtempSync(join(lab.dir, 'backups-'));
     const change = (settings: object | null) =>
       lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup: settings } })]);
@@ -71,7 +71,7 @@ export function addSettingsTests(test: AddTest, lab: Lab): void {
     await change(null);
   });
 
-  test('a wrong setting is refused with the field and the cure, and kubectl explains what there is', async () => {
+  test('an invalid setting is rejected with the field and the fix, and kubectl explain lists the settings', async () => {
     const wrong = await lab.kubectl(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', '{"spec":{"alert":{}}}']);
     assert.is(wrong.code, 1);
     assert.match(wrong.stderr, 'spec.alert: Invalid value: is not a known key; did you mean alerts?');

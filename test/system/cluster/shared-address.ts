@@ -58,7 +58,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
     return callDaemon(pathsOf(dataDir).controlSocket, 'POST /kubeconfig', {});
   };
 
-  test('an address that is a machine’s, or in no network of the machines, is refused with the cure, and nothing follows', async () => {
+  test("a VIP that is a node's address or outside the nodes' subnets is rejected with the fix, and has no effect", async () => {
     for (const [wrong, why] of [
       ['10.77.0.2', '10.77.0.2 is the IP address of node peer-2: choose an unused IP address'],
       ['10.77.0.254', /10\.77\.0\.254 is in use by the device with MAC address [0-9a-f:]{17}: choose an unused IP address/],
@@ -74,7 +74,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
     assert.is(only, 'peer-1', 'kontiki kubeconfig says that it depends on this machine');
   });
 
-  test('the address that the machines share moves when its machine is killed, cut off or paused, and no two ever have it', async () => {
+  test('the VIP moves when its node is killed, partitioned or paused, and no two nodes ever hold it', async () => {
     const { stop, writes, spans } = await watch(lab);
     try {
       assert.is((await set({ sharedAddress: address })).code, 0);

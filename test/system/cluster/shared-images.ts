@@ -17,7 +17,7 @@ const sleep = 'sleep 1000';
 export function addSharedImageTests(test: AddTest, lab: Lab): void {
   const { start, push, tellsOrigin } = imageOrigins(lab);
 
-  test('a private image of a registry that is away is for pods with its secret only', async () => {
+  test('a private image of an unreachable registry is available only to pods with its secret', async () => {
     const { name, password, line } = exampleAccount;
     const registry = await start(privateHost, 'private-registry', line);
     const image = `${privateHost}/team/private:1`;
@@ -55,7 +55,7 @@ export function addSharedImageTests(test: AddTest, lab: Lab): void {
     await endPods(lab, 'first', 'second', 'stranger', 'nobody');
   });
 
-  test('a machine that sends wrong content is not believed', async () => {
+  test('wrong content from a node is rejected', async () => {
     const registry = await start(sharedHost, 'right-registry');
     const name = 'team/changed:1';
     const container = { image: `${sharedHost}/${name}` };

@@ -104,7 +104,7 @@ export function addStorageTests(test: AddTest, lab: Lab): void {
   };
   const succeeds = (pod: string) => when(lab, pods, pod, (found) => found?.status?.phase === 'Succeeded');
 
-  test('a StatefulSet keeps its data when its pod is replaced, and gives the room back with its claim', async () => {
+  test('a StatefulSet keeps its data when its pod is replaced, and deleting its PVC frees the space', async () => {
     assert.match(
       await lab.ok(['get', 'storageclass']),
       /^local \(default\) +kontiki\.io\/local +Delete +WaitForFirstConsumer +true/m,

@@ -32,7 +32,7 @@ async function pageOf(socket: Socket): Promise<string> {
 }
 
 export function addStreamTests(test: AddTest, lab: Lab): void {
-  test('kubectl cp takes folders and files both ways, byte for byte', async () => {
+  test('kubectl cp copies directories and files both ways, byte for byte', async () => {
     await runPod(lab, 'streams', { command });
     await podsReady(lab, 'streams');
     const dir = `${lab.dir}/copies`;
@@ -50,7 +50,7 @@ export function addStreamTests(test: AddTest, lab: Lab): void {
     }
   });
 
-  test('what passes through another machine arrives whole at a slow reader, and comes back', async () => {
+  test('data proxied through another node reaches a slow reader intact, and comes back', async () => {
     const node = (await getPod(lab, 'streams')).spec?.nodeName;
     const peer = lab.state.peers.find(({ name }) => name !== node)!.number;
     const input = randomBytes(15_000_000).toString('base64');

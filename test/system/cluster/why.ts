@@ -50,7 +50,7 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
     return stdout + stderr;
   };
 
-  test('why tells of a pod that fits nowhere, one that crashes, a Deployment that was scaled and is stuck', async () => {
+  test('why explains an unschedulable pod, a crashing pod, and a Deployment that was scaled and is stuck', async () => {
     await create(lab, ...objects);
     await rolledOut(lab, 'rolling');
     await lab.ok(['scale', 'deployment/rolling', '--replicas=2']);

@@ -67,7 +67,7 @@ async function answers(lab: Lab): Promise<string[]> {
 }
 
 export function addWorkloadTests(test: AddTest, lab: Lab): void {
-  test('a Deployment of three ends in three pods on three nodes that answer across machines', async () => {
+  test('a Deployment of three results in three pods on three nodes that respond across nodes', async () => {
     await lab.ok(['apply', '-f', '-'], { input: nginx });
     await lab.ok(['rollout', 'status', 'deployment/nginx-deployment', '--timeout=180s']);
     const pods = await podsOf(lab, 'app=nginx');
@@ -141,7 +141,7 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
     await rollout(lab);
   });
 
-  test('a pod that fits nowhere says why, and is scheduled when that changes', async () => {
+  test('an unschedulable pod reports the reason, and is scheduled when that changes', async () => {
     const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'picky' } };
     const spec = {
       nodeSelector: { disk: 'ssd' },

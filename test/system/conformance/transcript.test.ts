@@ -33,7 +33,7 @@ test('a row has an outcome for each version, and none means silence', () => {
   assert.throws(() => parseTable('$ a\n  b\n# c\n  d'), /line 4: .* neither a command nor output/);
 });
 
-test('a row only looks when it changes nothing and prints the same for all', () => {
+test('a row is read-only if it changes nothing and prints the same for all versions', () => {
   const looks = (text: string) => onlyLooks(parseTable(text)[0]!);
   assert.ok(looks("$ kubectl get cm -o jsonpath='{.data}' | sort\n  a"));
   assert.ok(looks('$ kubectl auth can-i get pods\n  yes'));

@@ -74,7 +74,7 @@ test('a class weighs as much as its pods together, also after a restart', async 
   assert.is(await read('cpu', `pods/besteffort/${file('cpu.shares', 'cpu.weight')}`), expected(2));
 });
 
-test('containers get other processors, with all cgroups that they made themselves', async () => {
+test('containers move to other CPUs, with all cgroups that they created themselves', async () => {
   const usable = parseList(cgroups.usableCpus()!);
   const [first = 0, last = 0] = [usable[0], usable.at(-1)];
   const parent = await cgroups.ensurePod('u1', 'Burstable', limits);
@@ -90,7 +90,7 @@ test('containers get other processors, with all cgroups that they made themselve
   assert.equal(seen(), [formatList(usable), formatList(usable)]);
 });
 
-test('list and removal know every pod, also those with leftover container folders', async () => {
+test('list and removal cover every pod, also those with leftover container directories', async () => {
   await cgroups.ensurePod('u1', 'Guaranteed', limits);
   await cgroups.ensurePod('u2', 'BestEffort', { cpuShares: 2 });
   assert.equal((await cgroups.list()).sort(), ['u1', 'u2']);

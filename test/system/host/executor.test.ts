@@ -62,7 +62,7 @@ test('environment, working directory and binary input reach the command', async 
   assert.is(out, 'ahoy\n/usr\n 00 ff 0a\n');
 });
 
-test('check rejects on a non-zero exit with what the command said', async () => {
+test("check rejects on a non-zero exit with the command's output", async () => {
   const error = await failure(executor.check('sh', ['-c', 'echo no such thing >&2; exit 7']));
   assert.is(error.code, 'CommandFailed');
   assert.is(error.fields.exitCode, 7);
@@ -226,7 +226,7 @@ test('when the executor process dies, its commands fail typed and are gone, and 
   }
 });
 
-test('an executor that no longer answers is told of with what it ran, and replaced', async () => {
+test('an unresponsive executor is reported with its commands, and replaced', async () => {
   const clock = new ManualClock();
   const told: Record<string, unknown>[] = [];
   const logger = { ...silentLogger, error: (fields: Record<string, unknown>) => void told.push(fields) };
@@ -249,7 +249,7 @@ test('an executor that no longer answers is told of with what it ran, and replac
   }
 });
 
-test('it tells where programs listen, as ss does', async () => {
+test('it reports listening sockets, as ss does', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   const socket = createSocket('udp6').bind(0, '::1');
   await Promise.all([once(server, 'listening'), once(socket, 'listening')]);

@@ -102,7 +102,7 @@ test('a pod that must not run twice is stopped with the lease, others go on', as
   assert.not(await guard.hasStopped('guarded'), 'that is for the next run');
 });
 
-test('while no other machine can decide anything, pods go on without a lease', async () => {
+test('while no other node can decide anything, pods keep running without a lease', async () => {
   const aloneFile = join(dir, 'alone');
   writeFileSync(aloneFile, '');
   const pod = podProcess('pod');
@@ -156,7 +156,7 @@ test('a daemon that is back is no longer expected to be silent', async () => {
   );
 });
 
-test('a machine that stands still before the first answer keeps its pods no longer than a lease lasts', async () => {
+test('a node that stalls before the first response keeps its pods no longer than one lease', async () => {
   // Like a frozen daemon: accepts the request and never responds.
   server = createServer(() => undefined);
   server.listen(join(dir, 'lease.sock'));
@@ -174,7 +174,7 @@ test('a machine that stands still before the first answer keeps its pods no long
   assert.ok(asked <= 6, `stopped after ${asked} questions`);
 });
 
-test('a guard whose folder was removed by force still pauses between two looks', async () => {
+test('a guard whose directory was force-removed still pauses between polls', async () => {
   const lefts = [300];
   const lease = await serveLease(() => lefts.shift() ?? 0);
   await guardOf();

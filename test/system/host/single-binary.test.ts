@@ -85,7 +85,7 @@ for (const [tools, start] of [
   });
 }
 
-test('daemons find version and build within the first 8 KiB, where earlier releases look', () => {
+test('daemons find version and build within the first 8 KiB, where earlier releases expect them', () => {
   assert.is(headOf(readFileSync(join(root, 'v1')).toString('latin1', 0, 8_192))?.version, '1');
 });
 

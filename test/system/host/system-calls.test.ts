@@ -58,7 +58,7 @@ test('namespaces are made and bound, and the executor is back in its own, also a
   }
 });
 
-test('all mounts of containers below a folder go, also those on top of each other and in use; others stay', async () => {
+test('all container mounts below a directory are removed, also stacked and busy ones; others stay', async () => {
   for (const name of ['pod/memory', 'pod/files', 'pod-2']) mkdirSync(join(dir, name), { recursive: true });
   const tmpfs = (name: string) =>
     mountFileSystem(executor, { type: 'tmpfs', source: 'tmpfs', target: join(dir, name), options: [] });
@@ -81,7 +81,7 @@ test('all mounts of containers below a folder go, also those on top of each othe
   }
 });
 
-test('folders are deleted whatever they hold, but not what is mounted in them', async () => {
+test('directories are deleted with all their content, except what is mounted in them', async () => {
   const doomed = join(dir, 'doomed');
   const isGone = async () => {
     await deleteAll(executor, doomed);
@@ -141,7 +141,7 @@ test('a symlink is removed, and what is mounted behind it stays', () =>
     assert.equal([existsSync(link), existsSync(join(pod, 'sub/kept'))], [false, true]);
   }));
 
-test('the first message that the kernel refuses is told, and ends the change', async () => {
+test('the first message that the kernel rejects is reported, and aborts the change', async () => {
   const net = file('net');
   await makeNamespaces(executor, { net });
   try {
@@ -160,7 +160,7 @@ test('the first message that the kernel refuses is told, and ends the change', a
   }
 });
 
-test('what waits at a named pipe goes on, whoever comes first, and others are served meanwhile; the pipe is gone then', async () => {
+test('a process blocked on a named pipe is released, whichever side comes first, and other requests are served meanwhile; the pipe is then removed', async () => {
   const pipe = join(dir, 'pipe');
   const write = () => spawn('sh', ['-c', 'printf 0 > "$1"', 'sh', pipe], { stdio: 'ignore' });
   for (const writerFirst of [true, false]) {
@@ -177,7 +177,7 @@ test('what waits at a named pipe goes on, whoever comes first, and others are se
   }
 });
 
-test('who waits to read from a named pipe is given something; where nobody does, the pipe stays', async () => {
+test('a waiting reader of a named pipe gets data; without a reader the pipe stays', async () => {
   const pipe = join(dir, 'pipe');
   execFileSync('mkfifo', [pipe]);
   const refused = await executor.run('+give', [pipe]);
@@ -194,7 +194,7 @@ test('who waits to read from a named pipe is given something; where nobody does,
   assert.not(existsSync(pipe));
 });
 
-test('where nobody writes in time, the pipe stays', async () => {
+test('the pipe stays if no writer comes in time', async () => {
   const pipe = join(dir, 'pipe');
   execFileSync('mkfifo', [pipe]);
   assert.is((await executor.run('+take', ['1', pipe])).exitCode, 1);

@@ -92,7 +92,7 @@ test('layers whose zstd begins with a frame to skip, and images without a layer'
   assert.equal([found?.id, found?.config.env, found?.layers], [bare.id, ['A=b'], []]);
 });
 
-test('a layer in a folder whose name is cut after its slash, and an error that names the file', async () => {
+test('a layer in a directory whose name is cut after its slash, and an error that names the file', async () => {
   const [content] = built.layers as [Buffer];
   const place = `${'n'.repeat(97)}/layer.tar`;
   const manifest = JSON.stringify([{ Config: 'config', RepoTags: ['long:1'], Layers: [place] }]);
@@ -105,7 +105,7 @@ test('a layer in a folder whose name is cut after its slash, and an error that n
   assert.match(await refusal(), /failed to unpack layer \S+: after first: a header has a malformed number/);
 });
 
-test('an image for another processor is told of, with those that there are', async () => {
+test('an image for another architecture is reported, with the available ones', async () => {
   // An architecture that no emulator supports, wherever this runs.
   const foreign = image([layer(entry('app', 'a'))], {}, { architecture: 'wasm', variant: 'v8' });
   dockerArchive(archive(), [{ image: foreign, tags: ['app:1'] }]);
@@ -119,7 +119,7 @@ test('an image for another processor is told of, with those that there are', asy
   assert.equal(await store.list(), [], 'nothing is half done');
 });
 
-test('the image for this machine is found by its variant, in indexes within indexes, beside digests of other kinds', async () => {
+test('the image for this host is found by its variant, in nested indexes, beside digests of other kinds', async () => {
   const newest = { ...amd64, variant: 'v4' };
   ociArchive((add) => {
     const sha512 = { mediaType: 'm', digest: `sha512:${'0'.repeat(128)}`, size: 1, platform: amd64 };
@@ -136,7 +136,7 @@ test('the image for this machine is found by its variant, in indexes within inde
   assert.match(await refusal(), /more than 4 levels deep/);
 });
 
-test('platforms by their names, and what machines run, best first', () => {
+test('platforms by their names, and what hosts can run, best first', () => {
   const of = (architecture: string, variant?: string) => platformOf({ os: 'linux', architecture, variant });
   assert.equal(
     [

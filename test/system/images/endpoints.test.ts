@@ -77,7 +77,7 @@ test('mirrors of one registry are not those of another', async () => {
   assert.is(first.requests.length, 0);
 });
 
-test('a mirror that fails, is away, or lacks or spoils a layer leads to the next', async () => {
+test('the next mirror is tried if one fails, is unreachable, or lacks or corrupts a layer', async () => {
   origin.add('1', built);
   const digest = second.add('1', built);
   const manifest = JSON.parse(second.blobs.get(digest)!.toString()) as { layers: { digest: string }[] };
@@ -100,7 +100,7 @@ test('a mirror that fails, is away, or lacks or spoils a layer leads to the next
   assert.ok(origin.requests.includes(`/v2/team/app/blobs/${upper}`));
 });
 
-test('the error tells what each one said', async () => {
+test('the error includes the response of each one', async () => {
   first.before = (_request, response) => {
     response.writeHead(500).end();
     return true;
@@ -134,7 +134,7 @@ test('credentials of the registry go to it alone, those of a mirror to the mirro
   assert.equal([...seen.get(second)!], [undefined, basic('mirror:q')]);
 });
 
-test('the configuration becomes URLs: by name of the registry, plain HTTP only where it says so', () => {
+test('the configuration becomes URLs: by registry name, with plain HTTP only where configured', () => {
   const insecureRegistries = ['cache:5000'];
   const mirrors = ['cache:5000', 'safe.example', 'http://plain.example/hub/', 'https://cache:5000'];
   const registryMirrors = mirrorSettings({ insecureRegistries, registryMirrors: { 'index.docker.io': mirrors, '*': ['any'] } });
@@ -148,7 +148,7 @@ test('the configuration becomes URLs: by name of the registry, plain HTTP only w
   assert.equal(bases('any'), ['https://any'], 'nobody is asked twice');
 });
 
-test('a configuration that makes no sense is refused with its place', () => {
+test('an invalid configuration is rejected with its location', () => {
   const problems = (registryMirrors: Record<string, string[]>) => mirrorProblems({ insecureRegistries: [], registryMirrors });
   assert.equal(problems({ 'r.example:5000': ['a', 'https://b/c'], '*': [], '[::1]:5000': ['[::1]:1'] }), []);
   assert.match(

@@ -126,7 +126,7 @@ test('pruning takes images without a tag, and with all of them only what is unus
   assert.equal(await tags(), ['other:1']);
 });
 
-test('who misspells a name is told what there is', async () => {
+test('a misspelled name is answered with the existing ones', async () => {
   await add(sized('a', 1), 'nginx:1.25', 'registry.example.com/team/api:v2');
   for (const [written, meant] of [
     ['ngnix:1.25', 'nginx:1.25'],

@@ -174,7 +174,7 @@ test('a name moves to the newer image; the older one keeps its other names', asy
   assert.equal((await store.find(built.id))?.references, ['docker.io/library/web:old']);
 });
 
-test('removal takes the name, then the image, then the layers nobody needs', async () => {
+test('removal deletes the name, then the image, then the unused layers', async () => {
   const other = image([base]);
   await store.importArchive(
     dockerArchive(archive(), [

@@ -161,7 +161,7 @@ test('a huge file with holes has them again, in every form that tar gives it', a
   }
 });
 
-test('whiteouts become overlay devices and opaque folders, times of folders stay', async () => {
+test('whiteouts become overlay devices and opaque directories, and directory times are kept', async () => {
   const root = await unpack(
     layer(
       entry('etc/'),
@@ -195,7 +195,7 @@ test('whiteouts become overlay devices and opaque folders, times of folders stay
   assert.equal(readdirSync(root).sort(), ['etc', 'opt', 'var']);
 });
 
-test('no path leads outside: dots and links are followed inside the layer', async () => {
+test('no path escapes: dots and symlinks are resolved inside the layer', async () => {
   const outside = join(dir, 'outside');
   execFileSync('mkdir', [outside]);
   const root = await unpack(
@@ -226,7 +226,7 @@ test('no path leads outside: dots and links are followed inside the layer', asyn
   assert.is(readFileSync(join(root, 'usr/lib/so'), 'utf8'), 'g');
 });
 
-test('a folder that turns into a link after its whiteout does not lead outside either', async () => {
+test('a directory that becomes a symlink after its whiteout does not escape either', async () => {
   const outside = join(dir, 'outside');
   execFileSync('mkdir', [outside]);
   await unpack(

@@ -119,7 +119,7 @@ test('a name that means the same still costs one HEAD, which no registry counts;
   assert.match(await fails('ImagePull', pull(':1')), 'not found');
 });
 
-test('where a tag points is told without pulling, also by registries without HEAD', async () => {
+test('a tag is resolved without pulling, also on registries without HEAD', async () => {
   const name = `${registry.host}/team/app:1`;
   const look = () => store.tagDigest(name, undefined, never);
   const first = registry.add('1', built);
@@ -164,7 +164,7 @@ test('while a pull is under way, what has come can be asked for', async () => {
   assert.is(store.receivedBytes(name), 0);
 });
 
-test('of an index the image for this machine is taken, and the digest is the index', async () => {
+test('the image for this host is taken from an index, and the digest is that of the index', async () => {
   const manifest = registry.blobs.get(registry.add('1', built))!;
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch;
   const describe = (digest: string, platform: object) => ({ mediaType: 'm', digest, size: manifest.length, platform });
@@ -179,7 +179,7 @@ test('of an index the image for this machine is taken, and the digest is the ind
   assert.match(await fails('ImagePull', pull(':none')), 'available: linux/s390x');
 });
 
-test('an image for another processor is told of before its layers are fetched', async () => {
+test('an image for another architecture is reported before its layers are fetched', async () => {
   registry.add('1', image([shared], {}, { architecture: 'wasm' }));
   assert.match(await fails('ImagePull', pull(':1')), /app:1: no match for platform linux\/amd64; available: linux\/wasm$/);
   assert.is(registry.requests.length, 2, 'the manifest and the config');
@@ -223,7 +223,7 @@ test('a registry that stays broken is given up with its reason', async () => {
   assert.is(registry.requests.length, 5);
 });
 
-test('a registry that cannot be reached is told of at once, whatever credentials there are', async () => {
+test('an unreachable registry is reported at once, whatever credentials there are', async () => {
   registry.add('1', built);
   await pull(':1');
   await registry.stop();
@@ -238,7 +238,7 @@ test('a registry that cannot be reached is told of at once, whatever credentials
   await registry.start();
 });
 
-test('one that goes away during a pull is asked again for a while', async () => {
+test('a registry that goes down during a pull is retried for a while', async () => {
   registry.add('1', built);
   registry.before = ({ url = '' }) => {
     const isBlob = url.includes('blobs');
@@ -251,7 +251,7 @@ test('one that goes away during a pull is asked again for a while', async () => 
   await registry.start();
 });
 
-test('a registry is told of in its own words, and waited for as it asks', async () => {
+test("a registry's error is reported verbatim, and its requested delay is honored", async () => {
   registry.add('1', built);
   const busy = [{ 'retry-after': '2' }, { 'retry-after': new Date(systemClock.wallMs() + 4_500).toUTCString() }];
   const errors = [{ code: 'TOOMANYREQUESTS', message: 'You have reached your\npull rate limit.' }];
@@ -286,7 +286,7 @@ test('content is never taken on trust', async () => {
   assert.match(await fails('ImagePull', pull(':3')), 'exceeds the limit of');
 });
 
-test('a pull that nobody waits for any more ends', async () => {
+test('a pull without remaining waiters is aborted', async () => {
   registry.add('1', built);
   const asked = Promise.withResolvers<void>();
   const closed = Promise.withResolvers<void>();
@@ -306,7 +306,7 @@ test('a pull that nobody waits for any more ends', async () => {
   await closed.promise;
 });
 
-test('Basic and token authentication: with credentials it works, without it says so', async () => {
+test('Basic and token authentication: works with credentials, and reports their absence', async () => {
   registry.add('1', built);
   const basic = `Basic ${Buffer.from('user:secret').toString('base64')}`;
   const challenge = (response: ServerResponse, header: string) => {
@@ -364,7 +364,7 @@ test('challenges are read with their quotes and commas', () => {
   assert.equal(parseChallenges(''), []);
 });
 
-test('a registry on the machine itself needs neither TLS nor a certificate that somebody knows', async () => {
+test('a registry on the host itself needs neither TLS nor a trusted certificate', async () => {
   registry.add('1', built);
   const dataDir = join(dir, 'another');
   const plain = await createImageStore({ dataDir, executor, insecureRegistries: [], logger: silentLogger, clock });

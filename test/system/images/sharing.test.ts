@@ -64,7 +64,7 @@ test.after.each(async () => {
   execFileSync('rm', ['-rf', cluster.dir]);
 });
 
-test('the second machine asks the registry only what the tag means', async () => {
+test('the second node asks the registry only to resolve the tag', async () => {
   registry.add('1', built);
   assert.is((await pull(one)).origin, undefined);
   registry.requests.length = 0;
@@ -79,7 +79,7 @@ test('the second machine asks the registry only what the tag means', async () =>
   assert.equal(registry.count('blobs'), 2, 'the new config and layer, once');
 });
 
-test('a registry that is away or has had enough stops nobody, whatever the pull policy', async () => {
+test('an unreachable or rate-limiting registry blocks no pull, whatever the pull policy', async () => {
   const digest = registry.add('1', built);
   await pull(one);
   answersOnly(429);
@@ -111,7 +111,7 @@ test('who knows that a tag has moved takes no older image', async () => {
   assert.is((await pull(two)).id, newer.id, 'of two machines that vote the newer one counts');
 });
 
-test('a worker to which there is no link gives what its Node lists, and while the registry is away all else, too', async () => {
+test('a worker without a link serves what its Node lists, and everything else too while the registry is unreachable', async () => {
   const digest = registry.add('1', built);
   const [far, farther] = [await add('far', false), await add('farther', false)];
   for (const node of [far, farther]) node.isFar = true;
@@ -139,7 +139,7 @@ test('a refusal of the registry is the last word', async () => {
   assert.match(await fails(pull(two)), 'not found');
 });
 
-test('a private image is for those who could pull it, also while nobody can ask', async () => {
+test('a private image is available only to those who could pull it, also while the registry cannot be asked', async () => {
   registry.add('1', built);
   registry.before = ({ headers }, response) => {
     const expected = `Basic ${Buffer.from('ann:a').toString('base64')}`;
@@ -158,7 +158,7 @@ test('a private image is for those who could pull it, also while nobody can ask'
   assert.not.ok(two.store.isOpenTo(pulled, nameOf(), new Map([[registry.host, [bob]]])));
 });
 
-test('wrong content of another machine is rejected, and the registry gives the right one', async () => {
+test('wrong content from another node is rejected, and the registry supplies the right one', async () => {
   registry.add('1', built);
   await pull(one);
   const layers = join(one.dir, 'images/layers');
@@ -172,7 +172,7 @@ test('wrong content of another machine is rejected, and the registry gives the r
   assert.is(registry.count('blobs'), 1 + 2 + 1, 'only the changed layer twice');
 });
 
-test('when a machine breaks off, the next one goes on', async () => {
+test('when a node breaks off, the next one continues', async () => {
   registry.add('1', built);
   await pull(one);
   await pull(two);
@@ -184,7 +184,7 @@ test('when a machine breaks off, the next one goes on', async () => {
   assert.is(registry.count('blobs'), 0);
 });
 
-test('of a tag whose registry is away, one worker alone is not believed; and none gets an imported image', async () => {
+test('a single worker is not trusted for a tag whose registry is unreachable; and no worker gets an imported image', async () => {
   registry.add('1', built);
   const [worker, second, third] = [await add('a', false), await add('b', false), await add('c', false)];
   await pull(worker);

@@ -46,7 +46,7 @@ test.after(async () => {
 const ask = (netnsFile: string, ip: string, at = port) =>
   execFileSync('nsenter', [`--net=${netnsFile}`, 'perl', '-e', client, ip, String(at)], { encoding: 'utf8' });
 
-test('a service leads to its pods on both machines', async () => {
+test('a Service routes to its pods on both nodes', async () => {
   const backends = pods.map(({ ip }) => ({ ip, port }));
   const frontends = [{ ip: clusterIp, protocol: 'sctp', port: 8000, backends }] as const;
   for (const { network } of members) await network.setServices(frontends, ['10.43.0.0/16']);

@@ -124,7 +124,7 @@ test('a database that is mirrored while it runs goes on elsewhere with every sav
   assert.equal(await currentCopies(contact), [copy, first]);
 });
 
-test('a new mirrored volume is on two machines before its pod writes to it', async () => {
+test('a new mirrored volume is on two nodes before its pod writes to it', async () => {
   const claim = {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
@@ -174,7 +174,7 @@ test('a database whose volume is interrupted starts anew with every saved number
   assert.ok(numbers.length > atLeast && numbers.every((text, index) => text === `${index + 1}`), `${numbers.length}, ${atLeast}`);
 });
 
-test('a machine whose disk was wiped gets another copy', async () => {
+test('a node whose disk was wiped gets a new replica', async () => {
   const [writer = '', copy = ''] = await currentCopies(1);
   const contact = otherThan(copy);
   await lab.dev('stop', String(numberOf(copy)));
@@ -253,7 +253,7 @@ test('a mirrored volume is copied, saved, restored and kept like any other', asy
   await lab.ok(['delete', 'pod/reader', 'pvc/saved', 'pvc/copied', 'volumesnapshot/monday']);
 });
 
-test('a raw device grows on all of its machines', async () => {
+test('a raw block volume grows on all of its nodes', async () => {
   const spec = { storageClassName: 'mirrored', volumeMode: 'Block', accessModes: ['ReadWriteOnce'] };
   const claim = {
     ...{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'raw' } },
@@ -269,7 +269,7 @@ test('a raw device grows on all of its machines', async () => {
   await lab.ok(['delete', 'pod/raw', 'pvc/raw']);
 });
 
-test('a pod leaves its volume while the other copy is away, and a purged volume leaves no files anywhere', async () => {
+test('a pod releases its volume while the other replica is unreachable, and a purged volume leaves no files anywhere', async () => {
   const node = await nodeOfPod(1);
   const [, copy = ''] = await currentCopies(1);
   const contact = numberOf(node);

@@ -79,7 +79,7 @@ function knows(one: LabPeerNetwork | undefined, other: LabPeerNetwork | undefine
   return execFileSync('nsenter', words, { encoding: 'utf8' }).includes('lladdr');
 }
 
-test('a machine with another address is not looked for where that address was before', async () => {
+test("a node that changed its address is not sought at that address's previous location", async () => {
   assert.ok((await willReach(one, two)) && knows(one, two));
   await lab.readdress(2, '10.77.0.9');
   await lab.readdress(3, two!.address);
@@ -106,7 +106,7 @@ test('a cut of one way: the one no longer hears the other, but is heard', async 
   assert.ok((await willReach(one, two)) && (await willReach(three, four)));
 });
 
-test('the last namespace can go while others use the folder of namespaces', () => {
+test('the last namespace can be removed while others use the namespace directory', () => {
   const source = new URL('../../../src/cli/lab/network.ts', import.meta.url).href;
   const program = `
     const { LabNetwork } = await import(${JSON.stringify(source)});

@@ -98,13 +98,13 @@ test('node ports, balanced ports and Ingresses answer on 127.0.0.1 alone, at eac
   assert.equal(JSON.parse(await lab.kontiki('dev', 'ports', '-o', 'json')), openPorts());
 });
 
-test('what leads to the other addresses of the cluster is refused by the kernel', () => {
+test("the kernel rejects traffic to the cluster's other addresses", () => {
   for (const address of ['10.77.0.1', '10.77.64.2', '10.77.128.1']) {
     assert.is.not(spawnSync('ip', ['route', 'get', address]).status, 0, address);
   }
 });
 
-test('commands say how to reach what they name, and the doctor asks nobody outside of the cluster', async () => {
+test('commands print how to reach what they name, and the doctor contacts nothing outside the cluster', async () => {
   const env = { KUBECONFIG: `${lab.dir}/kubeconfig` };
   const why = await execute('./kontiki', ['why', 'ingress/web'], { env });
   assert.match(why.stderr, `127.0.0.1:${await localPort(isIngress)}`);
@@ -131,7 +131,7 @@ test('a deleted service closes its ports, a new one opens them', async () => {
   assert.match(String(await get(port).catch((error) => error)), 'ECONNREFUSED');
 });
 
-test('with a peer killed, another paused and a third cut off, `dev up` mends all', async () => {
+test('with a peer killed, another paused and a third partitioned, `dev up` repairs all', async () => {
   const port = await localPort(isIngress);
   await lab.dev('kill', '1');
   await answers(port, 'web.localhost');

@@ -22,7 +22,7 @@ function onNode(steps: string): string[] {
   return execFileSync('unshare', words, { encoding: 'utf8' }).trim().split('\n');
 }
 
-test('what goes to machines, pods and services of a local cluster is refused, nothing else, until the last cluster has gone', () => {
+test('only traffic to the nodes, pods and Services of a local cluster is rejected, until the last cluster is gone', () => {
   const seen = onNode(`
     touch /run/netns/ktk-one-br /run/netns/ktk-two-br
     refuse; refuse; ip rule | grep -c 10.77
@@ -33,7 +33,7 @@ test('what goes to machines, pods and services of a local cluster is refused, no
   assert.equal(seen, ['done', 'done', '2', ...refused, 'done', 'refused', 'done', 'done', 'via 192.168.7.1', '0']);
 });
 
-test("the machine's own routes win, also later ones, but not a default route that is divided in two", () => {
+test("the host's own routes win, also later ones, but not a default route that is split in two", () => {
   const seen = onNode(`
     touch /run/netns/ktk-one-br; refuse
     ip route add 0.0.0.0/1 via 192.168.7.3; way 10.77.0.1
@@ -41,7 +41,7 @@ test("the machine's own routes win, also later ones, but not a default route tha
   assert.equal(seen, ['done', 'refused', 'via 192.168.7.4']);
 });
 
-test('a machine that asks a DNS server at such an address keeps its way to it, and the person is told', () => {
+test('a host that uses a DNS server at such an address keeps its route to it, and the user is notified', () => {
   const [told, way] = onNode('echo nameserver 10.77.3.4 > /etc/resolv.conf; refuse; way 10.77.3.4');
   assert.match(told as string, /10\.77\.3\.4.*kontiki dev shell 1/);
   assert.is(way, 'via 192.168.7.1');

@@ -48,7 +48,7 @@ async function writesMs(): Promise<number[]> {
   return took.sort((a, b) => a - b);
 }
 
-test('it votes, and is no node; every machine shows it', async () => {
+test('it votes, and is not a Node; every node lists it', async () => {
   await lab.eventually('three voters', async () => {
     const members = await lab.members(1);
     return members.every(({ role }) => role === 'leader' || role === 'voter') || undefined;
@@ -68,7 +68,7 @@ test('it votes, and is no node; every machine shows it', async () => {
   assert.match(status.stdout, /^peer-3: process \d+, witness, term \d+\n/);
 });
 
-test('100 ms away it slows no write down', async () => {
+test('with 100 ms latency it slows no write down', async () => {
   near = await delays(new LabNetwork(lab.state.id), [witness]);
   // A write that waits for the witness takes longer. On a busy host other writes may take as long, but not forever.
   await lab.eventually('writes that do not wait for it', async () => {
@@ -105,7 +105,7 @@ test('it relays between the two while their own link is cut, and the direct path
   await pathIs('direct');
 });
 
-test('what only the witness has besides a lost machine is not lost', async () => {
+test('entries that only the witness and a lost node have are not lost', async () => {
   // The witness would relay between the two if only their own link were cut.
   const [leader, other] = [1, 2];
   await lab.dev('cut', String(other));

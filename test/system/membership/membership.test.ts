@@ -76,7 +76,7 @@ test.before(() => lab.up(4));
 
 addWorkerTests(test, lab);
 
-test('four machines have three voters and a worker, and every peer tells the same', async () => {
+test('four nodes make three voters and a worker, and every peer reports the same', async () => {
   const found = await membersWhen('three voters and a worker, all alive', (by) => {
     const all = Object.values(by);
     const places = [all.filter(votes).length, all.filter(({ role }) => role === 'client').length];
@@ -100,7 +100,7 @@ test('four machines have three voters and a worker, and every peer tells the sam
   );
 });
 
-test('a voter that dies gives its place to the worker, and comes back as one', async () => {
+test('a voter that dies is replaced by the worker, and returns as a worker', async () => {
   const before = await members(1);
   const dead = aFollower(before, [1]);
   const worker = before.find(({ role }) => role === 'client')?.name ?? '';
@@ -146,7 +146,7 @@ test('demote and promote move the vote, also that of the leader', async () => {
   await lab.eventually(`an answer of ${leader}`, () => members(numberOf(leader)));
 });
 
-test('a machine is removed: its Node goes, it ends and says why, and does not start again; the leader decides about the others', async () => {
+test('a node is removed: its Node is deleted, it exits with the reason and does not start again; the leader decides about the others', async () => {
   const found = await members(1);
   // With four voters, so that it needs no replacement.
   const gone = aFollower(found, [1, numberOf(promoted)]);
@@ -192,7 +192,7 @@ test('tokens are listed and revoked, and a revoked one is worth nothing', async 
   assert.match(await refusal(2, 'token', 'revoke', id), `join token ${id} not found`);
 });
 
-test('machines whose data folders were wiped come back by themselves, a voter as well as a worker', async () => {
+test('nodes whose data directories were wiped rejoin by themselves, a voter as well as a worker', async () => {
   const found = await membersWhen('three voters', (by) => Object.values(by).filter(votes).length === 3);
   const worker = numberOf(found.find(({ role }) => role === 'client')!.name);
   const wiped = [aFollower(found, [1]), worker];
@@ -213,7 +213,7 @@ test('machines whose data folders were wiped come back by themselves, a voter as
   for (const peer of wiped) await allAlive(peer);
 });
 
-test('a machine that lost its data is refused under its name, until the old one is removed; the old identity is worth nothing', async () => {
+test('a node that lost its data is rejected under its name until the old member is removed; the old identity is invalid', async () => {
   const found = await allAlive();
   assert.is(found.length, 4);
   const lost = aFollower(found, [1]);
@@ -288,7 +288,7 @@ test('all addresses change while the cluster is down, and one of them is enough 
   assert.match(await ok(3, 'token', 'create'), /^kontiki\./, 'and writing goes on');
 });
 
-test('what would stop every write is refused with its arithmetic, and what is left without a quorum says so', async () => {
+test('a change that would break quorum is rejected with the vote count, and nodes without a quorum report that', async () => {
   // Reduces to three voters, then one of them dies.
   const found = await members(1);
   const spare = aFollower(found, [1]);
@@ -306,7 +306,7 @@ test('what would stop every write is refused with its arithmetic, and what is le
   assert.equal(votersOf(await members(1)), ['peer-1', `peer-${second}`].sort());
 });
 
-test('a machine that shall vote again, and whose others are gone meanwhile, stops when it is told to', async () => {
+test('a node that is being promoted again, and whose peers are gone meanwhile, stops on request', async () => {
   const name = votersOf(await members(1)).find((voter) => voter !== 'peer-1')!;
   await ok(1, 'member', 'demote', name, '--force');
   await membersWhen('a worker', (by) => by[name]?.role === 'client');

@@ -116,7 +116,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
   const numberOf = (name: string) => Number(name.replace('peer-', ''));
   const leader = async () => numberOf((await lab.members(1)).find(({ role }) => role === 'leader')?.name ?? '');
 
-  test('a stolen machine is removed with all that it knew, while pods and people notice nothing', async () => {
+  test('a stolen node is removed and all its credentials are revoked, without affecting pods or users', async () => {
     const file = `${lab.dir}/caller.tar`;
     writeImageArchive(file, busyboxImage(image, { files: programFiles('/usr/bin/curl') }));
     // A node that is promoted or demoted restarts its agent, which interrupts an import.

@@ -74,7 +74,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     });
   }
 
-  test('the fourth machine is a worker: it holds neither log nor state', async () => {
+  test('the fourth node is a worker: it holds neither log nor state', async () => {
     worker = await lab.eventually('a worker beside three that vote', async () => {
       const found = await members(1);
       const workers = found.filter(({ role }) => role === 'client');
@@ -129,7 +129,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     }
   });
 
-  test('it passes on who asks, and nobody can say that for themselves', async () => {
+  test("it forwards the caller's identity, and callers cannot assert one themselves", async () => {
     const at = { peer: worker };
     assert.match(await lab.ok(['auth', 'whoami', '-o', 'jsonpath={.status.userInfo.groups}'], at), /system:masters/);
     const token = (await lab.ok(['create', 'token', 'default'], at)).trim();
@@ -153,7 +153,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     assert.is(await asks({ authorization: 'Bearer nonsense' }), 'Unauthorized');
   });
 
-  test('whoever has it has nothing but what is its own', async () => {
+  test('a compromised worker exposes only what is its own', async () => {
     const files = readdirSync(dataOf(worker));
     assert.equal(
       ['cluster.key', 'admin.kubeconfig', 'raft', 'store', 'past'].filter((name) => files.includes(name)),
@@ -266,7 +266,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     };
   }
 
-  test('the voter that serves it is killed: it goes on, takes the place, and the dead one comes back as a worker', async () => {
+  test('the voter that serves it is killed: it keeps working and is promoted, and the dead one returns as a worker', async () => {
     const at = { peer: worker };
     const lost = numberOf(await lab.eventually('who serves it', async () => (await servedBy(worker)) ?? undefined));
     const other = [1, 2, 3, 4].find((peer) => peer !== worker && peer !== lost) ?? 0;

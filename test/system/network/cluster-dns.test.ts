@@ -77,7 +77,7 @@ test('questions go to another process before the former one ends, and to the sam
   }
 });
 
-test('people are told why the process does not start', async () => {
+test('the reason why the process does not start is reported', async () => {
   const { start, end, told } = world();
   try {
     const { problem = '' } = await start('bind EADDRNOTAVAIL 10.43.0.10');

@@ -76,7 +76,7 @@ setsockopt $socket, 41, $_->[0], pack('i', $_->[1]) or die $! for [17, $index], 
 my $message = pack('CCnCCnNN', 134, 0, 0, 64, 0, 1800, 0, 0);
 send $socket, $message, 0, pack_sockaddr_in6(0, inet_pton(AF_INET6, 'ff02::1'), $index) or die $!;`;
 
-test('router advertisements to the machine count only from its own network, not from pods', () => {
+test('the host accepts router advertisements only from its own network, not from pods', () => {
   const send = (netnsFile: string) => {
     const inside = (...command: string[]) => run('nsenter', `--net=${netnsFile}`, ...command);
     inside('perl', '-e', announce, Number.parseInt(inside('ip', '-o', 'link', 'show', 'eth0'), 10).toString());
@@ -137,7 +137,7 @@ Promise.all([serve('machine', '0.0.0.0', 53), serve('machine', '::', 53)])
   .then(() => Promise.all(process.argv.slice(1).map((address) => serve('cluster', address, 0))))
   .then((places) => console.log(JSON.stringify(places)));`;
 
-test('names are asked for at port 53, which a program of the machine may have as well; policies count', async () => {
+test('DNS is served on port 53, which a host process may use as well; policies apply', async () => {
   const addresses = ['10.43.0.10', 'fd43::a'];
   const { network } = one!;
   await network.setDnsAddresses(addresses);

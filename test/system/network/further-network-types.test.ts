@@ -91,7 +91,7 @@ ifKernelHas('vlan id 2')('a VLAN of the card', async () => {
   await network.detach(pod.uid);
 });
 
-test('a card of its own, which the machine has back afterwards', async () => {
+test('a dedicated NIC, which is returned to the host afterwards', async () => {
   one!.run('ip', 'link', 'add', 'card', 'type', 'veth', 'peer', 'name', 'card', 'netns', router!.netnsFile);
   router!.run('ip', 'address', 'add', '10.93.0.1/24', 'dev', 'card');
   router!.run('ip', 'link', 'set', 'card', 'up');
@@ -102,7 +102,7 @@ test('a card of its own, which the machine has back afterwards', async () => {
   assert.match(one!.run('ip', '-o', 'link'), 'card@');
 });
 
-test('a bridge that leads into the network: fixed addresses, and some of a DHCP server', async () => {
+test('a bridge into the LAN: static addresses, and some from a DHCP server', async () => {
   one!.run('ip', 'link', 'add', 'br0', 'type', 'bridge');
   one!.run('ip', 'link', 'add', 'port', 'type', 'veth', 'peer', 'name', 'lan', 'netns', router!.netnsFile);
   one!.run('ip', 'link', 'set', 'port', 'master', 'br0', 'up');

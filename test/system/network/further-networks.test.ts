@@ -72,7 +72,7 @@ const inPod = (netnsFile: string, ...command: string[]) => run('nsenter', `--net
 const pings = (netnsFile: string, ip: string, ...more: string[]) =>
   assert.match(inPod(netnsFile, 'busybox', 'ping', '-c', '1', '-W', '20', ...more, ip), '1 packets received');
 
-test('a pod has a fixed address in the home network, its default route leads there, and it still reaches the cluster', async () => {
+test('a pod has a static address and its default route in the home network, and still reaches the cluster', async () => {
   const home = { cniVersion: '1.0.0', type: 'macvlan', master: 'eth0', ipam: { type: 'static' } };
   await define('home', home);
   await network.setServices([], ['10.97.0.0/16']);

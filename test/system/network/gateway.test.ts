@@ -514,7 +514,7 @@ const cases: Case[] = [
   ['TCPRouteParentRefPortAndSectionName', { port: 5000, raw: true }, seen, '200 c /raw'],
 ];
 
-test('a full log of requests makes room, and keeps what was before', async () => {
+test('a full access log is rotated, and the earlier content is kept', async () => {
   const dir = await mkdtemp('/tmp/kontiki-log-');
   const file = join(dir, 'log');
   await boundLog(file, 5);
@@ -539,7 +539,7 @@ test('what comes by UDP is shared among pods by weight, in each family', () => {
   assert.equal(told(backend('a', 3), backend('b', 1)), ['IPv4 53 10.0.0.1*48,10.0.0.2*8,10.0.0.3*8', 'IPv6 53 fd00::1*1']);
 });
 
-test('requests go where routes say, and are changed as filters say', async () => {
+test('requests are routed by the routes, and modified by the filters', async () => {
   const weighted = Array.from({ length: 200 }, () => ({ host: 'weights.test' }));
   const requests = [...cases.map(([, request]) => request), ...weighted];
   const answers = await askAll(world, requests, ['a', 'b', 'c', 'h2c', 'tls', 'safe', 'wrong'], authority);

@@ -240,7 +240,7 @@ test('a certificate may be for thousands of hosts', async () => {
   assert.is(await problem(routingOf([ingress as never], () => secret as never)), undefined);
 });
 
-test('what haproxy has against a configuration is told', async () => {
+test("haproxy's configuration errors are reported", async () => {
   writeFileSync(file, 'global\n  no-such-word\n');
   assert.match((await configErrorOf(file, executor)) ?? '', /no-such-word/);
 });

@@ -29,7 +29,7 @@ function ask(server: string, client: string, host: string, port: number): string
   return run('sh', '-c', `{ ${script}; } 2>/dev/null`).trim();
 }
 
-test('others, neighbours, the machine and the pod itself reach it; when it is gone, nobody', async () => {
+test('other hosts, neighbors, the node and the pod itself reach it; once it is removed, none does', async () => {
   const [web, near, far] = [nodes.pod('web'), nodes.pod('near'), nodes.pod('far')];
   const { ip } = await one!.network.attach('web', web);
   await one!.network.attach('near', near);
@@ -51,7 +51,7 @@ test('others, neighbours, the machine and the pod itself reach it; when it is go
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), '');
 });
 
-test('node ports answer at 127.0.0.1; connections from outside to services on the machine’s loopback are dropped', async () => {
+test("node ports respond on 127.0.0.1; external connections to services on the host's loopback are dropped", async () => {
   const [near, far] = [nodes.pod('near'), nodes.pod('far')];
   await one!.network.attach('near', near);
   const { ip } = await two!.network.attach('far', far);
@@ -69,7 +69,7 @@ test('node ports answer at 127.0.0.1; connections from outside to services on th
   assert.is(ask(one!.netnsFile, near, '127.0.0.1', 80), 'hello', 'the kernel alone would let it in');
 });
 
-test('a reload of the firewall deletes our table only until the next look, and the firewall stays', async () => {
+test("a firewall reload deletes Kontiki's table only until the next resync, and the firewall stays", async () => {
   const web = nodes.pod('web');
   const { ip } = await one!.network.attach('web', web);
   await one!.network.setHostPorts([{ protocol: 'tcp', hostPort: 8080, podIp: ip, port: 80 }]);

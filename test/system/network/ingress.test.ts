@@ -271,7 +271,7 @@ test.after(async () => {
   await hosts.remove();
 });
 
-test('hosts, wildcards and paths lead to their services, by every version of HTTP', async () => {
+test('hosts, wildcards and paths are routed to their Services, over every HTTP version', async () => {
   await makeService('web', ['a']);
   await makeService('shop', ['b']);
   const paths = [pathTo('web'), pathTo('shop', '/shop/'), pathTo('shop', '/exact', 'Exact')];
@@ -432,7 +432,7 @@ test('the classes of the tutorials: other controllers keep theirs, and a new def
   await setDefault('true');
 });
 
-test('the ports of a machine stay with whoever was there first, and its Node tells who that is', async () => {
+test("a node's ports stay with their first user, which its Node reports", async () => {
   const { ports, hostPorts } = agent;
   const { netnsFile } = host as TestNode;
   const program =
@@ -488,7 +488,7 @@ test('a connection without a request stays open while backends are added', async
   client.stdin.end();
 });
 
-test('a balancer says for whom it connects; requests are logged and counted', async () => {
+test("a load balancer passes on the client's address; requests are logged and counted", async () => {
   outside?.run('ip', 'address', 'add', `${balancerIp}/24`, 'dev', 'eth0');
   assert.match(await runOutside(balancerProgram, balancerIp), /a \/x 192\.0\.2\.7 http/);
   const untilMs = clock.monotonicMs() + timeoutMs;
@@ -505,7 +505,7 @@ test('a balancer says for whom it connects; requests are logged and counted', as
   }
 });
 
-test('a request that waits for a pod whose machine is cut off is answered by another pod', async () => {
+test('a request that waits for a pod on a partitioned node is answered by another pod', async () => {
   await makeService('cut', ['a', 'b']);
   await world.make('Ingress', ingressOf('cut', 'cut.test', [pathTo('cut')]));
   await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'cut.test' });

@@ -168,7 +168,7 @@ const often = (url: string) => Array.from({ length: times }, () => url);
 const distinct = (answers: readonly string[]) => [...new Set(answers)].sort();
 const all = ['m1', 'm2'];
 
-test('pods of both machines reach each other by their addresses and by the name of a service', async () => {
+test('pods on both nodes reach each other by IP address and by Service name', async () => {
   const addresses = podsOf('web').map(({ ips }) => ips.join());
   assert.equal([addresses.length, podsOf('friend').length], [2, 2]);
   const names = ['http://web/', 'http://web.default.svc.cluster.local/'].map(often);
@@ -178,7 +178,7 @@ test('pods of both machines reach each other by their addresses and by the name 
   }
 });
 
-test('others reach node ports and host ports of each machine', async () => {
+test('external clients reach the node ports and host ports of each node', async () => {
   for (const node of members) {
     const url = `http://[${addressOf(node)}]`;
     const [atHostPort, ...atNodePort] = await fromOutside(`${url}:8080/`, ...often(`${url}:30080/`));

@@ -130,7 +130,7 @@ for (const [name, fault] of Object.entries(faults)) {
   });
 }
 
-test("our own changes and a renewed address wake nobody, and another program's table is only reported", async () => {
+test("Kontiki's own changes and a renewed address trigger no resync, and another program's table is only reported", async () => {
   const { network, run } = one!;
   const mark = async () => {
     seen.length = 0;

@@ -74,7 +74,7 @@ async function told(failing: Promise<unknown>): Promise<string> {
   return (outcome as PromiseRejectedResult).reason.message;
 }
 
-test('a pod has an interface with its lasting addresses, and the machine has it back as it was', async () => {
+test('a pod gets an interface with its static addresses, and the host gets it back unchanged', async () => {
   const before = look('wan');
   const pod = await connect('a');
   await lend('a');
@@ -98,7 +98,7 @@ test('a pod has an interface with its lasting addresses, and the machine has it 
   assert.not.ok(existsSync(join(nodes.dir, 'data-1/network/lent-interfaces.json')));
 });
 
-test('it is told why a pod cannot have an interface, and what helps', async () => {
+test('the reason why a pod cannot have an interface is reported, with the fix', async () => {
   await network.start(one!.podCidr, one!.nodeIp);
   for (const uid of ['a', 'b']) await connect(uid);
   const start = 'CDI device a/b=wan: /etc/cdi/a.json: ';

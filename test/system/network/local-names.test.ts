@@ -61,7 +61,7 @@ test('avahi finds a name of ours by both families, until it is taken back', asyn
   assert.match(await find(desktop!, 4, 'photos.local'), 'Timeout reached');
 });
 
-test('a name that a machine with avahi has stays there', async () => {
+test('a host with avahi keeps a name that it already has', async () => {
   const [desktop, other] = desktops;
   await desktop!.run('avahi-publish -a -R music.local 10.99.0.2 > /run/music 2>&1 & sleep 2');
   const music = announce({ 'music.local': ['10.99.0.1'] });
@@ -73,7 +73,7 @@ test('a name that a machine with avahi has stays there', async () => {
   await music.end();
 });
 
-test('where avahi runs, it announces our names, and says which somebody else has', async () => {
+test("where avahi runs, it announces Kontiki's names, and reports conflicts", async () => {
   const [desktop, other] = desktops;
   const films = announce({ 'films.local': ['10.99.0.1'] });
   await films.next();

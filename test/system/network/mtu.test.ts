@@ -16,7 +16,7 @@ const start = (node: TestNode) => node.network.start(node.podCidr, node.nodeIp);
 const inPod = (netnsFile: string, ...command: string[]) => run('nsenter', `--net=${netnsFile}`, ...command);
 const mtuIn = (text: string) => Number(/mtu (\d+)/.exec(text)?.[1]);
 
-test('pods get what the device to the other machines carries, or what is configured, less the tunnel; those that run as well', async () => {
+test("pods, also running ones, get the underlay's or the configured MTU, less the tunnel overhead", async () => {
   [one] = await nodes.make(1);
   const pod = nodes.pod('a');
   const mtus = () => [
@@ -39,7 +39,7 @@ test('pods get what the device to the other machines carries, or what is configu
   }
 });
 
-test('a narrow place on the way is told to pods, so that large packets arrive where fragments are dropped', async () => {
+test('a smaller path MTU is reported to pods, so that large packets arrive where fragments are dropped', async () => {
   [one, two, router] = await nodes.make(3);
   await Promise.all([one!, two!].map(start));
   const peers = [one!, two!].map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));

@@ -41,7 +41,7 @@ function reaches(netnsFile: string, ip: string, seconds = 60): boolean {
 const inPod = (netnsFile: string, ...command: string[]) => run('nsenter', `--net=${netnsFile}`, ...command);
 const links = (node: TestNode) => node.run('ip', '-o', 'link', 'show');
 
-test('pods reach each other on one machine and across machines, with their own addresses', async () => {
+test('pods reach each other on one node and across nodes, with their own addresses', async () => {
   await begin(3);
   await meet(one!, two!, three!);
   const [a, b, c] = [nodes.pod('a'), nodes.pod('b'), nodes.pod('c')];
@@ -160,7 +160,7 @@ test('twenty pods at once get twenty addresses', async () => {
   assert.ok(reaches(files[0]!, setups[19]!.ip));
 });
 
-test('a full range refuses the next pod and says so', async () => {
+test('an exhausted pod CIDR rejects the next pod with the reason', async () => {
   await begin(2);
   two!.restart();
   await two!.network.start('10.98.200.0/30', two!.nodeIp);
@@ -175,7 +175,7 @@ test('a full range refuses the next pod and says so', async () => {
   assert.not.match(two!.run('ip', 'address', 'show', bridgeName), '10.98.2.1/24', 'the former range is gone');
 });
 
-test('stop leaves the machine as it was, also after a restart', async () => {
+test('stop leaves the host as it was, also after a restart', async () => {
   await begin(2);
   await meet(one!, two!);
   await one!.network.attach('pod-a', nodes.pod('a'));
@@ -203,7 +203,7 @@ my $everybody = pack('S n N a16 L', 10, 0, 0, pack('n8', 0xff02, 0, 0, 0, 0, 0, 
 alarm 60;
 while (1) { send($socket, pack('C2 n C2 n N2', 134, 0, 0, 64, 0, 1800, 0, 0), 0, $everybody); sleep 1 }`;
 
-test('neither a pod nor the machine takes a neighbour for a router, but a device of a further network does', async () => {
+test("neither a pod nor the host accepts a neighbor as a router, but a secondary network's device does", async () => {
   await begin(1);
   const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   await one!.network.attach('pod-a', a);

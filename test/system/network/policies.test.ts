@@ -83,7 +83,7 @@ async function enforce(policies: NetworkPolicy[]): Promise<void> {
   }
 }
 
-test('81 connections go as the policies say and as `why` tells, and those that are refused know it at once', async () => {
+test('81 connections match the policies and `why`, and rejected ones fail at once', async () => {
   for (const { name, policies, allowed } of packetCases(new Map([...pods].map(([pod, { ip }]) => [pod, ip])))) {
     await enforce(policies);
     const tables = await Promise.all(
@@ -108,7 +108,7 @@ test('81 connections go as the policies say and as `why` tells, and those that a
 const nobody = packetCases(new Map()).filter(({ name }) => name.startsWith('nobody gets'));
 const closed = nobody.flatMap(({ policies }) => policies);
 
-test('services are judged by the pod behind them; a pod reaches itself, and machines reach all pods, also of others', async () => {
+test('policies apply to the pod behind a Service; a pod reaches itself, and nodes reach all pods, also on other nodes', async () => {
   const backend = podOf('x/a');
   const frontend = { ip: '10.43.0.10', protocol: 'tcp', port: 8000, backends: [{ ip: backend.ip, port: 80 }] } as const;
   for (const { network } of members) await network.setServices([frontend], ['10.43.0.0/16']);
@@ -137,7 +137,7 @@ test('services are judged by the pod behind them; a pod reaches itself, and mach
   for (const { nodeIp } of members) assert.is(probe(outside, nodeIp, 30_080), 'hello', nodeIp);
 });
 
-test('a pod that may send nothing reaches its own machine alone, and `why` tells it', async () => {
+test('a pod without egress reaches only its own node, and `why` reports that', async () => {
   const { name, pod, ip, machine } = podOf('y/a');
   const servers = members.map(({ netnsFile }) =>
     spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', program], { stdio: ['pipe', 'pipe', 'inherit'] }),

@@ -58,7 +58,7 @@ while (1) {
   exit 0;
 }`;
 
-test('a service leads SCTP to its pod on another machine, and a policy refuses it to others', async () => {
+test('a Service routes SCTP to its pod on another node, and a policy denies it to others', async () => {
   const [one, two] = await nodes.make(2);
   const all = [one!, two!];
   await Promise.all(all.map(({ network, podCidr, nodeIp }) => network.start(podCidr, nodeIp)));

@@ -58,7 +58,7 @@ const clusterIp = '10.43.0.10';
 const ranges = ['10.43.0.0/16'];
 const tcp = { ip: clusterIp, protocol: 'tcp', port: 8000 } as const;
 
-test('pods and machines reach all pods of a service, their own included; what has none refuses at once', async () => {
+test('pods and nodes reach all pods of a Service, including their own; a Service without endpoints rejects at once', async () => {
   await setServices([
     { ...tcp, backends: backends('abc') },
     { ...tcp, port: 8001, backends: [] },
@@ -74,7 +74,7 @@ test('pods and machines reach all pods of a service, their own included; what ha
   assert.equal(await ask(pods[0]!.netnsFile, clusterIp, 8000), ['ECONNREFUSED'], 'an address that no service has');
 });
 
-test('ports of the machines lead to all pods; with the policy Local only to those there, which see the client', async () => {
+test("node ports route to all pods; with the policy Local only to local ones, which see the client's address", async () => {
   const node = { protocol: 'tcp', port: 30080, public: true } as const;
   await setServices([{ ...node, backends: backends('abc') }]);
   for (const node of [one!, two!]) assert.is(names(await ask(outside!.netnsFile, node.nodeIp, 30080, 40)), 'abc');
@@ -94,7 +94,7 @@ test('ports of the machines lead to all pods; with the policy Local only to thos
   assert.is(names(await ask(pods[2]!.netnsFile, two!.nodeIp, 30080, 20)), 'ab', 'from inside all count');
 });
 
-test('an address of a machine leads to pods there and nowhere else, unless a program of the machine listens', async () => {
+test("a node's address routes to pods on that node only, unless a host process listens", async () => {
   const on = ({ nodeIp }: TestNode, port: number) =>
     ({ ip: nodeIp, protocol: 'tcp', port, public: true, backends: backends('ac') }) as const;
   await setServices([on(one!, 8080), on(two!, 8080), on(one!, 22), on(two!, 22)]);
@@ -110,7 +110,7 @@ test('an address of a machine leads to pods there and nowhere else, unless a pro
   assert.is(names(await ask(outside!.netnsFile, one!.nodeIp, 22, 20)), 'ac', 'where nobody listens');
 });
 
-test('one machine answers for an address of the pool; when another takes it over, the neighbours know at once', async () => {
+test('one node answers for a pool address; when another takes it over, the neighbors learn that at once', async () => {
   const ips = ['10.99.0.200', 'fd99::200'];
   const pool = new AddressPool(['10.99.0.200-10.99.0.210', 'fd99::200/124']);
   for (const [index, node] of [one!, two!, outside!].entries())
@@ -141,7 +141,7 @@ test('one machine answers for an address of the pool; when another takes it over
   assert.not.match(two!.run('ip', 'route'), '10.99.0.200');
 });
 
-test('a machine has a shared address for a second at a time, and its neighbours find it there', async () => {
+test('a node holds a VIP for one second at a time, and its neighbors find it there', async () => {
   const wire = ({ executor }: TestNode) => new VipAssigner({ executor, clock: systemClock, logger: silentLogger });
   const [first, second] = [wire(one!), wire(two!)];
   for (const ip of ['10.99.0.220', 'fd99::220']) {
@@ -192,7 +192,7 @@ test('a client stays with its pod, on all ports of the service, until the pod is
   assert.is(names(await ask(pods[0]!.netnsFile, clusterIp, 8000, 20)), second, 'also after a restart of the agent');
 });
 
-test('a steady sender of UDP follows a service to its next pod, and was heard of by none before', async () => {
+test("a continuous UDP sender moves to a Service's next pod, and reached none before", async () => {
   const udp = { ip: clusterIp, protocol: 'udp', port: 53 } as const;
   await one!.network.setHostPorts([]);
   await setServices([{ ...udp, backends: [] }]);

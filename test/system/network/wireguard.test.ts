@@ -17,7 +17,7 @@ test.after(async () => {
   await nodes.remove();
 });
 
-test('pods reach each other encrypted, also where one machine is behind NAT; nothing goes past it', async () => {
+test('pods reach each other encrypted, also when one node is behind NAT; nothing bypasses the tunnel', async () => {
   // The second node has a private address behind the router's NAT.
   hidden!.run('sh', '-c', 'ip address flush dev eth0; ip address add 10.97.0.2/24 dev eth0; ip route add default via 10.97.0.3');
   router!.run('sh', '-c', 'ip address add 10.97.0.3/24 dev eth0; echo 1 > /proc/sys/net/ipv4/ip_forward');

@@ -120,7 +120,7 @@ export function addBlows(test: Test, lab: Lab): void {
   let killed: Absence;
   let written: WriteLoad;
 
-  test('kill -9 of the leader under load: its successor finds it dead, writes go on, its pods run elsewhere', async () => {
+  test('kill -9 of the leader under load: its successor declares it dead, writes continue, its pods run elsewhere', async () => {
     written = new WriteLoad(lab, 'kill');
     await written.progress(50);
     killed = await Absence.begin(lab, 'kill', await lab.leader());
@@ -155,7 +155,7 @@ export function addBlows(test: Test, lab: Lab): void {
     await written.verify();
   });
 
-  test('a leader that is cut off: the majority goes on, the healed peer catches up', async () => {
+  test('a partitioned leader: the majority continues, the healed peer catches up', async () => {
     const load = new WriteLoad(lab, 'cut');
     await load.progress(50);
     const leader = await lab.leader();

@@ -53,7 +53,7 @@ export function addCorruptionTests(test: Test, lab: Lab): void {
     assert.match(await lab.ok(['get', 'configmap', 'before-the-damage', '-o', 'name'], { peer }), 'before-the-damage');
   });
 
-  test('a wiped machine, though it founded the cluster, neither founds another nor votes under its old name', async () => {
+  test('a wiped node that bootstrapped the cluster neither bootstraps another nor votes under its old name', async () => {
     const peer = founder;
     const former = idOf(peer);
     const { raft, store } = pathsOf(dataDirOf(peer));

@@ -46,7 +46,7 @@ function fill(leftBytes: number): void {
   }
 }
 
-test('what is new or grows is refused, deleting and reporting work, and all works again when there is room', async () => {
+test('creates and growing updates are rejected, deletes and status reports work, and all works again with free space', async () => {
   await whenDisk('a reserve', ({ state, reserveBytes }) => state === 'ok' && reserveBytes > 0);
   for (const name of ['small', 'doomed']) await lab.ok(['create', 'configmap', name, '--from-literal=a=b']);
 

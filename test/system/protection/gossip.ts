@@ -22,7 +22,7 @@ export function addGossipTests(test: Test, lab: Lab): void {
 
   let killed: Absence;
 
-  test('kill of a follower: it is found dead, and its pod stopped there before it lives elsewhere', async () => {
+  test('kill of a follower: it is declared dead, and its pod stops there before it runs elsewhere', async () => {
     killed = await lose('kill');
   });
 
@@ -35,7 +35,7 @@ export function addGossipTests(test: Test, lab: Lab): void {
     await killed.isOver();
   });
 
-  test('pause of a follower: it is found dead, and its pod stopped there before it lives elsewhere', async () => {
+  test('pause of a follower: it is declared dead, and its pod stops there before it runs elsewhere', async () => {
     const paused = await lose('pause');
     await lab.dev('resume', String(paused.peer));
     await paused.isOver();

@@ -24,7 +24,7 @@ function kontiki(dir: string, nodeName: string, ...words: string[]) {
   return { status, told: JSON.parse(stdout), stderr };
 }
 
-test('recover tells of folders and plan, changes nothing without --yes, and then tells what it did', async () => {
+test('recover reports directories and plan, changes nothing without --yes, and then reports what it did', async () => {
   await withDir(async (dir) => {
     const none = kontiki(dir, 'one', 'recover', '--yes');
     assert.equal([none.status, none.told.done, none.told.problem, none.told.folders], [1, false, 'NothingToRecover', []]);
@@ -43,7 +43,7 @@ test('recover tells of folders and plan, changes nothing without --yes, and then
   });
 });
 
-test('restore tells of the snapshot, then of the new cluster', async () => {
+test('restore reports the snapshot, then the new cluster', async () => {
   await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(entries)));

@@ -201,7 +201,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     await lab.createConfigMap('last', 2);
   });
 
-  test('a snapshot saved under load is restored to another machine with another name, and pods run there', async () => {
+  test('a snapshot saved under load is restored on another node with another name, and pods run there', async () => {
     // A node that is not yet known to be dead would get the pod.
     await readyNodes(['peer-2', 'peer-3']);
     await lab.ok(['rollout', 'status', 'deployment/steady', '--timeout=180s']);

@@ -56,7 +56,7 @@ test('a file that ends early is cut off, at whatever length', async () => {
   }
 });
 
-test('anything else is told apart: other files, later formats, bytes behind the end, parts in another order', async () => {
+test('anything else is recognized: other files, later formats, trailing bytes, reordered parts', async () => {
   assert.is(await codeOf(read(Buffer.from('apiVersion: v1\nkind: List\n'))), 'NotASnapshot');
   assert.is(await codeOf(read(Buffer.concat([await small(), Buffer.from([0])]))), 'SnapshotDamaged');
   const later = Buffer.concat(await snapshotPieces([write(1, 1, clusterRecords('old', ['one']))], { format: 2 }));
@@ -140,7 +140,7 @@ test('a snapshot is saved to a device or a pipe, checked on its way, and read fr
   });
 });
 
-test('commands take the recovery key from a file or the environment, and say first when it is missing', async () => {
+test('commands take the recovery key from a file or the environment, and report up front when it is missing', async () => {
   await withDir(async (dir) => {
     const { secret, recipient } = await newRecoveryKey();
     const [file, keyFile] = [join(dir, 'snapshot'), join(dir, 'key')];

@@ -102,7 +102,7 @@ test('a snapshot that breaks off on its way to the backup process is no backup',
   assert.is(await codeOf(all(unmarked(content()))), 'BackupFailed');
 });
 
-test('two saves at a time; a place is free again when one ended, failed or was given up', async () => {
+test('two saves at a time; a slot is freed when one completes, fails or is abandoned', async () => {
   let refuse = false;
   const { snapshots } = await source(async () => {
     if (refuse) throw new Error('no quorum');
@@ -160,7 +160,7 @@ test('over the control socket bytes come as they are made, and a break is an err
   });
 });
 
-test('a machine that still answers is named', async () => {
+test('a node that still responds is reported', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as { port: number };

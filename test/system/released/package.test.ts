@@ -50,7 +50,7 @@ test('the package for npm holds what runs and nothing else', () => {
   makeTools(tree, 'amd64');
 });
 
-test('machines that have nothing but a shell become a cluster by one file', async () => {
+test('hosts that have only a shell form a cluster from the single binary', async () => {
   const file = join(dir, 'kontiki');
   makeExecutable(file, tree, 'amd64', buildVersion(), 1);
   const root = join(dir, 'root');
@@ -71,7 +71,7 @@ test('the single binary brings git, ssh and iptables', async () => {
   rmSync(cache, { recursive: true });
 });
 
-test('the one file mends what it has unpacked, and says that it is damaged itself', () => {
+test('the single binary repairs what it has unpacked, and reports when it is damaged itself', () => {
   const [file, cache] = [join(dir, 'kontiki'), join(dir, 'cache')];
   process.env.KONTIKI_CACHE = cache;
   try {

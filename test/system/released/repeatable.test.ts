@@ -42,7 +42,7 @@ function madeBy(umask: number, environment: Record<string, string>, order: reado
   }
 }
 
-test('who makes a package, when, and in which place, changes none of its bytes', () => {
+test("a package's bytes do not depend on who builds it, when, or where", () => {
   const one = madeBy(0o022, { TZ: 'America/New_York', LC_ALL: 'C' }, files);
   const other = madeBy(0o077, { TZ: 'Asia/Tokyo', LC_ALL: 'C.UTF-8', GZIP: '-1', TAR_OPTIONS: '--owner=7' }, files.toReversed());
   assert.equal(one, other);

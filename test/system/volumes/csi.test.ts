@@ -134,7 +134,7 @@ test('a volume is staged once for all pods, waits for its attachment, and outliv
   lab.api.guard = () => {};
 });
 
-test('a volume of the pod itself tells its driver who asks, and is gone with the pod', async () => {
+test("an inline volume passes the pod's identity to its driver, and is deleted with the pod", async () => {
   const spec = {
     requiresRepublish: true,
     podInfoOnMount: true,
@@ -235,7 +235,7 @@ test('a pod that is deleted does not wait for a driver that hangs while it mount
   assert.is(driver.books.volumes.get(handle)!.staged.size, 0);
 });
 
-test("drivers' pods find the folders of a kubelet, and share their mounts with the machine", async () => {
+test("driver pods find the kubelet's directories, and share their mounts with the host", async () => {
   const container = { name: 'main', image, command: ['sleep', '1000'], securityContext: { privileged: true } };
   const dir = '/var/lib/kubelet/pods';
   await lab.createPod('driver', {
@@ -250,7 +250,7 @@ test("drivers' pods find the folders of a kubelet, and share their mounts with t
   await until('it is gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
 });
 
-test('whoever is killed in the middle of a call leaves nothing that the next one does not end', async () => {
+test('a process killed in the middle of a call leaves nothing that its successor does not finish', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-killed-'));
   const controller = [controllerCapabilities.createDelete];
   const options = { name: 'killed.example.com', nodeId: 'n', kubelet: join(dataDir, 'kubelet'), store, controller };
@@ -304,7 +304,7 @@ test('whoever is killed in the middle of a call leaves nothing that the next one
   }
 });
 
-test('a machine that is cut off lets attached volumes go, and its pods have them again later', async () => {
+test('a partitioned node releases attached volumes, and its pods get them back later', async () => {
   let remainingMs = 3_000;
   const peer = createServer((_, response) => response.end(JSON.stringify({ remainingMs })));
   lab.options.leaseSocket = join(lab.dataDir, 'lease.sock');

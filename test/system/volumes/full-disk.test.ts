@@ -77,7 +77,7 @@ test('volumes that do not fit are refused, and the one that is there stays as it
   assert.is(await mounted((target) => readFileSync(join(target, 'file'), 'utf8')), 'kept');
 });
 
-test('two copies of a volume in use do not let each other see its changes', async () => {
+test('two snapshots of a volume in use do not let each other see its changes', async () => {
   await mounted(async () => {
     const copies = await Promise.all([disk.snapshots.take('db', signal), disk.snapshots.take('db', signal)]);
     for (const copy of copies) rmSync(copy);

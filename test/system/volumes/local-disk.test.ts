@@ -146,7 +146,7 @@ test('killed while it makes a volume', () => cutEverywhere('make', 'none'));
 test('killed while it grows a volume at rest, and one in use', async () => {
   await Promise.all([cutEverywhere('grow', 'made'), cutEverywhere('grow', 'mounted')]);
 });
-test('a volume grows after it was unmounted, while a process of a container still ends in a copy of its mount', async () => {
+test('a volume grows after it was unmounted, while an exiting container process still holds a copy of its mount', async () => {
   const dir = join(root, 'copied');
   const target = `${dir}-mount`;
   for (const made of [dir, target]) mkdirSync(made);
@@ -167,7 +167,7 @@ test('killed while it mounts and unmounts a volume', async () => {
 });
 test('killed while it deletes a volume', () => cutEverywhere('remove', 'made'));
 
-test('a machine that never had a volume knows how much room volumes have', async () => {
+test('a node that never had a volume knows how much space is available for volumes', async () => {
   const disk = new LocalDisk({ dir: join(root, 'new', 'volumes'), blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
   assert.ok((await disk.room.free()) > 0);
 });

@@ -46,7 +46,7 @@ const eventually = async (what: string, holds: () => boolean) => {
   }
 };
 
-test('a machine whose disk fails leaves the volume to the other copy', async () => {
+test('a node whose disk fails hands the volume to the other replica', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-mirror-'));
   const place = join(dir, 'a', 'copies', file);
   mkdirSync(join(dir, 'a', 'copies'), { recursive: true });

@@ -29,7 +29,7 @@ test.after.each(({ dir, mirrors }) => {
 
 const unmount = (place: string) => execFileSync('sh', ['-c', 'umount --lazy "$0" 2> /dev/null || true', place]);
 
-test('a machine that has failed as a whole can use its volume again', async ({ dir, mirrors }) => {
+test('a node that has failed completely can use its volume again', async ({ dir, mirrors }) => {
   const write = async (text: string) => {
     const volume = await open(await mirrors.serve('a'), 'r+');
     await volume.truncate(bytes);
@@ -48,7 +48,7 @@ test('a machine that has failed as a whole can use its volume again', async ({ d
   assert.is(await write('again'), 'first');
 });
 
-test('room that is asked for beyond the end makes the volume larger', async ({ mirrors }) => {
+test('allocating space beyond the end grows the volume', async ({ mirrors }) => {
   const place = await mirrors.serve('a');
   execFileSync('fallocate', ['--length', String(bytes), place]);
   execFileSync('fallocate', ['--keep-size', '--length', String(2 * bytes), place]);

@@ -119,7 +119,7 @@ function writer(dir: string): () => Promise<number> {
 
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => `${index + 1}\n`).join('');
 
-test('what is written while a volume is copied arrives, and nobody mounts it half moved', async () => {
+test("writes during a volume's copy arrive, and a half-moved volume is never mounted", async () => {
   await volume('db');
   await until('made', () => annotations('db')[localSize]);
   const dir = await mounted('one', 'db');
@@ -204,7 +204,7 @@ test('a move that is called off at its last step leaves the volume as it was', a
   await until('awake again', () => filesOf('one').join() === 'stays.ext4' && filesOf('two').join() === 'db.ext4');
 });
 
-test('a machine that sees an old state asks before it deletes a volume that rests', async () => {
+test('a node with a stale view confirms it before deleting a quiesced volume', async () => {
   const { dir } = nodes.get('one')!;
   const spec = { capacity: { storage: '32Mi' }, csi: localSource('late', 'one'), nodeAffinity: onNode('two') };
   const seen = { metadata: { name: 'late', annotations: { [localSize]: '1' } }, spec };
@@ -288,7 +288,7 @@ test('a backup holds what was there at one moment; a damaged one is refused', as
   await removeTree(opened, executor);
 });
 
-test('a volume that the disk has lost says so, and gets its content back', async () => {
+test('a volume that the disk has lost is reported, and gets its content back', async () => {
   const signal = stop.signal;
   const { backups } = nodes.get('one')!.volumes;
   await volume('wiped');
@@ -316,7 +316,7 @@ test('a volume that the disk has lost says so, and gets its content back', async
   await removeTree(again, executor);
 });
 
-test('a volume whose backup does not come is given up, and leaves the room to others', async () => {
+test('a volume whose backup does not arrive is abandoned, and frees its space', async () => {
   const late = { ...systemClock, wallMs: () => systemClock.wallMs() + 3_600_000 };
   const { disk } = nodes.get('two')!;
   const read = () => Promise.reject(new Error('nobody is asked'));
@@ -332,7 +332,7 @@ test('a volume whose backup does not come is given up, and leaves the room to ot
   await ended;
 });
 
-test('a copy of a volume in use is one of a single moment, and as large as it is to be', async () => {
+test('a copy of a volume in use is of a single point in time, and has the requested size', async () => {
   const dir = await mounted('one', 'stays');
   const end = writer(dir);
   await until('something is written', () => readFileSync(join(dir, 'log')).length > 1_000);

@@ -79,7 +79,7 @@ async function release(name: string): Promise<void> {
 const letGo = (name: string) =>
   until('the agent has let it go', async () => (await volumeNamed(name)).metadata.finalizers?.length === 0);
 
-test('a file outlives its pod, in a volume that is as large as it says', async () => {
+test('a file outlives its pod, in a volume of the declared size', async () => {
   await made('db');
   assert.is(statSync(fileOf('db')).blocks * 512 >= 32 * mebibyte, true, 'its room is taken from the disk');
   await run('first', 'db');
@@ -142,7 +142,7 @@ test('its files go when it is released, but not under a pod, and not when they a
   assert.is(existsSync(fileOf('used')), false);
 });
 
-test('a disk that cannot hold it says so', async () => {
+test('a disk that cannot hold it reports that', async () => {
   await bound('vast', { csi: localSource('vast', lab.options.nodeName) }, '8Ei');
   const { status } = await until('refused', async () => {
     const volume = await volumeNamed('vast');
@@ -178,7 +178,7 @@ test('an agent takes up what the one before has left half done, and never replac
   await end('widow');
 });
 
-test("a folder of the machine's is used as it is, and outlives pods and volumes", async () => {
+test('a host directory is used as it is, and outlives pods and volumes', async () => {
   const host = mkdtempSync(join(tmpdir(), 'kontiki-host-'));
   try {
     await bound('path', { hostPath: { path: join(host, 'made'), type: 'DirectoryOrCreate' } });
@@ -207,7 +207,7 @@ test('a pod does not wait for the phase of its claim, which is written last', as
   await end('early');
 });
 
-test('an ephemeral volume is that of a claim of its own, which nobody else may have made', async () => {
+test('an ephemeral volume uses its own PVC, never one that something else has created', async () => {
   const volumes = [{ name: 'data', ephemeral: { volumeClaimTemplate: { spec: {} } } }];
   const container = { name: 'main', image, command: ['sleep', '1000'], volumeMounts: [{ name: 'data', mountPath: '/data' }] };
   await made('web-data', '16Mi');

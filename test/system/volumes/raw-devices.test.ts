@@ -122,7 +122,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     await end('reader');
   });
 
-  test("a device of the machine's is used as it is", async () => {
+  test('a host device is used as it is', async () => {
     const host = mkdtempSync(join(tmpdir(), 'kontiki-host-'));
     const file = join(host, 'disk');
     execFileSync('truncate', ['--size', '4M', file]);
@@ -145,7 +145,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     }
   });
 
-  test('a device is no folder, and a folder no device', async () => {
+  test('a device cannot be used as a directory, nor a directory as a device', async () => {
     await made('device');
     await bound('files', { hostPath: { path: tmpdir() } }, { volumeMode: 'Filesystem' });
     const mounted = { volumeDevices: [], volumeMounts: [{ name: 'data', mountPath: '/data' }] };

@@ -44,7 +44,7 @@ test.after.each(async ({ dir, volume }) => {
   rmSync(dir, { recursive: true });
 });
 
-test('a volume that somebody looks at just when its term should end leaves afterwards', async ({ dir, clock, volume }) => {
+test('a volume that a stat makes busy just when its term should end is unmounted afterwards', async ({ dir, clock, volume }) => {
   const look = await open(join(dir, file), pathOnly);
   try {
     await clock.advance(10_000);

@@ -188,7 +188,7 @@ test('others fill the disk to the last byte while no agent runs: the volumes are
   startAgent();
 });
 
-test('the room of deleted files comes back', async () => {
+test('the space of deleted files is reclaimed', async () => {
   const before = freeOf(root);
   rmSync(join(pointOf('two'), 'fill'));
   await until('the disk has room again', () => freeOf(root) > before + 20 * mebibyte);

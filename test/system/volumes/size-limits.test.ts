@@ -26,7 +26,7 @@ test('only emptyDirs on disk with a limit are counted', () => {
   assert.equal(sizedVolumes({ containers: [], volumes } as unknown as PodSpec), [{ name: 'a', limit: '1Mi' }]);
 });
 
-test('a count that died with the executor says nothing, so that limits stay in force', async () => {
+test('a size scan that died with the executor has no result, so that limits stay in force', async () => {
   const run = () => Promise.reject(new AgentError('ExecutorLost', 'the executor process ended'));
   const meter = new DiskMeter({ executor: { run } as unknown as Executor, logger: silentLogger });
   assert.is(await meter.measure(['/tmp'], 'bytes', new AbortController().signal), undefined);

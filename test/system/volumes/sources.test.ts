@@ -57,7 +57,7 @@ const waitsFor = (name: string, reason: string): Promise<Pod> =>
     containerStatuses?.some(({ state }) => state?.waiting?.reason === reason),
   );
 
-test('volumes without a plugin, and claims, are told of as a kubelet does that has no client for the storage', async () => {
+test('volumes without a plugin, and PVCs, are reported as by a kubelet without a client for the storage', async () => {
   const noPlugin = (name: string) => `failed to get Plugin from volumeSpec for volume "${name}" err=no volume plugin matched`;
   const claims: [name: string, status: object, message: string][] = [
     ['unbound', { phase: 'Pending' }, 'error processing PVC default/unbound: PVC is not bound'],
@@ -85,7 +85,7 @@ test('volumes without a plugin, and claims, are told of as a kubelet does that h
   );
 });
 
-test('a host path must be what its type says, and is made where the type says so', async () => {
+test('a hostPath must match its type, and is created if the type requests it', async () => {
   const path = (name: string) => join(host, name);
   mkdirSync(path('folder'));
   writeFileSync(path('file'), 'content');
@@ -183,7 +183,7 @@ test('what a volume must hold and does not is waited for; what is optional comes
   await until('it comes', async () => (await run('optional', 'cat /late/now')) === 'here');
 });
 
-test('whoever may write to a volume may write to its parts; parts are named by variables, and may be files', async () => {
+test('write access to a volume extends to its subPaths; subPaths expand variables, and may be files', async () => {
   mkdirSync(join(host, 'parts'));
   writeFileSync(join(host, 'parts', 'one'), 'single');
   const env = [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }];
@@ -227,7 +227,7 @@ test('whoever may write to a volume may write to its parts; parts are named by v
   );
 });
 
-test('links that a container plants lead no part of a volume out of it', async () => {
+test('symlinks that a container plants let no subPath escape its volume', async () => {
   const script =
     'mkdir -p /data/real; echo in > /data/real/f; ln -s real /data/good; ln -s /etc /data/out; ln -s ../../.. /data/up; ln -s /nowhere/x /data/none';
   const volumeMounts = [{ name: 'data', mountPath: '/data' }];
@@ -351,7 +351,7 @@ test('a volume in memory is no larger than the memory of the pod', async () => {
   assert.is(await run('memory', script), '/all 65536k\n/less 1024k\n/more 65536k\n');
 });
 
-test('groups of the image count unless the pod says that only its own do', async () => {
+test("the image's groups apply unless the pod allows only its own", async () => {
   const securityContext = { runAsUser: 101, supplementalGroups: [10] };
   await lab.createPod('merged', { securityContext, containers: [main()] });
   await lab.createPod('strict', {

@@ -22,7 +22,7 @@ test('nothing that needs a backup happens before there is one, also where backup
   }
 });
 
-test('every event comes before one comes again, on days that go up and with machines that exist', () => {
+test('every event occurs before any repeats, on increasing days and on existing nodes', () => {
   for (const seed of seeds) {
     const year = plan(seed, 8);
     assert.is(new Set(names(seed, 4)).size, 4, names(seed, 4).join());
@@ -42,7 +42,7 @@ test('a seed is repeated to the last detail, and another one is another year', (
   assert.not.equal(plan(7, 40), plan(8, 40));
 });
 
-test('docs/user has the words by which each event is mended', () => {
+test('docs/user has the passages that fix each event', () => {
   for (const [name, { manual }] of Object.entries(events)) {
     if (manual === 'nothing to do') continue;
     for (const place of manual.split('; ')) {

@@ -63,7 +63,7 @@ test('users are found by name or number, and root is refused when it must be', (
   assert.is(resolveUser({ ...request, runAsNonRoot: true, imageUser: '33' }).uid, 33);
 });
 
-test('capabilities are added, dropped, and never more than the machine has', () => {
+test("capabilities are added, dropped, and never exceed the host's", () => {
   const of = (add: string[], drop: string[], privileged = false) => containerCapabilities({ add, drop, privileged }, every);
   assert.ok(of([], []).includes('CAP_CHOWN'));
   assert.not.ok(of([], []).includes('CAP_SYS_ADMIN'));
@@ -94,7 +94,7 @@ const specInput = (container: Partial<Container>, spec: Partial<PodSpec> = {}): 
   selinux: true,
 });
 
-test('the runtime is told limits, namespaces, masks and privileges', () => {
+test('the runtime gets limits, namespaces, masks and privileges', () => {
   const spec = buildSpec(specInput({ securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true } }));
   const linux = spec.linux as {
     namespaces: { type: string; path?: string }[];
@@ -153,7 +153,7 @@ test('profiles of the kernel are those of the container, else of the pod', () =>
   assert.is(off.selinuxLabel, undefined, 'where SELinux is off nobody knows labels');
 });
 
-test('containers get the default AppArmor profile, unless they are privileged or say otherwise', () => {
+test('containers get the default AppArmor profile, unless they are privileged or override it', () => {
   const profile = (own: Container['securityContext'], ofPod: PodSpec['securityContext'] = {}) => {
     const input = specInput({ securityContext: own }, { securityContext: ofPod });
     return buildSpec({ ...input, defaultAppArmorProfile: 'default' }).process.apparmorProfile;
@@ -177,7 +177,7 @@ test('containers get the default AppArmor profile, unless they are privileged or
   assert.equal(['unconfined', 'runtime/default', 'localhost/own'].map(annotated), [undefined, 'default', 'own']);
 });
 
-test('a command with a terminal is told of one, unless the container says which', () => {
+test('a command with a TTY gets a default terminal type, unless the container sets one', () => {
   const env = (own: [string, string][]) =>
     execProcess(buildSpec({ ...specInput({}), env: new Map(own) }), ['sh'], true).env.filter((line) => line.startsWith('TERM'));
   assert.equal([env([]), env([['TERM', 'vt100']])], [['TERM=xterm'], ['TERM=vt100']]);
@@ -199,7 +199,7 @@ test('a host name is as long as the kernel takes it, and one that may not be cut
   );
 });
 
-test('what this machine may not do is left out, not failed for', () => {
+test('what this node is not permitted to do is skipped, without failing', () => {
   const input = { ...specInput({}), bounding: new Set(['CAP_CHOWN']) };
   const { process } = buildSpec(input);
   assert.is(process.oomScoreAdj, undefined);
@@ -246,7 +246,7 @@ test('the kernel kills those first that asked for the least memory, and no sidec
   assert.is(score('Burstable', asks('0'), { priorityClassName: 'system-node-critical' }), -997);
 });
 
-test('the ledger holds what is promised until it is given back', () => {
+test('the ledger holds reservations until they are released', () => {
   const ledger = new Ledger({ cpuMilli: 1000, memoryBytes: 100, ephemeralStorageBytes: 100, pods: 2 });
   const pod = (uid: string, cpu: string) =>
     ({ metadata: { name: uid, uid }, spec: { containers: [{ name: 'c', resources: { requests: { cpu } } }] } }) as unknown as Pod;
@@ -288,7 +288,7 @@ test('pull secrets are chosen by registry and path', () => {
   assert.equal([users('wild.example/app'), users('a.b.wild.example/app')], [undefined, undefined]);
 });
 
-test('in pull secrets, old ones too, auth counts before user and password; all empty they are nobody', () => {
+test('in pull secrets, legacy ones too, auth overrides user and password; all empty means anonymous', () => {
   const base64 = (text: string) => Buffer.from(text).toString('base64');
   const entries = {
     'written.example': { username: '', password: '', auth: base64('me:secret') },
@@ -331,7 +331,7 @@ const podOf = (spec: Partial<PodSpec>) =>
 
 const fileWith = (text: string) => ({ path: '/etc/resolv.conf', text });
 
-test('the resolver follows the machine, the cluster or nobody, and what the pod adds', () => {
+test("the resolver configuration comes from the host, the cluster or neither, plus the pod's additions", () => {
   const node = 'search old\nnameserver 1.1.1.1\nsearch lan\noptions ndots:1 rotate\n';
   const ofNode = 'nameserver 1.1.1.1\nsearch lan\noptions ndots:1 rotate\n';
   const text = (spec: Partial<PodSpec>, clusterDns: string[] = []) => resolverOf(podOf(spec), fileWith(node), clusterDns).text;
@@ -350,7 +350,7 @@ test('the resolver follows the machine, the cluster or nobody, and what the pod 
   assert.is(text({ dnsPolicy: 'ClusterFirst', hostNetwork: true }, ['10.43.0.10']), ofNode);
 });
 
-test("without a DNS of the cluster pods are told that they ask the machine's, and of what a resolver would not read", () => {
+test("pods are warned that they use the host's DNS when the cluster has none, and of entries a resolver would ignore", () => {
   const { text, complaints } = resolverOf(podOf({ dnsPolicy: 'ClusterFirst' }), fileWith('nameserver 1.1.1.1\n'), []);
   assert.is(text, 'nameserver 1.1.1.1\n');
   const missing =

@@ -33,7 +33,7 @@ function environment(env: NonNullable<Container['env']>) {
   } as never);
 }
 
-test('errors of containers that cannot start say what is missing', async () => {
+test('container start errors name what is missing', async () => {
   const secretKeyRef = { name: 's3', key: 'id' };
   const missing = { type: 'missing', kind: 'Secret', name: 's3', namespace: 'home' };
   assert.equal(await findingIn(() => environment([{ name: 'ID', valueFrom: { secretKeyRef } }])), missing);

@@ -23,7 +23,7 @@ function watch(answer: () => number | undefined | Promise<number | undefined>, i
   return { clock, seen, first, lease };
 }
 
-test('a lease that is renewed is held, and nothing is said', async () => {
+test('a renewed lease is held, and nothing is reported', async () => {
   const { clock, seen, first, lease } = watch(() => 3_800);
   await clock.advance(60_000);
   assert.equal(first, ['first'], 'only the first lease is one');
@@ -96,7 +96,7 @@ test('a late answer extends from the asking, not from the answering', async () =
   await lease.stop();
 });
 
-test('a machine that never had a lease has lost none', async () => {
+test('a node that never had a lease has not lost one', async () => {
   const { clock, seen, lease } = watch(() => 0);
   await clock.advance(20_000);
   assert.not(lease.held);
@@ -104,7 +104,7 @@ test('a machine that never had a lease has lost none', async () => {
   await lease.stop();
 });
 
-test('a machine that is alone needs no answer, and has the time of a lease when another one joins', async () => {
+test('a single node needs no reply, and gets a full lease period when another node joins', async () => {
   let alone = true;
   const { clock, seen, first, lease } = watch(
     () => undefined,

@@ -30,7 +30,7 @@ test('a new cluster has its namespaces, accounts, classes, the kubernetes servic
   assert.is(store.revision, revision);
 });
 
-test('the kinds that the cluster brings are served at once: control loops have nothing to add to their definitions', async () => {
+test('bundled kinds are served at once: controllers have nothing to add to their CRDs', async () => {
   const { client, clock } = await testRegistry();
   const { items } = await client.list(r.customResourceDefinitions);
   assert.ok(items.length > 0);

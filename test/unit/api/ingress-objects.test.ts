@@ -14,7 +14,7 @@ import { kongConsumers, kongPlugins } from '../../../src/routing/kong/types.ts';
 import { ingressRoutes, middlewares } from '../../../src/routing/traefik/types.ts';
 import { definingApi } from './crd-support.ts';
 
-test('owners are told why nobody gets in, and agents read the Secrets that middlewares name, and no others', async () => {
+test('owners learn why all requests are denied, and agents read only the Secrets that middlewares reference', async () => {
   const it = await definingApi();
   try {
     const client = it.api.client();

@@ -55,7 +55,7 @@ const numbered = (count: number) => Array.from({ length: count }, (_, index) => 
 const told = (notices: (ObjectNotice | BookmarkNotice)[]) =>
   notices.map((notice) => (notice.type === 'BOOKMARK' ? 'BOOKMARK' : `${notice.type} ${notice.record.key.split('/').at(-1)}`));
 
-test('one name is one key: neither a list nor a watch looks at its neighbours', async () => {
+test('one name is one key: neither a list nor a watch scans its neighbours', async () => {
   const { client, registry, looked, target } = await withWidgets(['fan', 'fan-1', 'fan2', 'other']);
   const fieldSelector = 'metadata.name=fan';
   const names = async (where: typeof target, request: object) =>
@@ -116,7 +116,7 @@ test('a record and a copy of it with other bytes have objects of their own', asy
   assert.is(objectOf({ ...record, value }).metadata.name, 'b');
 });
 
-test('the fields that managers own are parsed when somebody reads them, and copied with the object', async () => {
+test('managedFields are parsed on first read, and copied with the object', async () => {
   const managed = [
     { manager: 'a "b" ]}', fieldsV1: { 'f:spec': { 'f:managedFields': {}, 'k:{"a":"]"}': {} } } },
     { manager: 'b' },
@@ -143,7 +143,7 @@ test('the fields that managers own are parsed when somebody reads them, and copi
   }
 });
 
-test('a watch that begins with many objects gives way, and what happens meanwhile is told after them', async () => {
+test('a watch with many initial objects yields, and delivers concurrent events after them', async () => {
   const names = numbered(200);
   const { client, registry, target, clock } = await withWidgets(names);
   makeSlow(clock);
@@ -162,7 +162,7 @@ test('a watch that begins with many objects gives way, and what happens meanwhil
   stop();
 });
 
-test('a watch that is stopped on the way tells nothing more', async () => {
+test('a watch that is stopped midway delivers nothing more', async () => {
   const { registry, target, clock } = await withWidgets(numbered(40));
   makeSlow(clock);
   const notices: (ObjectNotice | BookmarkNotice)[] = [];
@@ -296,7 +296,7 @@ test('an event that cannot be written down ends its watch with an error, and not
   assert.equal([type, object.code, object.message], ['ERROR', 500, 'Internal error occurred: odd content']);
 });
 
-test('while events follow each other, a watch that many others share gets them gathered', async () => {
+test('a widely shared watch gets consecutive events in batches', async () => {
   const { client, registry, target } = await withWidgets(['fan']);
   const crowds = new WatchBatcher();
   const batch = crowds.enter('widgets');
@@ -394,7 +394,7 @@ test('gathered events of watches that share a connection leave together, and bef
   assert.equal([clock.timers, gathering.waiting.size], [0, 0]);
 });
 
-test('requests that a control loop makes all at once begin a few at a time', async () => {
+test('concurrent requests of a controller start a few at a time', async () => {
   const { client, clock } = await withWidgets(['a']);
   makeSlow(clock);
   let answered = 0;
@@ -481,7 +481,7 @@ test('writes that come, and are stored, in the same moment are read and answered
   assert.equal(most, { read: 1, answered: 1 });
 });
 
-test('a list that has to look into many objects gives way, and shows one state all the same', async () => {
+test('a list that scans many objects yields, and still returns one consistent state', async () => {
   const { client, registry, target, clock } = await withWidgets(numbered(40));
   makeSlow(clock);
   let rounds = 0;

@@ -40,7 +40,7 @@ test('each Service gets an address of its own; a wanted one is honoured or refus
   assert.is(headless.spec?.clusterIP, 'None');
 });
 
-test('an address has an object that says whose it is, as long as the Service has it', async () => {
+test('an IPAddress object names its Service for as long as the Service has the address', async () => {
   const { client } = await testRegistry();
   const made = await client.create(services, service('a'), inDefault);
   const { metadata, spec, ...rest } = await client.get(ipAddresses, made.spec?.clusterIP ?? '');
@@ -207,7 +207,7 @@ test('a new service has one node port for the same port of two protocols, unless
   assert.ok(third === nodePort && fourth && fourth !== nodePort);
 });
 
-test('no service gets the node port at which packets of other machines come', async () => {
+test('no service gets the node port of the pod network tunnel', async () => {
   const { client } = await testRegistry({ nodePortRange: { from: 8471, to: 8472 } });
   const make = (name: string, port: object = {}) =>
     client.create(services, service(name, { type: 'NodePort', ports: [{ port: 53, protocol: 'UDP', ...port }] }), inDefault);
@@ -219,7 +219,7 @@ test('no service gets the node port at which packets of other machines come', as
 
 const balanced = (more: object = {}) => ({ type: 'LoadBalancer', externalTrafficPolicy: 'Local', ...more });
 
-test('a load balancer that asks machines for their pods gets a port for it, unique among node ports, as long as it asks', async () => {
+test('a load balancer that health-checks nodes for their pods gets a port, unique among node ports, for as long as it does', async () => {
   const { client, store } = await testRegistry();
   const made = await client.create(services, service('a', balanced()), inDefault);
   const { healthCheckNodePort: port = 0, ports = [] } = made.spec ?? {};
@@ -281,7 +281,7 @@ const pod = (name: string, spec: object = {}) => ({
 });
 const bind = (nodeName: string) => ({ metadata: {}, target: { kind: 'Node', name: nodeName } });
 
-test('binding gives a pod its node and says so, once', async () => {
+test('binding assigns a pod to its node and records that, once', async () => {
   const { client, clock } = await testRegistry();
   await client.create(pods, pod('p'), inDefault);
   const options = { namespace, subresource: 'binding', name: 'p' };
@@ -324,7 +324,7 @@ test('an eviction deletes the pod with the grace it asks for', async () => {
   assert.equal([type, status, reason, message], ['DisruptionTarget', 'True', 'EvictionByEvictionAPI', 'Eviction API: evicting']);
 });
 
-test('a pod that must not live twice is there until its machine has stopped it, also one without a grace period', async () => {
+test('a pod that must never run twice stays until its node has stopped it, even without a grace period', async () => {
   const { client } = await testRegistry();
   const owner = { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'db', uid: 'u', controller: true };
   const make = (name: string, ownerReferences: (typeof owner)[]) => {
@@ -380,7 +380,7 @@ test('the pods of one node are selected, however else they name nodes', async ()
   assert.equal(await names('spec.nodeName='), ['nowhere']);
 });
 
-test('what admission adds to a pod belongs to nobody', async () => {
+test('fields that admission adds to a pod have no manager', async () => {
   const { client } = await testRegistry();
   const spec = { containers: [{ name: 'a', image: 'x' }] };
   for (const name of ['a', 'b']) {
@@ -396,7 +396,7 @@ test('what admission adds to a pod belongs to nobody', async () => {
   }
 });
 
-test('an agent changes nothing of its node that keeps pods away from it', async () => {
+test('an agent cannot change what keeps pods off its node', async () => {
   const { client, clientOf } = await testRegistry();
   const agent = clientOf({ name: 'system:node:n', groups: ['system:nodes'] });
   const trusted = { 'node-restriction.kubernetes.io/trusted': 'yes' };
@@ -412,7 +412,7 @@ test('an agent changes nothing of its node that keeps pods away from it', async 
   await change({ metadata: { labels: { disk: 'hdd' } } });
 });
 
-test('a machine gives itself only those labels of kubernetes.io that kubelets may give', async () => {
+test('a node can set only those kubernetes.io labels that kubelets may set', async () => {
   const { clientOf } = await testRegistry();
   const agent = clientOf({ name: 'system:node:n', groups: ['system:nodes'] });
   const said = async (attempt: Promise<unknown>) => (await failureOf(attempt)).message.replace(/^nodes "n" is forbidden: /, '');

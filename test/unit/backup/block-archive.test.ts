@@ -101,7 +101,7 @@ test('encrypted blocks are stored once, too, removed by who cannot read them, an
   });
 });
 
-test('a file that breaks off makes no backup; a block that has changed is told', async () => {
+test('a truncated file produces no backup; a modified block is reported', async () => {
   await withArchive(async (dir, archive) => {
     const broken = async function* () {
       yield* blocks('aaaabbbb');

@@ -51,7 +51,7 @@ test('what running costs', () => {
   for (const [text, cost] of rows) assert.is(costOf(text), cost, text);
 });
 
-test('what is estimated follows the bounds of the schema, number by number as API servers do', () => {
+test('estimates use the bounds of the schema, and match those of API servers exactly', () => {
   const text = (maxLength?: number) => ({ type: 'string', maxLength });
   const ports = { name: text(4), tls: { type: 'boolean' }, hosts: { type: 'array', items: text() } };
   const self = typeOfSchema({

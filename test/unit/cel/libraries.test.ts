@@ -244,7 +244,7 @@ test('named formats', () => {
   ]);
 });
 
-test('the authorizer is asked what the expression says', () => {
+test('the authorizer gets the request that the expression describes', () => {
   const asked: CelAuthorizerQuestion[] = [];
   const authorizer = new CelAuthorizer((question) => {
     asked.push(question);

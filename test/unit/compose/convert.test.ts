@@ -19,7 +19,7 @@ const webOf = (lines: string, given?: Given) => {
   return { found, notes: notesOf(found), pod, container: pod.containers[0]! };
 };
 
-test('a service is a Deployment, and a name that leads to its containers at any port', () => {
+test('a service becomes a Deployment, and a name that reaches its containers on any port', () => {
   const found = converted('services: {web: {image: nginx}}');
   assert.equal(namesOf(found), ['Service/web', 'Deployment/web']);
   assert.is(objectOf<Service>(found, 'Service/web').spec?.clusterIP, 'None');
@@ -27,7 +27,7 @@ test('a service is a Deployment, and a name that leads to its containers at any 
   assert.equal(found.notes, []);
 });
 
-test('published ports are those of the machines, and what is for this machine alone stays unpublished', () => {
+test('published ports are exposed on the nodes, and loopback-only ones stay unpublished', () => {
   const { found, notes } = webOf('ports: ["8080:80", "53:53/udp", "9000-9001:9000-9001", 5000, "127.0.0.1:5432:5432"]');
   const { type, ports } = objectOf<Service>(found, 'Service/web-published').spec!;
   assert.is(type, 'LoadBalancer');
@@ -55,7 +55,7 @@ test('commands are split as a shell does, and keep what Kubernetes would replace
   assert.throws(() => webOf('command: echo "a'), /compose.yaml:4: unterminated quote/);
 });
 
-test('variables come from files, the file itself and whoever runs it', () => {
+test('variables come from env files, the Compose file and the caller’s environment', () => {
   const { container } = webOf('env_file: [web.env]\nenvironment: [B=2, HOME, NONE]', {
     files: { 'web.env': 'A=1\nB=1 # one\nexport C=\'$A\'\nD="x\\ny"\n' },
     environment: { HOME: '/root' },
@@ -86,7 +86,7 @@ test('a volume on a file server needs no claim', () => {
   assert.equal(volumes, [{ name: 'm', nfs: { server: '10.0.0.1', path: '/films' } }]);
 });
 
-test('a read-only file of the project travels with it, a folder is that of the machine', () => {
+test('a read-only file of the project is shipped with it, and a directory is the host’s', () => {
   const { found, pod, container, notes } = webOf(
     'volumes: ["./a.conf:/a.conf:ro", "./data:/data", "./b.db:/b.db:ro"]\ntmpfs: /run:size=64m',
     {
@@ -116,7 +116,7 @@ test('new content of a file makes new pods', () => {
   assert.not.equal(of('a'), of('b'));
 });
 
-test('secrets and configs are files where the program looks for them', () => {
+test('secrets and configs are files where the application expects them', () => {
   const found = converted(
     `services:
   web:
@@ -167,7 +167,7 @@ test('limits reserve nothing, reservations do', () => {
   });
 });
 
-test('replicas, modes and places', () => {
+test('replicas, modes and placement', () => {
   const found = serviceOf('deploy: {replicas: 3, placement: {constraints: [node.hostname == one, node.role == manager]}}');
   const { replicas, template } = objectOf<Deployment>(found, 'Deployment/web').spec!;
   assert.is(replicas, 3);
@@ -240,7 +240,7 @@ networks: {front: {}, back: {internal: true}}`);
   assert.not(namesOf(found).includes('NetworkPolicy/app'));
 });
 
-test('further names of a service lead to it', () => {
+test('aliases of a service resolve to it', () => {
   const found = converted(`services:
   my_db: {image: a, container_name: shop-db, networks: {default: {aliases: [sql]}}}
   web: {image: a, links: ["my_db:store"]}`);

@@ -67,7 +67,7 @@ test('a writable file stays the same file whatever it holds, and a private one n
   assert.equal(optionsOf(readOnly, 'Deployment/a').owners, [{ volume: 'a-file-1', uid: 5, gid: 6 }]);
 });
 
-test('a container is restarted only as its policy says', () => {
+test('a container is restarted only according to its policy', () => {
   const of = (fields: string) => optionsOf(one(fields), 'Deployment/a').restartsMax;
   assert.equal(['', 'restart: "on-failure:3"', 'restart: always', 'restart: unless-stopped'].map(of), [
     0,

@@ -38,7 +38,7 @@ test('a new address on the same device is taken, and the next one, too', async (
   await watched.stop();
 });
 
-test('a pulled cable changes nothing, unless another way leads to the others', async () => {
+test('a pulled cable changes nothing, unless another interface reaches the other nodes', async () => {
   const { become, watched } = watch({ eth0: ['10.0.0.5'], ...docker });
   assert.is(await become(docker), '');
   assert.is(await become({ eth0: ['10.0.0.5'], ...docker }), '');

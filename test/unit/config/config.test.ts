@@ -67,7 +67,7 @@ audit: {enabled: yes}
   assert.throws(() => parseConfig('nodeName: a\nnodeName: b', 'x'), /line 2: key "nodeName" already set/);
 });
 
-test('labels that only administrators may give a machine are left out, and it is told how they give them', () => {
+test('node labels that only administrators may set are omitted, with a hint on how to set them', () => {
   const text = `
 nodeName: a
 agent: {labels: {disk: ssd, topology.kubernetes.io/zone: cellar, node-role.kubernetes.io/worker: "", example.k8s.io/b: c}}`;
@@ -80,7 +80,7 @@ agent: {labels: {disk: ssd, topology.kubernetes.io/zone: cellar, node-role.kuber
   );
 });
 
-test('a file is read however it was saved; what is left out of it is told', () => {
+test('a file is read however it was saved; ignored parts are reported', () => {
   const text = 'nodeName: a\r\napi: {port: 1}\r\n';
   for (const bytes of [Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, 'utf16le'), Buffer.from(text, 'utf16le')]) {
     const { nodeName, api, warnings } = parseConfig(bytes, 'x');
@@ -90,7 +90,7 @@ test('a file is read however it was saved; what is left out of it is told', () =
   assert.throws(() => parseConfig(Buffer.from('# Gerät\n', 'latin1'), 'x.yaml'), /x\.yaml: yaml: line 1: invalid UTF-8/);
 });
 
-test('tabs and no-break spaces, which nobody sees, are named where something is wrong', () => {
+test('errors point out invisible tabs and no-break spaces', () => {
   assert.throws(
     () => parseConfig('agent:\r\n\tpodsMax: 3\r\n', 'x'),
     /cannot start any token; line 2 has a tab, but YAML requires/,
@@ -99,7 +99,7 @@ test('tabs and no-break spaces, which nobody sees, are named where something is 
   assert.is(parseConfig('nodeName:\tone # with\u00a0one', 'x').nodeName, 'one');
 });
 
-test('what says when images are collected must make sense together', () => {
+test('image garbage collection settings must be consistent', () => {
   const { agent } = parseConfig('', 'x.yaml');
   assert.equal([agent.imageGCHighThresholdPercent, agent.imageGCLowThresholdPercent], [85, 80]);
   assert.equal([agent.imageMinimumGCAgeSeconds, agent.imageMaximumGCAgeSeconds], [120, 0]);
@@ -122,7 +122,7 @@ test('what is not YAML, not a file, or not a group of keys is refused with the r
   assert.throws(() => parseConfig(`dataDir: /${'a'.repeat(90)}`, 'x'), /dataDir must be at most 80 bytes/);
 });
 
-test("the data folder has its real name, as in the kernel's list of mounts, also before it is made", () => {
+test("the data directory is resolved to its real path, as in the kernel's mount table, even before it exists", () => {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'kontiki-link-')));
   const placeOf = (dataDir: string) => parseConfig(JSON.stringify({ dataDir }), 'x').dataDir;
   try {
@@ -138,7 +138,7 @@ test("the data folder has its real name, as in the kernel's list of mounts, also
   }
 });
 
-test('what the agent is told of the network must exist or be possible', () => {
+test('the agent’s network settings must exist or be possible', () => {
   const { agent } = parseConfig('', 'x');
   assert.equal([agent.resolvConf, agent.underlayMtu], ['/etc/resolv.conf', 0]);
   assert.throws(
@@ -148,7 +148,7 @@ test('what the agent is told of the network must exist or be possible', () => {
   assert.throws(() => parseConfig('agent: {underlayMtu: 150}', 'x'), /agent\.underlayMtu must be 0 or at least 1280/);
 });
 
-test('devices need a name of their own and files of the machine, each once', () => {
+test('devices need a unique name and host paths, each used once', () => {
   const devicesOf = (devices: unknown) => parseConfig(JSON.stringify({ agent: { devices } }), 'x').agent.devices;
   const stick = { name: 'home.example/zigbee', paths: ['/dev/serial/by-path/pci-0000:00:14.0:/dev/zigbee'] };
   assert.equal(devicesOf([stick]), [{ ...stick, count: 1 }]);

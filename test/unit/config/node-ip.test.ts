@@ -28,7 +28,7 @@ test('a new node takes its address towards the cluster, else that of the default
   assert.is(await pick(), '10.0.2.15');
 });
 
-test('a member keeps its address whatever the routes say, waits for it at boot, and takes a new one when it is gone', async () => {
+test('a member keeps its address regardless of routes, waits for it at boot, and takes a new one when it is gone', async () => {
   const clock = new ManualClock();
   const wanted = { kept: ['203.0.113.7', '10.0.0.1'], destinations: ['10.0.0.3'], waitMs: 10_000 };
   let present = ['172.17.0.1'];

@@ -37,7 +37,7 @@ function lone(unappliedBytesMax: number): RaftCore {
   return core;
 }
 
-test('proposals are refused while the state machine is too far behind, and taken again when it is not', () => {
+test('proposals are refused while the state machine is too far behind, and accepted again afterwards', () => {
   const core = lone(2_000);
   const propose = () => codeIn(() => core.propose(Buffer.alloc(1_000)));
   assert.equal([propose(), propose(), propose()], ['none', 'none', 'Busy']);
@@ -65,7 +65,7 @@ test('reads that wait are bounded, and so are the rounds that confirm them', () 
   assert.ok(rounds.open(1), 'those that gathered go together');
 });
 
-test('appends under way to a follower are bounded in number and in bytes', () => {
+test('in-flight appends to a follower are bounded in number and in bytes', () => {
   const sent = (bytes: number) => {
     const progress = new Progress(1, 0, 64);
     progress.accepted(0);
@@ -79,7 +79,7 @@ test('appends under way to a follower are bounded in number and in bytes', () =>
   assert.is(sent(1 << 20), 4);
 });
 
-test('no two peers need wait equally long for a leader, and none longer than twice the least', () => {
+test('peers can all have different election timeouts, and none exceeds twice the minimum', () => {
   const dueAfter = (drawn: number) => {
     const election = new Election(10, { int: (below) => Math.min(drawn, below - 1), float: () => 0 });
     while (!election.isDue) election.elapsed++;
@@ -88,7 +88,7 @@ test('no two peers need wait equally long for a leader, and none longer than twi
   assert.equal([dueAfter(0), dueAfter(4), dueAfter(99)], [11, 15, 20]);
 });
 
-test('calls that wait are bounded, on the peer that asks and on the leader for each that it serves', async () => {
+test('pending calls are bounded on the calling peer, and per peer on the leader', async () => {
   const { node, sent, report, until: holds, lead, failures } = await startB({ requestsMax: 3 });
   await lead();
   const own = Array.from({ length: 4 }, () => node.propose(text('own')).then(() => 'taken', codeOf));
@@ -123,7 +123,7 @@ test('a compacted log keeps a tail for slow followers, counted in entries and in
   }
 });
 
-test('while a snapshot is on its way the log keeps what follows it', async () => {
+test('while a snapshot is in flight the log keeps the entries after it', async () => {
   const group = new Cluster({ logEntriesMax: 20 });
   const a = await group.start('a', true);
   for (let n = 0; n < 100; n++) await a.node.propose(text(`${n}`));

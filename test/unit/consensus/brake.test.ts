@@ -34,7 +34,7 @@ async function proposeAll(node: ConsensusNode, count: number): Promise<void> {
   }
 }
 
-test('a leader whose state machine is stuck refuses proposals, and stops when that lasts', async () => {
+test('a leader whose state machine is stuck refuses proposals, and stops if that persists', async () => {
   const clock = new ManualClock();
   const group = cluster({ ...options, stuckMsMax: 200, clock });
   const { node, machine, fatal } = await group.start('a', true);
@@ -49,7 +49,7 @@ test('a leader whose state machine is stuck refuses proposals, and stops when th
   assert.is((fatal[0] as ConsensusError).code, 'StateMachineStuck');
 });
 
-test('a follower whose state machine is stuck holds a bounded log, the others go on; freed, it catches up', async () => {
+test('a follower whose state machine is stuck keeps a bounded log while the others continue; it catches up afterwards', async () => {
   const group = cluster(options);
   const [a, , c] = await group.startVoters('a', 'b', 'c');
   const standing = c!.machine.durable();
@@ -62,7 +62,7 @@ test('a follower whose state machine is stuck holds a bounded log, the others go
   assert.equal(c!.fatal, []);
 });
 
-test('a follower that takes long over a snapshot stops no writes, and gets another one', async () => {
+test('a follower that is slow to install a snapshot blocks no writes, and gets another one', async () => {
   const group = cluster(options);
   const a = await group.start('a', true);
   for (let n = 0; n < 20; n++) await a.node.propose(text(`${n}`));

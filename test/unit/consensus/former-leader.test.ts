@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { startB } from './lone-node.ts';
 
-test('a snapshot is offered in the term in which this peer led, though it follows another by now', async () => {
+test('a snapshot is offered in the term in which this peer was leader, though it is a follower by now', async () => {
   const { node, sent, say, accept, until, lead, failures } = await startB();
   await lead();
   const change = node.changeMembership({ type: 'addLearner', peer: 'd' });

@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FormerTerms } from '../../../src/consensus/former-terms.ts';
 
-test('a peer tells when it last heard from a leader of an earlier term, whoever leads now', () => {
+test('a peer reports when it last heard from a leader of an earlier term, regardless of the current leader', () => {
   const leaders = new FormerTerms(100);
   assert.is(leaders.silentMs(5, 1_000), 900, 'it may have heard one right before it started');
   leaders.heard(5, 1_000);
@@ -14,7 +14,7 @@ test('a peer tells when it last heard from a leader of an earlier term, whoever 
   assert.is(leaders.silentMs(6, 9_000), 7_000);
 });
 
-test('one that leads itself until it hears a leader of a later term was a leader until then', () => {
+test('a leader counts as one until it hears from a leader of a later term', () => {
   const leaders = new FormerTerms(0);
   leaders.heard(5, 1_000);
   leaders.heard(7, 4_000);

@@ -197,7 +197,7 @@ test('a second snapshot during the restore of a first one changes nothing of it'
   assert.is(core.takeReady().restore?.meta.index, 20);
 });
 
-test('two peers: the leader removes itself and is gone before the other hears of the commit', () => {
+test('two peers: the leader removes itself and is gone before the other learns of the commit', () => {
   const scenario = elected('a', 'b');
   run(scenario, 'change a remove a', 'deliver a>b', 'deliver b>a', 'drop a>b', 'crash a', 'tick b 22', 'settle');
   assert.ok(has(run(scenario, 'status'), 'b leader'));
@@ -212,7 +212,7 @@ test('a and b do not see each other, both see c: one leader stays', () => {
   assert.ok(has(run(scenario, 'status'), 'a leader term 2'));
 });
 
-test('a and b do not see each other, both see c: all follow c when a hands over to it', () => {
+test('a and b do not see each other, both see c: all follow c when a transfers leadership to it', () => {
   const scenario = elected('a', 'b', 'c');
   const pass = (ticks: number) => {
     for (let n = 0; n < ticks; n++) {
@@ -246,7 +246,7 @@ test('a removed leader whose last entry is only its own starts again and can sti
   assert.ok(has(status, 'a leader') || has(status, 'b leader'), status.join('\n'));
 });
 
-test('a snapshot that a former leader still has to send is of the term in which it led', () => {
+test('a snapshot that a former leader still has to send carries the term in which it was leader', () => {
   const state = emptyState();
   const base = { index: 5, term: 3, membership };
   const core = follower({ ...state, hardState: { term: 3, vote: undefined, commit: 5 }, base, entries: [entry(6, 3)] });

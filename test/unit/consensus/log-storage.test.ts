@@ -41,7 +41,7 @@ import {
 
 test.after.each(removeDirs);
 
-test('an unused folder holds nothing; what was written is there after a restart', async () => {
+test('an unused directory holds nothing; what was written survives a restart', async () => {
   const path = newDir();
   assert.is(await loaded(path), undefined);
   await written(path, { hardState: hard(3, 1), entries: entries(1, 5, 2) }, { hardState: hard(4, 5), entries: [entry(6, 4)] });
@@ -134,7 +134,7 @@ test('a rotten entry is refused and named, the last one too', async () => {
   }
 });
 
-test('a record in the place of another one is refused, and so is one that was lost between others', async () => {
+test('a record at another record’s position is refused, and so is a gap between records', async () => {
   const path = newDir();
   await written(path, ...nine.slice(0, 4));
   const files = readFiles(path);
@@ -282,11 +282,11 @@ asRoot(test)('a full disk stops the log only when a new file is really needed', 
   }
 });
 
-test('a folder that cannot be one is a storage error', async () => {
+test('a path that cannot be a directory is a storage error', async () => {
   assert.is(await codeOf(loaded('/dev/null/log')), 'StorageFailed');
 });
 
-test('the files do what the model of a batch says, merged or one by one, across restarts', async () => {
+test('the files match the model of a batch, merged or one by one, across restarts', async () => {
   for (const seed of [1, 2, 3, 4]) {
     const random = seededRandom(seed);
     const [single, merged] = [newDir(), newDir()];
@@ -306,7 +306,7 @@ test('the files do what the model of a batch says, merged or one by one, across 
   }
 });
 
-test('a restore that was under way in a crash is settled by what the state machine holds', () => {
+test('a restore interrupted by a crash is resolved by what the state machine holds', () => {
   const log: StoredLog = { hardState: hard(2, 3), base: meta(0, 0), entries: entries(1, 5, 2), restoring: meta(20, 3) };
   assert.is(settleRestore({ ...log, restoring: undefined }, { index: 3, term: 2 }), undefined);
   assert.equal(settleRestore(log, { index: 3, term: 2 }), { restoring: null });

@@ -37,7 +37,7 @@ test('a single bootstrapped node elects itself and applies what is proposed', as
   assert.ok((await node.readIndex()) >= index);
 });
 
-test('three nodes replicate; a follower passes proposals and reads to the leader', async () => {
+test('three nodes replicate; a follower forwards proposals and reads to the leader', async () => {
   const [a, b, c] = await cluster().startVoters('a', 'b', 'c');
   const { index } = await b!.node.propose(text('through b'));
   const read = await c!.node.readIndex();
@@ -57,7 +57,7 @@ test('proposals of one turn share one write', async () => {
   await until(() => machine.items.length === 101);
 });
 
-test('the largest transaction that the store makes goes through a follower to all', async () => {
+test('the store’s largest transaction replicates to all nodes through a follower', async () => {
   const [a, b] = await cluster().startVoters('a', 'b');
   const { index } = await b!.node.propose(Buffer.alloc(transactionBytesMax, 'x'));
   for (const { machine } of [a!, b!]) {
@@ -78,7 +78,7 @@ test('when the leader dies the others elect one and lose nothing; it comes back 
   assert.equal(again.machine.items, ['before', 'after']);
 });
 
-test('each voter tells how long ago an earlier leader was heard or led, whoever leads now', async () => {
+test('each voter reports how long ago it heard from or was an earlier leader, regardless of the current one', async () => {
   const [a, b, c] = await cluster().startVoters('a', 'b', 'c');
   const beganMs = performance.now();
   await a!.node.transferLeadership('b');
@@ -90,7 +90,7 @@ test('each voter tells how long ago an earlier leader was heard or led, whoever 
   }
 });
 
-test('a follower whose disk has lost what it confirmed finds that out, instead of waiting for ever', async () => {
+test('a follower whose disk lost acknowledged entries detects that, instead of waiting forever', async () => {
   const group = cluster();
   const [a, b] = await group.startVoters('a', 'b', 'c');
   const { index } = await a!.node.propose(text('kept'));
@@ -121,7 +121,7 @@ test('a peer that starts with less than others remember of its log takes no part
   assert.is(await codeOf(group.start('a')), 'none');
 });
 
-test('what a follower has asked of a leader that is cut off is settled by the next one, not by a timeout', async () => {
+test('a follower’s request to a partitioned leader is resolved by the next leader, not by a timeout', async () => {
   const group = cluster({ ...electing, requestTimeoutMs: 600_000 });
   const [a, b] = await group.startVoters('a', 'b', 'c');
   const { index } = await b!.node.propose(text('before'));
@@ -171,7 +171,7 @@ test('a node that is behind the compacted log gets a snapshot', async () => {
   assert.is(c!.machine, third.machine);
 });
 
-test('a leader that takes over sends heartbeats soon, although it would have waited long as a follower', async () => {
+test('a new leader sends heartbeats soon, although its timeout as a follower was long', async () => {
   const clock = new ManualClock();
   const group = cluster({ clock, electionTicks: 1_000 });
   const pass = async <T>(promise: Promise<T>): Promise<T> => {
@@ -206,7 +206,7 @@ test('a transfer that meets a lossy network still arrives', async () => {
   network.restore();
 });
 
-test('a learner follows but does not vote; promoted it counts; removed it is out', async () => {
+test('a learner replicates but does not vote; it counts once promoted, and is out once removed', async () => {
   const group = cluster();
   const a = await group.start('a', true);
   const b = await group.start('b');
@@ -234,7 +234,7 @@ test('a peer knows that others vote before any of them does', async () => {
   for (const voters of [2, 3]) assert.ok(told.indexOf(`founder ${voters}`) < told.indexOf(`other ${voters}`), told.join());
 });
 
-test('a leader that removes itself hands over', async () => {
+test('a leader that removes itself transfers leadership', async () => {
   const group = cluster();
   const [a] = await group.startVoters('a', 'b', 'c');
   await a!.node.changeMembership({ type: 'remove', peer: 'a' });
@@ -244,7 +244,7 @@ test('a leader that removes itself hands over', async () => {
   assert.equal(statusOf(leader).membership.voters, ['b', 'c']);
 });
 
-test('leadership goes to the voter that is asked for', async () => {
+test('leadership goes to the requested voter', async () => {
   const group = cluster();
   const [a, b, c] = await group.startVoters('a', 'b', 'c');
   await c!.node.transferLeadership('b');
@@ -253,7 +253,7 @@ test('leadership goes to the voter that is asked for', async () => {
   assert.is(await codeOf(a!.node.transferLeadership('nobody')), 'InvalidChange');
 });
 
-test('a leader cut off from the rest steps down and cannot commit', async () => {
+test('a partitioned leader steps down and cannot commit', async () => {
   const group = cluster(electing, { requestTimeoutMs: 600 });
   const [a] = await group.startVoters('a', 'b', 'c');
   group.cut.add('a');
@@ -268,7 +268,7 @@ test('a leader cut off from the rest steps down and cannot commit', async () => 
   assert.equal(a!.machine.items, ['kept']);
 });
 
-test('several members change at once, asked for on a follower; a voter is demoted', async () => {
+test('several members change at once, requested on a follower; a voter is demoted', async () => {
   const group = cluster();
   const [a, b] = await group.startVoters('a', 'b', 'c');
   const added = [await group.start('d'), await group.start('e')];
@@ -295,7 +295,7 @@ test('changes that would endanger the cluster are refused', async () => {
   assert.is(await codeOf(a.node.propose(Buffer.alloc(transactionBytesMax + 1))), 'ProposalTooLarge');
 });
 
-test('a failed write stops the node and is told once, even if the disk would take the next one', async () => {
+test('a failed write stops the node and is reported once, even if the disk would accept the next one', async () => {
   const { node, storage, fatal } = await cluster().start('a', true);
   await node.propose(text('fine'));
   const { writes } = storage;
@@ -308,7 +308,7 @@ test('a failed write stops the node and is told once, even if the disk would tak
   assert.is(storage.writes, writes);
 });
 
-test('what followers promise leaves them only when their disks hold it', async () => {
+test('followers acknowledge only what is on their disks', async () => {
   const group = cluster();
   const [a, ...followers] = await group.startVoters('a', 'b', 'c');
   const release = Promise.withResolvers<void>();
@@ -331,7 +331,7 @@ test('a peer that has begun a log before does not start without one', async () =
   assert.is(await codeOf(cluster({ expectsLog: true }).start('a', true)), 'LogMissing');
 });
 
-test('a state machine that does not fit its log is refused', async () => {
+test('a state machine that does not match its log is refused', async () => {
   const group = cluster();
   await group.start('a', true);
   await group.kill('a');

@@ -5,7 +5,7 @@ import { Persister } from '../../../src/consensus/persister.ts';
 
 const batch = (term: number): LogBatch => ({ hardState: { term, vote: undefined, commit: 0 } });
 
-test('writes never overlap, also when one is asked for by what follows a turn without anything to write', async () => {
+test('writes never overlap, even when one is requested after a turn with nothing to write', async () => {
   let [underWay, most] = [0, 0];
   const written: (number | undefined)[] = [];
   const storage = {

@@ -16,7 +16,7 @@ async function outcome(promise: Promise<number>): Promise<number | string> {
   return Promise.race([promise.catch((error: ConsensusError) => error.code), later]);
 }
 
-test('a proposal is done when the entry at its place has its term', async () => {
+test('a proposal succeeds when the entry at its index has its term', async () => {
   const waiters = new ProposalWaiters();
   const [first, second] = [waiters.add({ index: 2, term: 1 }, 100), waiters.add({ index: 3, term: 1 }, 100)];
   waiters.committed(log([1, 1, 1], 2));
@@ -26,21 +26,21 @@ test('a proposal is done when the entry at its place has its term', async () => 
   await outcome(second);
 });
 
-test('a proposal whose place another leader took is dropped', async () => {
+test('a proposal whose index another leader took is dropped', async () => {
   const waiters = new ProposalWaiters();
   const waiting = waiters.add({ index: 2, term: 1 }, 100);
   waiters.committed(log([1, 2], 2));
   assert.is(await outcome(waiting), 'ProposalDropped');
 });
 
-test('a newer term committed before its place means that it is dropped', async () => {
+test('a proposal is dropped when a newer term is committed before its index', async () => {
   const waiters = new ProposalWaiters();
   const waiting = waiters.add({ index: 5, term: 1 }, 100);
   waiters.committed(log([1, 2], 2));
   assert.is(await outcome(waiting), 'ProposalDropped');
 });
 
-test('an overwritten place that is not committed decides nothing; the deadline ends the wait without knowledge', async () => {
+test('an overwritten but uncommitted index decides nothing; at the deadline the outcome is unknown', async () => {
   const waiters = new ProposalWaiters();
   const waiting = waiters.add({ index: 2, term: 1 }, 100);
   waiters.committed(log([1, 2], 1));
@@ -50,7 +50,7 @@ test('an overwritten place that is not committed decides nothing; the deadline e
   assert.is(await outcome(waiting), 'ProposalUnknown');
 });
 
-test('what was asked of the leader over a connection that broke is asked again over the next one', async () => {
+test('a request to the leader over a broken connection is resent over the next one', async () => {
   const { node, sent, report, say, until, disconnect } = await startB();
   // a stays leader throughout.
   const beat = () => say({ type: 'heartbeat', from: 'a', to: 'b', term: 3, commit: 5, round: 0 });

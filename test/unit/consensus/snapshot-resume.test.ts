@@ -179,7 +179,7 @@ test('a snapshot of the same index with other bytes is not mixed in: it begins a
   await stop();
 });
 
-test('what a former leader still sends is not broken off by the new one, whose other snapshot waits', async () => {
+test('a former leader’s transfer is not aborted by the new leader, whose different snapshot waits', async () => {
   const { add, pass, stop } = world();
   const a = add('a', { index: 9, chunks: image(1) });
   const b = add('b', { index: 10, chunks: image(2) });
@@ -213,7 +213,7 @@ test('a snapshot that changed on its way is refused as a whole, and comes again'
   await stop();
 });
 
-test('two followers at a time get a snapshot, the third is tried again later', async () => {
+test('two followers at a time get a snapshot, and the third is retried later', async () => {
   const { add, pass, stop } = world();
   const a = add('a', { index: 9, chunks: image(1) });
   const others = ['c', 'd', 'e'].map((id) => ({ id, ...add(id, nothing) }));

@@ -38,7 +38,7 @@ test('it sleeps until something is due, and no tick is counted twice or lost', a
   assert.is(seen.length, 4);
 });
 
-test('the last tick before something is due is left to the timer, and a stall is told', async () => {
+test('the last tick before something is due is left to the timer, and a stall is reported', async () => {
   let nowMs = 0;
   let wake = () => {};
   const setTimer = (_delayMs: number, callback: () => void) => {

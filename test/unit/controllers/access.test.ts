@@ -119,7 +119,7 @@ test('an aggregated role gathers what its label chooses, each rule once, and nev
   assert.is(aggregatedRules(others[0] as ClusterRole, others), undefined);
 });
 
-test('aggregated roles follow the roles with their label', () =>
+test('aggregated roles track the roles with their label', () =>
   withControllers(async ({ client, eventually }) => {
     const labels = { 'rbac.authorization.k8s.io/aggregate-to-view': 'true' };
     const rules = [{ apiGroups: ['example.com'], resources: ['widgets'], verbs: ['get'] }];
@@ -168,7 +168,7 @@ test('every namespace has the root certificate, and gets it back', () =>
     await found('shop');
   }));
 
-test('when the keys of the cluster are replaced, what is published follows, and tokens in Secrets are made anew', () =>
+test('after a rotation of the cluster’s keys, published credentials are updated and tokens in Secrets are reissued', () =>
   withControllers(async ({ client, eventually, replaceKeys }) => {
     const annotations = { 'kubernetes.io/service-account.name': 'default' };
     await client.create(r.serviceAccounts, { metadata: { name: 'default' } }, inDefault).catch(() => undefined);

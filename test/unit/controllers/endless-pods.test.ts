@@ -16,7 +16,7 @@ function newPods({ pods }: WholeCluster): Set<string> {
   return names;
 }
 
-test('pods that machines refuse are replaced at once at first, and later each time', () =>
+test('pods that nodes reject are replaced at once at first, then with growing delays', () =>
   withWholeCluster(async (world) => {
     const { client, clock, pods } = world;
     const seen = newPods(world);
@@ -54,7 +54,7 @@ test('so are those of a StatefulSet, and those that a taint drives from the node
     assert.ok(uids.size > 3 && uids.size < 60, `${uids.size} pods of the StatefulSet in an hour`);
   }));
 
-test('a pod whose labels admission has changed is removed, and its owner tells why there are none', async () => {
+test('a pod whose labels admission has changed is removed, and its owner reports why it has none', async () => {
   const cluster = new Cluster();
   const { client, clock } = cluster;
   const create = client.create.bind(client);

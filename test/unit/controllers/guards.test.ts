@@ -105,7 +105,7 @@ test('a guarded deployment gets its revision, which is no new generation of it',
   assert.is(told.metadata.generation, 1);
 });
 
-test('what may not be deleted keeps its namespace, which says why and goes when it may', async ({ client }) => {
+test('an undeletable object blocks its namespace, which reports why and is deleted once it can be', async ({ client }) => {
   await client.create(r.namespaces, { metadata: { name: 'shop' } });
   const within = { namespace: 'shop' };
   for (let index = 0; index < 3; index++) await client.create(r.secrets, { metadata: { name: `s-${index}` } }, within);
@@ -123,7 +123,7 @@ test('what may not be deleted keeps its namespace, which says why and goes when 
   await until('it is gone', () => isGone(client.get(r.namespaces, 'shop')));
 });
 
-test('a binding that is refused is told of, and made when it may be', async ({ client }) => {
+test('a refused binding is reported, and succeeds once it is allowed', async ({ client }) => {
   const end = await guard(client, 'pods/binding', 'CREATE');
   const containers = [{ name: 'main', image: 'a:1' }];
   await client.create(r.pods, { metadata: { name: 'lone' }, spec: { containers } } as never, { namespace });
@@ -140,7 +140,7 @@ test('a binding that is refused is told of, and made when it may be', async ({ c
   await until('it has a node', async () => (await client.get(r.pods, 'lone', { namespace })).spec?.nodeName === 'one');
 });
 
-test('pods of a deployment that are refused are told of, and made when they may be', async ({ client }) => {
+test('refused pods of a deployment are reported, and created once they are allowed', async ({ client }) => {
   const end = await guard(client, 'pods', 'CREATE');
   const { metadata, spec } = deploymentNamed('web', 1);
   await client.create(r.deployments, { metadata, spec }, { namespace });
@@ -161,7 +161,7 @@ test('finalizers of a namespace are guarded like the rest of it', async ({ clien
   assert.match((await failureOf(attempt)).message, /namespaces\/finalize are guarded/);
 });
 
-test('what is refused to a new leader keeps nothing else from being made', async ({ client, it }) => {
+test('a new leader’s refused write does not keep anything else from being created', async ({ client, it }) => {
   await guard(client, 'clusterroles@rbac.authorization.k8s.io', 'CREATE');
   await client.delete(r.clusterRoles, 'view');
   await client.delete(r.services, 'kubernetes', { namespace });

@@ -47,7 +47,7 @@ test('a key is passed over until its object changes, but for its status, or is g
   assert.is(await it.waitMs('l', 'x/a', signal), 0);
 });
 
-test('of objects without a status each version counts, and nothing of their content is told', () => {
+test('for objects without a status each version counts, and none of their content is reported', () => {
   const secret = (resourceVersion: string) => ({
     ...{ apiVersion: 'v1', kind: 'Secret', data: { password: 'MTIzNA==' } },
     metadata: { name: 'a', uid: '1', resourceVersion },

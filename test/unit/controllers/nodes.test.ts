@@ -40,7 +40,7 @@ function withTolerations(seconds: number) {
   return deployment;
 }
 
-test('the pods of a machine that dies leave their service at once and are replaced elsewhere when their time is over', () =>
+test('the pods of a dead node leave their service at once, and are replaced elsewhere when their toleration expires', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     await client.create(r.services, serviceNamed('web'));
@@ -67,7 +67,7 @@ test('the pods of a machine that dies leave their service at once and are replac
     );
   }));
 
-test('each machine that comes and goes is told of once', () =>
+test('each node that comes and goes is reported once', () =>
   withCluster(async (cluster) => {
     await cluster.clock.advance(60_000);
     const names = ['one', 'two', 'three'];
@@ -80,7 +80,7 @@ test('each machine that comes and goes is told of once', () =>
     assert.equal(cluster.events('RemovingNode'), ['Node two event: Removing Node two from Controller']);
   }));
 
-test('a machine that comes back in time keeps its pods and loses its taints', () =>
+test('a node that returns in time keeps its pods and loses its taints', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     await client.create(r.deployments, withTolerations(20));
@@ -101,7 +101,7 @@ test('a machine that comes back in time keeps its pods and loses its taints', ()
     );
   }));
 
-test('a machine that was away for a moment keeps its pods, also while its agent has not reported yet', () =>
+test('a briefly unreachable node keeps its pods, even before its agent has reported', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     await client.create(r.deployments, withTolerations(2));
@@ -121,7 +121,7 @@ test('a machine that was away for a moment keeps its pods, also while its agent 
     assert.equal(taintsOf(client.find(r.nodes, 'two')), ['unreachable:NoExecute', 'unreachable:NoSchedule']);
   }));
 
-test('new pods avoid a machine that was lost twice, until it has been steady for ten minutes', () =>
+test('new pods avoid a node that was lost twice, until it has been stable for ten minutes', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     const lose = async () => {
@@ -163,7 +163,7 @@ test('a pod without toleration leaves a tainted node at once', () =>
     );
   }));
 
-test('a pod that tolerates a taint for a while leaves after it, also when nobody has noted when the taint came', () =>
+test('a pod is evicted when its toleration expires, even if the taint has no timestamp', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const deployment = withTolerations(300);
@@ -197,7 +197,7 @@ test('when no node is ready nothing is evicted; when one recovers, the pods of t
     await clock.until(() => cluster.pods().filter(({ metadata }) => metadata.deletionTimestamp).length === 2, 'two evicted');
   }));
 
-test('an agent that says Ready although its machine counts as dead is not overruled all the time', () =>
+test('an agent that reports Ready although its node counts as dead is not overruled constantly', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     health.set('two', 'dead');
@@ -214,7 +214,7 @@ test('an agent that says Ready although its machine counts as dead is not overru
     assert.is(writes() - before, 2, 'every five seconds, not every time');
   }));
 
-test('a machine whose agent is silent counts as lost after ten seconds, not before', () =>
+test('a node whose agent is silent counts as lost after ten seconds, not before', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     health.set('two', 'alive', false);
@@ -224,7 +224,7 @@ test('a machine whose agent is silent counts as lost after ten seconds, not befo
     assert.is(ready(client.find(r.nodes, 'two')), 'Unknown');
   }));
 
-test('a new leader gives a machine that it has not heard of some time', () =>
+test('a new leader gives a grace period to a node that it has not heard from', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await client.create(r.nodes, nodeNamed('unheard'));
@@ -234,7 +234,7 @@ test('a new leader gives a machine that it has not heard of some time', () =>
     assert.is(ready(client.find(r.nodes, 'unheard')), 'Unknown');
   }));
 
-test('a node says in taints what its conditions say', () =>
+test('a node’s taints reflect its conditions', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await cluster.addNode('new', ({ status }) => {
@@ -284,7 +284,7 @@ test('the pods of a node that is deleted are removed without their agent, and re
     await clock.until(() => cluster.isRolledOut('web') && cluster.pods().every(({ spec }) => spec?.nodeName !== 'two'), 'moved');
   }));
 
-test('the pods of a dead machine go when somebody says that it is out of service', () =>
+test('the pods of a dead node are deleted when it is marked out of service', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     await client.create(r.deployments, withTolerations(1));
@@ -309,7 +309,7 @@ test('the pods of a dead machine go when somebody says that it is out of service
     assert.ok(on('one') > 0, 'its agent alone is away');
   }));
 
-test('the service kubernetes follows the machines that serve the API', () =>
+test('the service kubernetes tracks the nodes that serve the API', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     cluster.apiAddresses = ['10.0.0.2', '10.0.0.1'].map((ip) => ({ ip, port: 6443 }));
@@ -341,7 +341,7 @@ test('the service kubernetes follows the machines that serve the API', () =>
     assert.is(client.all(r.endpointSlices, 'default').length, 1, 'its endpoints are not mirrored');
   }));
 
-test('a namespace goes with everything in it, and says meanwhile what is left', () =>
+test('a namespace is deleted with everything in it, and meanwhile reports what is left', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await client.create(r.namespaces, { metadata: { name: 'shop' } });

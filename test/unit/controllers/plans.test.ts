@@ -109,7 +109,7 @@ test('endpoints name their zone, and for whom they are near when the service ask
   assert.equal(hintsOf('PreferSameNode'), [{ ...west, forNodes: [{ name: 'one' }] }, { forNodes: [{ name: 'two' }] }, undefined]);
 });
 
-test('topology-mode gives zones endpoints by their processors, or tells why it does not', () => {
+test('topology-mode assigns endpoints to zones by their CPUs, or reports why it does not', () => {
   const node = (zone: string, cpu: string, more: { ready?: string; labels?: Record<string, string> } = {}) =>
     ({
       metadata: { name: zone, labels: { ...(zone && { [zoneLabel]: zone }), ...more.labels } },
@@ -181,7 +181,7 @@ test('a service with both families has slices of each, and loses those of a fami
   assert.equal(planSlices(both, [], []).create.length, 2);
 });
 
-test('pods that share the address of their machine are endpoints of their own, whatever the state of the others', () => {
+test('pods that share their node’s IP address are separate endpoints, whatever the state of the others', () => {
   const service = serviceNamed('svc', 'web');
   const pods = [podWith('a', { ...ready, ip: '10.0.0.1' }), podWith('b', { ip: '10.0.0.1' })];
   const { create } = planSlices(service, pods, []);
@@ -366,7 +366,7 @@ test('a pod that comes to a node with a taint is tolerated from then on', () => 
   assert.is(evictionTimeMs(pod, taints, 1_000_000), 1_055_000);
 });
 
-test('a short toleration lasts as long as it says, though a taint tells only the second in which it was added', () => {
+test('a short toleration lasts its full time, though a taint’s timestamp has only whole seconds', () => {
   const added = { key: 'k', effect: 'NoExecute', timeAdded: new Date(900_000).toISOString() };
   const pod = podWith('p', { node: 'n', created: new Date(0).toISOString() });
   if (pod.spec) pod.spec.tolerations = [tolerate(2)];
@@ -378,14 +378,14 @@ test('a short toleration lasts as long as it says, though a taint tells only the
   assert.is(evictionTimeMs(pod, datedTaints([added], [], 901_500), 901_500), 902_000, 'a new leader goes by what is written');
 });
 
-test('a machine that is heard again keeps its pods until its taints are taken away, but not for ever', () => {
+test('a node that is reachable again keeps its pods until its taints are removed, but not forever', () => {
   assert.is(adjustedEvictionMs(1_000, { verdict: 'alive', agentReady: true }), 3_000);
   assert.is(adjustedEvictionMs(1_000, { verdict: 'alive', agentReady: false }), 1_000, 'nobody looks after its pods');
   assert.is(adjustedEvictionMs(1_000, { verdict: 'dead', agentReady: true }), 1_000);
   assert.is(adjustedEvictionMs(1_000, undefined), 1_000);
 });
 
-test('a machine that is away again and again gets more time to come back', () => {
+test('a flapping node gets more time to return', () => {
   assert.is(adjustedEvictionMs(1_000, { verdict: 'dead', agentReady: true }, true), 4_000);
   assert.is(adjustedEvictionMs(1_000, { verdict: 'alive', agentReady: true }, true), 6_000);
 });

@@ -35,7 +35,7 @@ test('what is deleted or over is given back', () =>
     await check(async () => (await used())?.configmaps === made, 'a deleted config map is given back');
   }));
 
-test('storage that a claim wished for in vain is given back when the storage says so', () =>
+test('the quota of a failed PVC expansion is released when the storage reports the failure', () =>
   withControllers(async ({ client, make, check }) => {
     await make('StorageClass', { metadata: { name: 'growing' }, provisioner: 'example.com/disks', allowVolumeExpansion: true });
     const disk = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], storageClassName: 'growing' };
@@ -103,7 +103,7 @@ test('a changed quota and a wrong status are counted again', () =>
     await check(async () => (await status())?.used?.pods === '1', 'the periodic count puts it right');
   }));
 
-test('a pod that should long be gone takes nothing, and the plan says when that is', () => {
+test('a pod that should long be gone uses no quota, and the plan gives that time', () => {
   const nowMs = Date.parse('2026-01-01T00:00:00Z');
   const going = (deletionTimestamp: string) =>
     ({ ...podOf('a'), metadata: { name: 'a', deletionTimestamp, deletionGracePeriodSeconds: 30 } }) as unknown as Pod;
@@ -136,7 +136,7 @@ test('a claim that a pod uses stays until the pod is over', () =>
     await check(async () => !(await exists('used')), 'the claim of a finished pod goes');
   }));
 
-test('a claim with storage tells since when no pod names it', () =>
+test('a PVC with storage reports since when no pod references it', () =>
   withControllers(async ({ client, clock, make, run, check }) => {
     const spec = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], hostPath: { path: '/a' } };
     await make('PersistentVolume', { metadata: { name: 'disk' }, spec });

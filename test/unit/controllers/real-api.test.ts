@@ -25,7 +25,7 @@ const rolledOut =
     );
   };
 
-test('a deployment comes, rolls, loses a machine, and goes', () =>
+test('a deployment is created, rolls, loses a node, and is deleted', () =>
   withWholeCluster(async (world) => {
     const { clock, client, health, pods, warnings } = world;
     const { metadata, spec } = deploymentNamed('web', 3);
@@ -70,7 +70,7 @@ test('a deployment comes, rolls, loses a machine, and goes', () =>
     assert.equal(warnings, []);
   }));
 
-test('clients that say nothing of dependents leave the pods of a ReplicationController, as old ones expect, and take those of a ReplicaSet', () =>
+test('without a propagation policy, a ReplicationController’s pods are orphaned, as old clients expect, and a ReplicaSet’s are deleted', () =>
   withWholeCluster(async ({ clock, client, pods }) => {
     const inDefault = { namespace: 'default' };
     const { selector, template } = deploymentNamed('web', 1).spec ?? {};
@@ -105,7 +105,7 @@ test('a namespace goes with its content', () =>
     assert.equal(warnings, []);
   }));
 
-test('leases go as other objects do, with or without what they own; events wait for nobody', () =>
+test('leases are deleted like other objects, with or without their dependents; events wait for nothing', () =>
   withWholeCluster(async ({ client, clock }) => {
     const involvedObject = { kind: 'Pod', name: 'p', namespace: 'default' };
     for (const propagationPolicy of ['Foreground', 'Orphan'] as const) {
@@ -134,7 +134,7 @@ test('leases go as other objects do, with or without what they own; events wait 
     }
   }));
 
-test('the status of an admission policy says what its expressions have against the kinds that it names', () =>
+test('the status of an admission policy reports type errors of its expressions for the kinds that it matches', () =>
   withWholeCluster(async ({ client, clock }) => {
     const policies = r.validatingAdmissionPolicies;
     const resourceRules = [{ apiGroups: ['apps'], apiVersions: ['v1'], operations: ['CREATE'], resources: ['deployments'] }];
@@ -157,7 +157,7 @@ test('the status of an admission policy says what its expressions have against t
     await ended;
   }));
 
-test('an autoscaler reaches whatever has a scale, and what it says is stored', () =>
+test('an autoscaler can target anything with a scale subresource, and its status is stored', () =>
   withWholeCluster(async ({ clock, client, warnings }) => {
     const namespace = 'default';
     const spec = { ...deploymentNamed('db', 1).spec, strategy: undefined, serviceName: 'db' } as never;

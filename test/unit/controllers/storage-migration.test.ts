@@ -36,7 +36,7 @@ test('after a migration no object is in a former version, which can go then', ()
     assert.equal([stored(), await storedVersions()], [['example.com/v2'], ['v2']]);
   }));
 
-test('a migration of what nobody serves fails', () =>
+test('a migration of an unserved resource fails', () =>
   withWholeCluster(async ({ client, clock }) => {
     const spec = { resource: { group: 'example.com', resource: 'rings' } };
     await client.create(r.storageVersionMigrations, { metadata: { name: 'rings' }, spec } as never);

@@ -22,7 +22,7 @@ async function makeUnreadable(world: WholeCluster, namespace: string): Promise<v
   await clock.advance(5_000);
 }
 
-test('a new leader begins its work although the objects of a kind cannot be read', () =>
+test('a new leader starts its work although the objects of a kind cannot be read', () =>
   withWholeCluster(async (world) => {
     const { client, clock, pods } = world;
     await makeUnreadable(world, 'default');
@@ -32,7 +32,7 @@ test('a new leader begins its work although the objects of a kind cannot be read
     await clock.until(() => pods.list('default').filter(isReady).length === 2, 'pods run');
   }));
 
-test('a namespace says that objects in it cannot be read, and deletes the others', () =>
+test('a namespace reports that objects in it cannot be read, and deletes the others', () =>
   withWholeCluster(async (world) => {
     const { client, clock } = world;
     await client.create(r.namespaces, { metadata: { name: 'shop' } });
@@ -47,7 +47,7 @@ test('a namespace says that objects in it cannot be read, and deletes the others
     assert.equal((await client.list(r.configMaps, { namespace: 'shop' })).items, []);
   }));
 
-test('a definition that is being deleted says why its objects stay', () =>
+test('a terminating CRD reports why its objects remain', () =>
   withWholeCluster(async (world) => {
     const { client, clock } = world;
     await makeUnreadable(world, 'default');
@@ -94,7 +94,7 @@ test('a quota gives back at once what it counts of a kind that was defined after
     assert.is(status?.used?.['count/rings.example.com'], '0');
   }));
 
-test('the loops that follow a kind share one copy, and have a new one when it is defined anew', () =>
+test('controllers that watch a kind share one cache, and get a new one when its CRD is recreated', () =>
   withWholeCluster(async (world) => {
     const { store, client, clock } = world;
     let copies = 0;

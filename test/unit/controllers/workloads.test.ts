@@ -113,7 +113,7 @@ test('a new image rolls out without ever missing more or having more than allowe
     assert.is(cluster.deployment('web').metadata.annotations?.['deployment.kubernetes.io/revision'], '3');
   }));
 
-test('a broken image stops the rollout with enough pods left, says so after the deadline, and the next change rolls over it', () =>
+test('a broken image stops the rollout with enough pods left, is reported after the deadline, and the next change rolls over it', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.brokenImages.add('web:broken');
@@ -255,7 +255,7 @@ test('a pod whose label is changed is let go and replaced; one that matches is t
     await clock.until(() => cluster.pods().length === 2, 'one too many is deleted');
   }));
 
-test('an old copy never makes the controller create twice', () =>
+test('a stale cache never makes the controller create twice', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     client.hold(r.pods);
@@ -342,7 +342,7 @@ test('foreground deletion keeps the owner until its last dependent is gone', () 
     assert.is(client.all(r.replicaSets).length, 0);
   }));
 
-test('what a ConfigMap owns goes with it, also when nobody heard of its end, and never before', () =>
+test('a ConfigMap’s dependents are deleted with it, even if its deletion was missed, and never before', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const namespace = 'default';

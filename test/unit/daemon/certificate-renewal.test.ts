@@ -89,7 +89,7 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
   }
 });
 
-test("a machine's kubeconfig that was revoked is made anew within a minute, and is known to the cluster", async () => {
+test("a node's revoked kubeconfig is reissued within a minute, and is known to the cluster", async () => {
   const dir = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
   const paths = pathsOf(dir);
   const clock = new ManualClock();
@@ -164,7 +164,7 @@ test('certificates are made anew when the clock was ahead or behind at the start
   rmSync(dir, { recursive: true });
 });
 
-test('the authority gets a new certificate after five years, and nobody who trusts or was trusted before notices', async () => {
+test('the CA certificate is renewed after five years, without breaking existing trust in either direction', async () => {
   const { store, put } = await storeOfOne();
   const clock = new ManualClock(systemClock.wallMs());
   const former = await createCa(hostWith(clock), 'ca');

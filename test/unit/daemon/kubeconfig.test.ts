@@ -11,7 +11,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 const dayMs = 86_400_000;
 const config = { nodeIp: '10.0.0.1', api: { port: 6443 } } as NodeConfig;
 
-test("a start renews the machine's kubeconfig before its certificate ends, and when the authority is another one", async () => {
+test("a start renews the node's kubeconfig before its certificate expires, and when the CA has changed", async () => {
   const dir = mkdtempSync(`${tmpdir()}/kontiki-kubeconfig-`);
   try {
     const paths = pathsOf(dir);

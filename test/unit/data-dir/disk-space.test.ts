@@ -32,7 +32,7 @@ test('a twentieth of the disk is low, from 16 to 512 MiB, and a quarter more tha
   assert.equal([low(51, false), low(49, false), low(51, true), low(63, true)], [false, true, true, false]);
 });
 
-test('the reserve is made where there is room for it, kept while it gets low, given up at a quarter, and made again', () => {
+test('the reserve is created when it fits, kept while space gets low, released at a quarter, and recreated', () => {
   const plan = (freeMib: number, wasLow: boolean, reserveMib: number) =>
     planDisk({ totalBytes: 1000 * mib, freeBytes: freeMib * mib }, wasLow, reserveMib * mib).reserveBytes / mib;
   assert.is(plan(900, false, 0), 50);
@@ -53,7 +53,7 @@ test('nothing new is taken when half of the voters are low; one full disk of thr
   assert.is(voters(true, true, false, false, false), undefined);
 });
 
-test('a peer knows its own disk, and of the others what they said', async () => {
+test('a peer knows its own disk, and what the others reported about theirs', async () => {
   const { store, put } = await storeOfOne();
   for (const [id, nodeName] of [
     ['a', 'one'],
@@ -77,7 +77,7 @@ test('a peer knows its own disk, and of the others what they said', async () => 
   assert.equal(voterDisks({ status: undefined, store: store as never, health, ownId: 'a', ownLow: true }), []);
 });
 
-test('the others are told of a disk at first, and when it changes', async () => {
+test("a disk's state is sent to the others initially and on change", async () => {
   const clock = new ManualClock();
   const looks = [false, false, true, true, false];
   const told: boolean[] = [];
@@ -95,7 +95,7 @@ test('the others are told of a disk at first, and when it changes', async () => 
   assert.equal([told, looks], [[false, true, false], []]);
 });
 
-test('the reserve is a real file that takes its room', () => {
+test('the reserve is a real file that occupies its space', () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-room-'));
   try {
     const room = new LinuxDiskSpace(join(dir, 'data'), createLogger('test', 'error'));
@@ -148,7 +148,7 @@ asRoot(test)('a disk that something else has filled is named with what helps', a
   }
 });
 
-test('a disk is looked at before it can be low', () => {
+test('a disk is checked before it can count as low', () => {
   const state = { totalBytes: 1e12, lowBytes: 1e9, reserveBytes: 0, low: false };
   const looks = [2e9, 6e9, 500e9].map((freeBytes) => nextDiskCheckMs({ ...state, freeBytes }));
   assert.equal(looks, [250, 500, 1_000]);

@@ -32,7 +32,7 @@ async function examined(config: object, images: string[] = []) {
   return findings.map(({ state, message, cure = '' }) => [state, message.replaceAll(dir, ''), cure.replaceAll(dir, '')]);
 }
 
-test('a runtime that is away, silent or another program is named, with its socket', async () => {
+test('a runtime that is down, unresponsive or another program is named, with its socket', async () => {
   assert.equal(await examineContainerRuntime(undefined), []);
   const [away] = await examineContainerRuntime(endpoint);
   assert.match(away?.message ?? '', `the container runtime at ${endpoint} is unreachable: connect ENOENT`);
@@ -44,7 +44,7 @@ test('a runtime that is away, silent or another program is named, with its socke
   silent.close();
 });
 
-test('what keeps all pods of a runtime from starting is told before the first one', async () => {
+test('a problem that would block all pods of a runtime is reported before the first pod', async () => {
   const runtimes = { runc: { options: { SystemdCgroup: false } }, runsc: { options: null } };
   mkdirSync(join(dir, 'bin'));
   writeFileSync(join(dir, 'bin/loopback'), '');

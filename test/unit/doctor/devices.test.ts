@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { parseConfig } from '../../../src/config/linux/load.ts';
 import { examineDevices } from '../../../src/doctor/devices.ts';
 
-test('the devices of a machine come with the lines for them, and missing ones are told', () => {
+test("a host's devices are listed with their configuration lines, and missing ones are reported", () => {
   const root = mkdtempSync(join(tmpdir(), 'kontiki-dev-'));
   const files = ['serial/by-id/usb-stick', 'ttyUSB0', 'dri/card0', 'dri/renderD128', 'video0', 'nvidia0', 'nvidiactl', 'null'];
   for (const file of files) {

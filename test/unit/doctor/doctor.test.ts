@@ -51,12 +51,12 @@ test('a missing program comes with the package to install; only what pods cannot
   }
 });
 
-test('a machine without cgroups is told how to mount them', () => {
+test('a host without cgroups gets instructions for mounting them', () => {
   const { state, cure } = examineCgroups('22 1 0:21 / /proc rw - proc proc rw\n');
   assert.equal([state, cure], ['problem', 'mount -t cgroup2 none /sys/fs/cgroup']);
 });
 
-test('the cause is told when pods cannot resolve names, also when nobody answers them', async () => {
+test('the cause is reported when pods cannot resolve names, even if no server replies', async () => {
   const failed = await examineDns(async () => ({ servers: ['10.43.0.10'], problem: 'bind EADDRNOTAVAIL 10.43.0.10' }));
   assert.equal([failed.state, failed.message.split(': ')[1]], ['problem', 'bind EADDRNOTAVAIL 10.43.0.10']);
   const server = createSocket('udp4').on('message', (query, { port, address }) => {
@@ -105,7 +105,7 @@ test('the size of packets to a peer is the smallest that the kernel knows', () =
   assert.is(pathMtu(''), undefined);
 });
 
-test('a place for backups that cannot be used is a problem, and a backup that is overdue a warning', async () => {
+test('an unusable backup target is a problem, and an overdue backup a warning', async () => {
   const server = await startS3Server();
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-doctor-'));
   try {
@@ -142,7 +142,7 @@ test('addresses of members are read in both forms', () => {
   assert.equal([hostPortOf('/ip4/10.0.0.2/tcp/7420/p2p/12D3'), hostPortOf('10.0.0.2:7420')], [place, place]);
 });
 
-test('a peer that nobody listens for is a problem with a cure below its line', async () => {
+test('a peer address without a listener is a problem, with a fix below its line', async () => {
   // Nothing listens on loopback port 1.
   const findings = await examinePeer({ ...member, addresses: ['/ip4/127.0.0.1/tcp/1'] }, { ca: '', apiPort: 1 });
   const [line, fix] = findingsText(findings).split('\n');
@@ -150,7 +150,7 @@ test('a peer that nobody listens for is a problem with a cure below its line', a
   assert.match(fix ?? '', /^ {10}→ check that machine-2 is running/);
 });
 
-test('a clock that is days ahead is told as such, though the certificate of that machine is not good yet', async () => {
+test("a clock that is days ahead is reported as such, although that node's certificate is not yet valid", async () => {
   const issuerCa = await createCa(linuxHost(), 'ca');
   /** The clock findings for a node with this time, given the locally trusted CA. */
   const clockOf = async (clock: Clock, { cert: ca }: typeof issuerCa) => {

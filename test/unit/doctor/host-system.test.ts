@@ -11,12 +11,12 @@ const usual: HostSystem = {
 };
 const about = (system: Partial<HostSystem>) => examineHostSystem(config, { ...usual, ...system }).map((finding) => finding.about);
 
-test('a usual machine has nothing in the way', () => {
+test('a typical host has no problems', () => {
   assert.equal(about({}), []);
   assert.equal(about({ managedDevices: 'eth0:connected\nkontiki0:connected (externally)\n' }), []);
 });
 
-test('a disk from which no program runs is named, unless the data folder lies on another one', () => {
+test('a noexec mount is named, unless the data directory is on another one', () => {
   const mountinfo = `${usual.mountinfo}\n${mount('/var', 'rw,noexec')}`;
   assert.equal(about({ mountinfo }), ['data folder']);
   assert.equal(about({ mountinfo: `${mountinfo}\n${mount('/var/lib/kontiki', 'rw')}` }), []);

@@ -59,7 +59,7 @@ test('a cluster of administrators alone needs no audit log, nor does a worker', 
   assert.match(examineAccess(people, audit(false), false)[0]?.cure ?? '', 'audit.enabled');
 });
 
-test('a kubeconfig of an administrator that several machines use is a hint, and others are not', () => {
+test("an administrator's kubeconfig used from several hosts is a hint, and other kubeconfigs are not", () => {
   const one = { id: 'abcdef0123456789', groups: [], purpose: 'kubeconfig' as const, untilMs: 9, state: 'good' as const };
   const all = [{ role: 'cluster-admin' }];
   const found = examineKubeconfigs([

@@ -5,7 +5,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { examineNamedFiles } from '../../../src/doctor/settings.ts';
 
-test('files that the settings name are missing on this machine, or everybody can read them', async () => {
+test('files that the settings name are missing on this node, or world-readable', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-doctor-'));
   const [good, open, missing] = ['good', 'open', 'missing'].map((name) => join(dir, name)) as [string, string, string];
   try {

@@ -40,7 +40,7 @@ test('a fresh heartbeat refutes at once, a stale one does not', () => {
   assert.equal(changes, [{ peer: 'b', from: 'dead', to: 'alive', silenceMs: 0, accusers: [] }]);
 });
 
-test('nobody is missed by a peer that has no link to it by intention', () => {
+test('a peer does not miss one to which it intentionally has no link', () => {
   for (const [apart, isMissed] of [[false, true] as const, [true, false] as const]) {
     const detector = experienced();
     detector.expect(['b', 'c'], 0, () => (apart ? [] : ['b', 'c']));
@@ -51,7 +51,7 @@ test('nobody is missed by a peer that has no link to it by intention', () => {
   }
 });
 
-test('a peer is missed while another living one says that it gets nothing from it', () => {
+test('a peer is missed while another live one reports getting nothing from it', () => {
   const detector = experienced();
   const missedWhen = (heardMs: Record<string, number>, sequence: number, atMs: number) => {
     detector.receive(heartbeat('b', sequence), atMs);
@@ -309,7 +309,7 @@ test('two heartbeats a second: a peer that was paused itself does not take what 
   assert.is(detector.verdict('c'), 'alive');
 });
 
-test('without loss nobody is ever suspected', () => {
+test('without loss no peer is ever suspected', () => {
   const cluster = new SimulatedCluster({ seed: 4, size: 7, loss: () => 0 });
   cluster.run(300_000);
   assert.equal(cluster.changes, []);
@@ -343,7 +343,7 @@ test('a dead peer is found in spite of loss', () => {
   assert.equal([...new Set(cluster.changes.filter(({ to }) => to === 'dead').map(({ peer }) => peer))], ['p4']);
 });
 
-test('one broken path accuses nobody', () => {
+test('one broken path makes no peer suspect', () => {
   const loss = (from: string, to: string) => (from === 'p1' && to === 'p0' ? 1 : 0);
   const cluster = new SimulatedCluster({ seed: 12, size: 5, loss });
   cluster.run(120_000);

@@ -74,7 +74,7 @@ test('after an announced restart the agent counts as ready until it had its time
   await without.gossip.stop();
 });
 
-test('a machine that gossip calls dead though its link lives is connected to anew, now and then', async () => {
+test('a node that gossip declares dead despite a live link is reconnected now and then', async () => {
   const { gossip, again, pass } = loop(['b']);
   for (let looks = 0; !gossip.isDead('b') && looks < 200; looks++) await pass(250);
   assert.ok(gossip.isDead('b'));
@@ -89,7 +89,7 @@ test('a machine that gossip calls dead though its link lives is connected to ane
   await gossip.stop();
 });
 
-test('a peer reaches all when it has links to all machines but dead ones', async () => {
+test('a peer reaches all when it has links to all nodes but dead ones', async () => {
   const connected = ['b'];
   const { gossip, pass } = loop(connected);
   assert.not.ok(gossip.reachesAll());
@@ -102,7 +102,7 @@ test('a peer reaches all when it has links to all machines but dead ones', async
   await gossip.stop();
 });
 
-test('a machine that lives without a link to this one is about to lose its lease, unless it has just ended or started', async () => {
+test('a live node without a link to this one is about to lose its lease, unless it has just stopped or started', async () => {
   const connected = ['b', 'c'];
   const { gossip, heard, pass } = loop(connected);
   heard('c', 1, { leaseMs: 1_500 });
@@ -118,7 +118,7 @@ test('a machine that lives without a link to this one is about to lose its lease
   await gossip.stop();
 });
 
-test('a machine that greets over its new link lives, before gossip has found its way there', async () => {
+test('a node that greets over its new link is alive, before gossip has reached it', async () => {
   const { gossip, pass } = loop(['b']);
   for (let looks = 0; !gossip.isDead('b') && looks < 200; looks++) await pass(250);
   await pass(250);
@@ -132,7 +132,7 @@ test('a machine that greets over its new link lives, before gossip has found its
   await Promise.all([gossip.stop(), other.gossip.stop()]);
 });
 
-test('what voters say of how long they would wait counts while they are heard, and of others the least', async () => {
+test('the wait that a voter advertises counts while its heartbeats arrive; for others the minimum counts', async () => {
   const { gossip, heard, pass } = loop(['b', 'c']);
   assert.is(gossip.shortestWaitMs([]), fencedAfterMs);
   heard('b', 1, { fencedAfterMs });
@@ -148,7 +148,7 @@ test('what voters say of how long they would wait counts while they are heard, a
   await gossip.stop();
 });
 
-test('that a dead machine is fenced is told at that moment, not with the next heartbeat', async () => {
+test('the fencing of a dead node is reported at once, not with the next heartbeat', async () => {
   const { clock, gossip, pass, fences, fenced } = loop([]);
   for (let looks = 0; !(gossip.isDead('b') && gossip.isDead('c')) && looks < 200; looks++) await pass(250);
   const nowMs = clock.monotonicMs();
@@ -162,7 +162,7 @@ test('that a dead machine is fenced is told at that moment, not with the next he
   assert.is(clock.timers, 0);
 });
 
-test('what a voter says of earlier leaders counts in its own term, from when it was heard', async () => {
+test('a voter’s report on earlier leaders counts in its own term, from when it was received', async () => {
   const { clock, gossip, heard, pass } = loop(['b']);
   heard('b', 1, { quorum: { votes: true, term: 5, formerLeaderMs: 300 } });
   const atMs = clock.monotonicMs() - 300;
@@ -174,7 +174,7 @@ test('what a voter says of earlier leaders counts in its own term, from when it 
   await gossip.stop();
 });
 
-test('one that comes back is left alone until its heartbeats could have come, however long it was away', async () => {
+test('a returning node is left alone until its heartbeats could have arrived, however long it was unreachable', async () => {
   const connected: string[] = [];
   const { gossip, again, pass } = loop(connected);
   for (let looks = 0; !gossip.isDead('b') && looks < 200; looks++) await pass(250);
@@ -198,7 +198,7 @@ test('one that lives in gossip, and one without a link, is left alone', async ()
   await gossip.stop();
 });
 
-test('a thousand machines that come back one after the other are told of a few times a second, and the first at once', async () => {
+test('a thousand nodes that return one by one are reported a few times a second, and the first at once', async () => {
   const { gossip, pass, heard, reports } = loop([]);
   const workers = Array.from({ length: 1_000 }, (_, number) => `worker-${number}`);
   const members = workers.map((id) => ({ id, addresses: [], nodeName: id, log: 'none' as const }));
@@ -217,7 +217,7 @@ test('a thousand machines that come back one after the other are told of a few t
   await gossip.stop();
 });
 
-test('a thousand machines that are fenced one after the other are told of a few times a second', async () => {
+test('a thousand nodes that are fenced one by one are reported a few times a second', async () => {
   const { gossip, pass, fences, fenced, reports } = loop([]);
   const ids = Array.from({ length: 1_000 }, (_, number) => `w${number}`);
   gossip.setMembers([{ id: 'a', addresses: [], nodeName: 'a' }, ...ids.map((id) => ({ id, addresses: [], nodeName: id }))]);

@@ -93,7 +93,7 @@ test('rotten bytes never give anything but a heartbeat or the error', () => {
   assert.ok(refused > 500);
 });
 
-test('of one run only higher sequence numbers count, and gaps are told', () => {
+test('within one run only higher sequence numbers count, and gaps are reported', () => {
   const table = new MembershipTable();
   assert.equal(table.receive(heartbeat('a', 3), 0), { taken: true, missed: 0, first: true });
   assert.equal(table.receive(heartbeat('a', 3), 1), { taken: false });

@@ -25,7 +25,7 @@ function judge(id: string, workers: number) {
   return { detector, indirect };
 }
 
-test('in a large cluster a worker lives while another judge hears it, and heartbeats tell of judges only', () => {
+test('in a large cluster a worker is alive while another monitoring node hears it, and heartbeats cover only monitoring nodes', () => {
   const [one, other] = [judge('a', meshMax), judge('b', meshMax)];
   assert.equal(one.indirect.inHeartbeats, ['a', 'b', 'c']);
   one.detector.receive(heartbeat('w0', 1), 0);
@@ -48,7 +48,7 @@ test('in a large cluster a worker lives while another judge hears it, and heartb
   assert.is(one.detector.verdict('w1'), 'dead', 'nobody has heard it');
 });
 
-test('in a small cluster heartbeats have room for all, and a worker testifies nowhere', () => {
+test('in a small cluster heartbeats cover all nodes, and a worker vouches for none', () => {
   for (const { indirect } of [judge('a', 3), judge('w0', meshMax)]) {
     assert.is(indirect.inHeartbeats, undefined);
     indirect.send(0, () => assert.unreachable());

@@ -139,7 +139,7 @@ test('peers whose heartbeats are answered share a round, and get their grants wi
   await end();
 });
 
-test('an answered peer whose request is late waits for the common round, unless it was away', async () => {
+test('an answered peer whose request is late waits for the shared round, unless it was unreachable', async () => {
   for (const [awayMs, isAlone] of [
     [1_500, false],
     [3_000, true],
@@ -155,7 +155,7 @@ test('an answered peer whose request is late waits for the common round, unless 
   }
 });
 
-test('a machine that slept has no lease when it wakes, until it is granted anew', async () => {
+test('a suspended node has no lease when it wakes, until it is granted again', async () => {
   const { clock, sleep, b, end } = pair();
   await clock.advance(1_000);
   sleep.ms += 60_000;
@@ -174,7 +174,7 @@ test('a leader without a quorum loses its own lease and grants none', async () =
   await end();
 });
 
-test('a follower that is cut off loses its lease in time', async () => {
+test('a partitioned follower loses its lease in time', async () => {
   const { clock, world, a, b, end } = pair();
   await clock.advance(1_000);
   world.network = false;
@@ -184,7 +184,7 @@ test('a follower that is cut off loses its lease in time', async () => {
   await end();
 });
 
-test('what the leader calls dead gets no lease any more, though it reaches the leader: it is fenced in time', async () => {
+test('a node that the leader declares dead gets no more leases, though it reaches the leader: it is fenced in time', async () => {
   const { clock, world, a, b, end } = pair();
   await clock.advance(10_000);
   world.dead = true;
@@ -213,7 +213,7 @@ test('fencing counts from the coming of a request, like the lease, however long 
   await end();
 });
 
-test('a machine that is away for three seconds, and found again within two more, keeps its lease', async () => {
+test('a node that is unreachable for three seconds, and found again within two more, keeps its lease', async () => {
   const { clock, world, b, end } = pair();
   // Partitioned just before it would have renewed.
   await clock.advance(10_499);
@@ -234,7 +234,7 @@ test('no grant lasts longer than every other voter would wait for it as the next
   await end();
 });
 
-test('machines of earlier releases take the grant that they know, and theirs is understood', async () => {
+test('nodes of earlier releases accept the grant that they know, and theirs is understood', async () => {
   const { world, clock, a, b, end } = pair();
   const sent: Uint8Array[] = [];
   const receive = b.receive.bind(b);
@@ -251,7 +251,7 @@ test('machines of earlier releases take the grant that they know, and theirs is 
   await end();
 });
 
-test('a machine that comes back is granted what it asked for while it was dead, counted from then', async () => {
+test('a returning node is granted what it requested while it was dead, counted from then', async () => {
   const { clock, world, a, b, end } = pair();
   await clock.advance(10_000);
   world.dead = true;
@@ -265,7 +265,7 @@ test('a machine that comes back is granted what it asked for while it was dead, 
   await end();
 });
 
-test('after an absence the last leader is asked, and answers as soon as it can send', async () => {
+test('after an outage the last leader is asked, and answers as soon as it can send', async () => {
   const { clock, world, a, b, end } = pair();
   await clock.advance(10_000);
   Object.assign(world, { isKnown: false, dead: true });
@@ -283,7 +283,7 @@ test('after an absence the last leader is asked, and answers as soon as it can s
   await end();
 });
 
-test('a machine that comes back to a busy leader gets what its last round still allows, and the rest when the next one has ended', async () => {
+test('a node that returns to a busy leader gets what the last round still allows, and the rest when the next one has ended', async () => {
   const { clock, world, b, end } = pair();
   await clock.advance(10_000);
   world.network = false;
@@ -301,7 +301,7 @@ test('a machine that comes back to a busy leader gets what its last round still 
   await end();
 });
 
-test('a leader grants nothing on the strength of a round of an earlier term', async () => {
+test('a leader grants nothing based on a round of an earlier term', async () => {
   const { clock, world, b, end } = pair();
   await clock.advance(10_000);
   world.network = false;
@@ -315,7 +315,7 @@ test('a leader grants nothing on the strength of a round of an earlier term', as
   await end();
 });
 
-test('a leader that was cut off asks each voter that it meets again, while little is left of its lease', async () => {
+test('a formerly partitioned leader asks each voter that it reconnects to, while little is left of its lease', async () => {
   const { clock, world, a, b, end } = pair();
   await clock.advance(10_000);
   assert.not.ok(a.mayNeed('b', true), 'it leads');
@@ -342,7 +342,7 @@ test('a new leader counts from its election: it does not know what its predecess
   await end();
 });
 
-test('a new leader counts from when a majority last heard its predecessor, as soon as they have told', async () => {
+test('a new leader counts from when a majority last heard its predecessor, as soon as they have reported that', async () => {
   const { clock, world, a, end } = pair();
   await clock.advance(10_000);
   Object.assign(world, { term: 6, dead: true });

@@ -30,7 +30,7 @@ test('a healthy network, a restart and a short disturbance are not bad', () => {
   assert.equal(after(1, () => ({ loss: 0.01 })).bad(), {}, 'two lost packets are chance');
 });
 
-test('the counts of a new connection begin anew, and machines that are gone are forgotten', () => {
+test('the counters of a new connection start over, and removed nodes are forgotten', () => {
   const links = new SlowLinks();
   const measured = (id: string, sent: number, lost: number) =>
     links.measured(new Map([['b', { id, counted: { sent, lost, roundTripMs: 1 } }]]));

@@ -90,7 +90,7 @@ test('the state as of each revision is what was seen then, also after crashes', 
   }
 });
 
-test('a key tells its versions, newest first, with who made them and when', async () => {
+test('a key lists its versions, newest first, with author and time', async () => {
   const busy = await new Busy(5).start();
   const expected: string[] = [];
   for (let step = 0; step < 100; step++) {
@@ -171,7 +171,7 @@ test('a program that fills files all day does not hide an earlier change', async
   );
 });
 
-test('a time leads to the last revision that was made by then', async () => {
+test('a time resolves to the last revision made by then', async () => {
   const busy = await new Busy(3).start();
   const made = new Map<number, number>();
   for (let step = 0; step < 60; step++) {
@@ -210,7 +210,7 @@ function damage({ files }: MemoryDirectory, name: string, at: number): string {
   return name;
 }
 
-test('one damaged byte, wherever it is, ends no answer: what can be read is told, and what is missing', async () => {
+test('one corrupt byte, anywhere, fails no query: the readable part is returned, and the gap reported', async () => {
   for (const at of [0, 4, 7, 20, -9]) {
     const busy = await new Busy(6).start();
     for (let step = 0; step < 60; step++) {

@@ -17,7 +17,7 @@ test('timers of different lengths that end near one another expire together, wit
   assert.equal(seen, ['a short one at 160', 'half a second at 540', 'a bit later at 540']);
 });
 
-test('one that is cancelled never comes, the others do, and a point that nobody waits for wakes nobody', async () => {
+test('a cancelled timer never fires, the others do, and a point without waiters causes no wakeup', async () => {
   const clock = new ManualClock();
   const aligned = alignedClock(clock, 250);
   const seen: string[] = [];

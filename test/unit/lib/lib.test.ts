@@ -128,7 +128,7 @@ test('abortable stops waiting, whatever the promise does', async () => {
   assert.is(await abortable(Promise.resolve(5), new AbortController().signal), 5);
 });
 
-test('abortable after the end leaves no rejection that nobody hears', async () => {
+test('abortable after the end leaves no unhandled rejection', async () => {
   const unheard: unknown[] = [];
   const note = (reason: unknown) => unheard.push(reason);
   process.on('unhandledRejection', note);

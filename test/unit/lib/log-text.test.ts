@@ -6,7 +6,7 @@ const time = '2026-12-20T10:11:12.345Z';
 const line = (fields: object) =>
   JSON.stringify({ level: 'warn', time, room: 'node', part: 'gossip', msg: 'a peer is silent', ...fields });
 
-test('a line says when, how bad, who, what, and the numbers', () => {
+test('a line has the time, level, component, message and fields', () => {
   assert.match(
     logText(line({ peer: 'machine-2', silentMs: 1500 }), false),
     /^2026-12-\d\d \d\d:\d\d:12 WARN {2}node\/gossip: a peer is silent {2}peer=machine-2 silentMs=1500$/,

@@ -5,7 +5,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { loggedError } from '../../../src/lib/logger.ts';
 
-test('the log says why a request could not be parsed, and nothing of what it held', async () => {
+test('the log shows why a request could not be parsed, and none of its content', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const client = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => undefined);

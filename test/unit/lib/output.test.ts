@@ -46,7 +46,7 @@ test('a file is replaced when the new one is whole, and for its owner alone', as
   assert.equal(readdirSync(dir), ['plain']);
 });
 
-test('a link stays, and what it leads to is replaced, or made', async () => {
+test('a symlink stays, and its target is replaced or created', async () => {
   mkdirSync(at('kept'));
   writeFileSync(at('kept/monday'), 'old');
   symlinkSync('kept/monday', at('latest'));
@@ -73,7 +73,7 @@ asRoot(test)('a device stays a device', async () => {
   assert.is(rdev, 0x103);
 });
 
-test('a pipe is written to, and a folder refused', async () => {
+test('a pipe is written to, and a directory refused', async () => {
   execFileSync('mkfifo', [at('pipe')]);
   const [read] = await Promise.all([readFile(at('pipe'), 'utf8'), write(at('pipe'), bytes('through the pipe'))]);
   assert.is(read, 'through the pipe');

@@ -18,7 +18,7 @@ test('what an object inherits is no member of it', () => {
   }
 });
 
-test('no WebSocket protocol, operator or label has such a name unless somebody gave it', () => {
+test('no WebSocket protocol, operator or label has such a name unless it was defined', () => {
   for (const name of names) {
     const request = { headers: { 'sec-websocket-protocol': name } } as never;
     for (const choose of [chooseDialect, choosePortDialect])

@@ -36,7 +36,7 @@ parentPort.postMessage({ early, looks, refused, own, child: policyIn(child), gra
 
 const policies = { usual: 0, roundRobin: 2 };
 
-test('a thread runs before others where the kernel allows that, or a process with all that it starts, once groups share the processor', async () => {
+test('a thread gets real-time priority where the kernel allows it, or a process with all its children, once cgroups share the CPU', async () => {
   const isAllowed = spawnSync('chrt', ['--rr', '1', 'true']).status === 0;
   const workerData = mkdtempSync(join(tmpdir(), 'real-time-'));
   const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(thread)}`), { workerData });

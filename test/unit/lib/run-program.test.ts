@@ -70,7 +70,7 @@ test('damaged compiled code is not used', () =>
     assert.is((await runProgram(entry())).said, 'one');
   }));
 
-test('a folder that cannot be written keeps no program from running', () =>
+test('an unwritable directory does not keep a program from running', () =>
   awake(async () => {
     write('one');
     writeFileSync(join(dir, 'compiled'), '');

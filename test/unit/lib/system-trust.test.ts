@@ -46,7 +46,7 @@ async function asked(environment: Record<string, string>): Promise<{ texts: stri
   return JSON.parse(stdout) as { texts: string[]; trusted: number };
 }
 
-test('a certificate of an authority in the store of the machine is good, and only there', async () => {
+test('a certificate is valid only if its CA is in the host’s trust store', async () => {
   const welcome = ['welcome', 'welcome'];
   assert.equal(await asked({ SSL_CERT_FILE: file, SSL_CERT_DIR: empty }), { texts: welcome, trusted: 1 });
   assert.equal((await asked({ SSL_CERT_FILE: join(dir, 'none'), SSL_CERT_DIR: dir })).texts, welcome);

@@ -28,7 +28,7 @@ function connected(handlers: Record<string, (argument: never) => unknown>, unhur
   return { asker, answerer, arrivals: () => arrivals };
 }
 
-test('that an unhurried call went well is told with the next message', async () => {
+test('the success of a deferred call is sent with the next message', async () => {
   stopTime();
   const handled = Promise.withResolvers<void>();
   const { asker, answerer, arrivals } = connected({ take: () => handled.resolve(), ask: () => 'now' }, ['take']);
@@ -78,7 +78,7 @@ test('unhurried answers come by themselves in the end, failures and many at once
   assert.is(failure, 'Busy');
 });
 
-test('flush sends what was said before the end of the turn', () => {
+test('flush sends queued messages before the end of the turn', () => {
   const { port1, port2 } = new MessageChannel();
   const speaker = new ThreadRpc(port1, {});
   speaker.notify('one', 1);

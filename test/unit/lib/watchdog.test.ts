@@ -16,7 +16,7 @@ function watched(answers = true) {
   return { clock, other, watch, silences };
 }
 
-test('whoever answers is never told of, whoever falls silent once for each silence', async () => {
+test('a responsive target is never reported, and a silent one once per silence', async () => {
   const { clock, other, watch, silences } = watched();
   await clock.advance(10 * silenceMsMax);
   assert.equal(silences, []);
@@ -51,7 +51,7 @@ test('a program that is still being loaded has more time for its first answer, b
   watch.stop();
 });
 
-test('whoever cannot be asked is silent, too', async () => {
+test('a target that cannot be probed is silent, too', async () => {
   const { clock, other, watch, silences } = watched();
   await clock.advance(1_000);
   other.refuses = true;

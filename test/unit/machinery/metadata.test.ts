@@ -46,7 +46,7 @@ test('each bad field is named', () => {
   for (const [index, pattern] of wanted.entries()) assert.match(found[index]!, pattern);
 });
 
-test('of many controllers only two are told of, since each error holds the whole list', () => {
+test('of many controllers only two are reported, since each error holds the whole list', () => {
   const owner = { apiVersion: 'v1', kind: 'Pod', name: 'p', uid: 'u', controller: true };
   const ownerReferences = Array.from({ length: 100 }, () => owner);
   assert.is(validateMetadata({ name: 'n', namespace: 'x', ownerReferences }, rules).length, 1);

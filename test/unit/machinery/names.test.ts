@@ -59,7 +59,7 @@ test('an environment variable may be anything printable but for the equals sign'
   for (const bad of ['', 'a=b', 'ä', 'a\tb']) assert.is(names.isEnvVarName(bad).length, 1, bad);
 });
 
-test('a config map key cannot be a folder', () => {
+test('a config map key cannot be a directory', () => {
   assert.equal(names.isConfigMapKey('..a').at(-1), "must not start with '..'");
   assert.equal(names.isConfigMapKey('..'), ["must not be '..'"]);
   assert.equal(names.isConfigMapKey('.'), ["must not be '.'"]);

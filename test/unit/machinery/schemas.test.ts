@@ -120,7 +120,7 @@ test('pruning drops unknown fields and nulls, and gives nulls in maps and lists 
   assert.equal(object, { metadata: { labels: { a: '', b: 'x' } }, spec: { containers: [{}, { name: 'a', args: ['x', ''] }] } });
 });
 
-test('what Kubernetes cannot tell from a missing field goes, what it can stays', () => {
+test('values that Kubernetes treats as a missing field are dropped, and others stay', () => {
   const container = { name: '', image: 'a', env: [{ name: 'A', value: '' }], args: [], stdin: false, resources: {} };
   const spec = {
     hostNetwork: false,
@@ -143,7 +143,7 @@ test('what Kubernetes cannot tell from a missing field goes, what it can stays',
   assert.not(checkObject(object, 'core.v1.Pod').hasEmpty);
 });
 
-test('an object that is nested without end is refused, not followed', () => {
+test('an endlessly nested object is refused, not traversed', () => {
   let deep: object = {};
   for (let level = 0; level < 2000; level++) deep = { not: deep };
   assert.equal(checkObject(deep, 'apiextensions.v1.JSONSchemaProps').errors, ['exceeded max depth']);

@@ -21,7 +21,7 @@ function refusal(parse: () => unknown): string {
   throw new Error('was not refused');
 }
 
-test('each operator matches what it says', () => {
+test('each operator matches as specified', () => {
   const rules: [string, Labels[], Labels[]][] = [
     ['', [{}, undefined, { a: 'b' }], []],
     ['a=b', [{ a: 'b' }], [{ a: 'c' }, {}, undefined]],

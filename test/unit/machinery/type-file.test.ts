@@ -38,7 +38,7 @@ test('one type is read without the others', () => {
   assert.equal(file.names(), Object.keys(whole));
 });
 
-test('a file that was not generated says what to run', () => {
+test('a file that was not generated reports what to run', () => {
   assert.throws(
     () => new TypeFile('nothing.json').get('core.v1.Pod'),
     (error: unknown) => error instanceof MachineryError && /nothing\.json is missing: run "npm run generate"/.test(error.message),

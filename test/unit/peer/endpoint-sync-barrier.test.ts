@@ -43,14 +43,14 @@ async function answeredMs({ clock, all }: ReturnType<typeof nodes>, signal = new
   return doneMs!;
 }
 
-test('the slowest living machine decides, and a lost frame is sent again', async () => {
+test('the slowest live node decides, and a lost frame is resent', async () => {
   const world = nodes({ a: 0, b: 100, c: 600 });
   world.world.lost = 2;
   const ms = await answeredMs(world);
   assert.ok(ms >= 600 && ms < 900, `${ms} ms`);
 });
 
-test('a machine that does not hear the others learns of them from the one that answers for them', async () => {
+test('a node that cannot reach the others learns their progress from the one that answers for them', async () => {
   // a and c reach only b.
   const world = nodes(
     { a: 0, b: 0, c: 600 },
@@ -61,7 +61,7 @@ test('a machine that does not hear the others learns of them from the one that a
   assert.ok(ms >= 600 && ms < 900, `${ms} ms`);
 });
 
-test('however many pods depart, each machine is asked one question at a time, for the latest revision', async () => {
+test('however many pods terminate, each node has one request in flight, for the latest revision', async () => {
   const clock = new ManualClock();
   const asked: number[] = [];
   const led = new EndpointSyncBarrier({
@@ -83,14 +83,14 @@ test('however many pods depart, each machine is asked one question at a time, fo
   assert.equal(asked, [1, 100]);
 });
 
-test('nobody waits for a machine that is found dead', async () => {
+test('a node declared dead is not waited for', async () => {
   const world = nodes({ a: 0, b: 0, c: 1e9 });
   world.clock.setTimer(500, () => world.world.dead.add('c'));
   const ms = await answeredMs(world);
   assert.ok(ms >= 500 && ms < 600, `${ms} ms`);
 });
 
-test('a machine alone has nobody to ask, and frames of others are left alone', async () => {
+test('a single node queries no peer, and unrelated frames are ignored', async () => {
   const world = nodes({ a: 0 });
   for (const frame of [[], [3], [4, 0], [1, 0, 0, 0, 1], [3, 0, 0, 0, 1]])
     world.all.get('a')!.receive('x', Uint8Array.from(frame));

@@ -23,7 +23,7 @@ async function connected(run: (client: Socket, socket: Socket) => Promise<void>)
   }
 }
 
-test('a stream to another machine is closed when the client has gone, also with bytes on their way', async () => {
+test('a stream to another node is closed when the client is gone, even with bytes in flight', async () => {
   for (const late of ['', 'more of the log']) {
     await connected(async (client, socket) => {
       const [here, there] = duplexPair();
@@ -75,7 +75,7 @@ test('an asker that has finished still gets its answer', async () => {
   });
 });
 
-test('what breaks at one side breaks the other, and is told', async () => {
+test('an error on one side breaks the other, and is reported', async () => {
   await connected(async (client, socket) => {
     const [here] = duplexPair();
     const broken = new Promise<Error>((resolve) => join(socket, here, resolve));

@@ -18,7 +18,7 @@ import { Store } from '../../../src/store/index.ts';
 import { generateIdentity } from '../../../src/transport/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-test('a main thread that hangs is told of with its stack, the office is handed over, and the process ends', async () => {
+test('a hung main thread is reported with its stack, leadership is transferred, and the process exits', async () => {
   const program = fileURLToPath(new URL('./hanging-main.ts', import.meta.url));
   const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', program], {
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -61,7 +61,7 @@ async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false):
   return steps;
 }
 
-test('one that waits in the kernel is ended, too; one that somebody debugs, or that answers after all, is not', async () => {
+test('a thread blocked in the kernel is terminated too; one under a debugger, or that replies after all, is not', async () => {
   const seen = { stack: [], note: undefined };
   assert.equal(await outcome(undefined), ['handed over', 'ended']);
   assert.equal(await outcome({ ...seen, debugged: false }), ['handed over', 'ended']);

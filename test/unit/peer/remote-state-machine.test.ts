@@ -23,7 +23,7 @@ async function isSettled(promise: Promise<void>): Promise<boolean> {
   return Promise.race([promise.then(() => true), later]);
 }
 
-test('entries follow one another without waiting for confirmation, up to a bound', async () => {
+test('entries are pipelined without waiting for confirmation, up to a limit', async () => {
   const { machine, confirmations } = harness();
   let index = 0;
   let last = machine.apply([entry(++index)]);
@@ -33,7 +33,7 @@ test('entries follow one another without waiting for confirmation, up to a bound
   await last;
 });
 
-test('entries that could not be applied are told at once, and nothing is applied after them', async () => {
+test('entries that fail to apply are reported at once, and nothing is applied after them', async () => {
   const { machine, confirmations, failures } = harness();
   await machine.apply([entry(1)]);
   const broken = new Error('the disk is gone');

@@ -10,7 +10,7 @@ const status = (role: ConsensusStatus['role'], membership: ConsensusStatus['memb
   membership,
 });
 
-test('a period lasts while this machine leads alone and sends nothing', () => {
+test('a period lasts while this node is the sole leader and sends nothing', () => {
   const period = new SolePeriod();
   const leader = new SoleLeader(period.memory);
   leader.beforeSending();

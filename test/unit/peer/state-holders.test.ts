@@ -21,7 +21,7 @@ function holders(answers: Record<string, boolean | undefined>) {
   return { known, asked, clock };
 }
 
-test('a worker is refused when those who hold the state say so, or nobody says anything', async () => {
+test('a worker is rejected when the control-plane nodes identify it as one, or none replies', async () => {
   for (const answers of [{ a: false, b: false }, {}]) {
     const { known, asked } = holders(answers);
     assert.ok(known.takesPart('a') && known.takesPart('b'), 'a record without a place is of one that holds the state');
@@ -31,7 +31,7 @@ test('a worker is refused when those who hold the state say so, or nobody says a
   }
 });
 
-test('a machine that holds the state since the list was made is let in, and asked about seldom', async () => {
+test('a node that joined the control plane after the list was made is admitted, and rarely queried', async () => {
   const { known, asked, clock } = holders({ a: undefined, b: true });
   assert.not(known.takesPart('new'), 'not before somebody has confirmed it');
   assert.ok(await known.confirm('new'));
@@ -42,7 +42,7 @@ test('a machine that holds the state since the list was made is let in, and aske
   assert.is(asked.length, 4);
 });
 
-test('machines of the first release do not know the question, and trust every member', () => {
+test('nodes of the first release do not support the query, and trust every member', () => {
   const answer = (value: object) => holdsAnswer(Buffer.from(JSON.stringify(value)));
   assert.ok(answer({ type: 'refused', message: 'malformed request' }));
   assert.ok(answer({ type: 'holds', holds: true }));

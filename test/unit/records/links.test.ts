@@ -45,7 +45,7 @@ test('each living worker of a large cluster has one member that answers for it',
   );
 });
 
-test('pods are led to the API on workers in small clusters only, and never to a witness', () => {
+test('pods are routed to the API on workers in small clusters only, and never to a witness', () => {
   const serving = (workers: number) => servingApi(cluster(workers)).map((member) => member.id);
   assert.equal(serving(2), ['holder', 'called', 'worker-0', 'worker-1']);
   assert.is(serving(meshMax - 3).length, meshMax - 1);

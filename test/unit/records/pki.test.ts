@@ -12,7 +12,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 const clock = new ManualClock();
 const request = { commonName: 'n1 ä', organizations: ['a', 'b'], usage: 'server' as const, days: 365 };
 
-test('a certificate says whom it is for, at which names, and until when', async () => {
+test('a certificate has its subject, names and expiry', async () => {
   const ca = await createCa(hostWith(clock), 'ca');
   const names = ['localhost', '10.0.0.1', 'fd00::1', 'localhost', `${'long.'.repeat(40)}name`];
   const { cert, key } = await issueCertificate(ca, { ...request, names }, hostWith(clock));
@@ -30,7 +30,7 @@ test('a time after 2049 is written with its century', async () => {
   assert.is(new X509Certificate(cert).validToDate.getTime(), Math.floor(clock.wallMs() / 1000) * 1000 + 365 * 90 * 86_400_000);
 });
 
-test('a renewed authority has issued what the former one has, and the other way round', async () => {
+test('a renewed CA verifies what the former one issued, and vice versa', async () => {
   const former = await createCa(hostWith(clock), 'ca');
   const renewed = await renewCa(former, hostWith(clock));
   for (const [issuer, other] of [

@@ -34,7 +34,7 @@ test('what dialects understand differently is refused, and what needs much memor
   for (const one of refused) assert.type(problemIn(one), 'string', one);
 });
 
-test('a route counts as special as the folders that its expression names', () => {
+test('a route is as specific as the directories that its expression names', () => {
   const table = [
     ['/api/v[0-9]+/users', '/api'],
     ['^/a/b/.*', '/a/b'],

@@ -44,7 +44,7 @@ const fitting = (copies: Partial<ReplicaRecord>, away = '') =>
     .nodes.flatMap(({ node, failure }) => (failure ? [] : [node]))
     .join('');
 
-test('a pod goes where the volume is written, or to any current copy when nobody writes', () => {
+test('a pod goes to the writer’s node, or to any in-sync replica when there is no writer', () => {
   assert.is(fitting({ writer: 'a' }), 'a');
   assert.is(fitting({}), 'ab');
   assert.is(fitting({ current: ['b'], behind: { a: { since } } }), 'b');
@@ -58,14 +58,14 @@ function told(copies: Partial<ReplicaRecord>, away: string) {
   return [why, cures.join(), decision.refusal?.passing ?? false];
 }
 
-test('it waits a moment for a silent writer when there is another copy', () =>
+test('it waits briefly for a silent writer when there is another replica', () =>
   assert.equal(told({ writer: 'a' }, 'a'), [
     '3 nodes checked: all wait until a, which is unreachable, is fenced from its volume v',
     'wait a few seconds for failover to the replica on b',
     true,
   ]));
 
-test('it waits for the machine with the latest writes, and hears of older copies that could be used', () => {
+test('it waits for the node with the latest writes, and is shown older replicas that could be used', () => {
   const alone = { current: ['a'], behind: { b: { since }, c: { since, mixed: true } } };
   const why = '3 nodes checked: all cannot use its volume v: only a has an in-sync replica';
   const loss =

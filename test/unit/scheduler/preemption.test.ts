@@ -170,7 +170,7 @@ for (const [why, pod, nodes, placed, budgets, outcome] of table) {
   test(`${why}: ${outcome}`, () => assert.is(outcomeOf(pod, nodes, placed, budgets), outcome));
 }
 
-test('room that was made for a pod is not given to lesser ones', () => {
+test('resources freed for a pod are not given to lower-priority ones', () => {
   const cache = cacheOf([a], []);
   const waiting = needsOf(ranked('high', 10, '3'));
   cache.nominate(waiting, 'a');
@@ -181,7 +181,7 @@ test('room that was made for a pod is not given to lesser ones', () => {
   assert.is(nodeFor(waiting.pod), 'a');
 });
 
-test('a pod of high priority takes the place of a lower one, which is told why', async () => {
+test('a high-priority pod preempts a lower one, which shows why', async () => {
   const cluster = new Cluster();
   const { client, clock } = cluster;
   const add = (name: string, priority: number) =>
@@ -218,7 +218,7 @@ test('a pod of high priority takes the place of a lower one, which is told why',
   }
 });
 
-test('room that nobody waits for any more goes to others', async () => {
+test('freed resources that no pod waits for any more go to others', async () => {
   const cluster = new Cluster();
   const { client, clock } = cluster;
   const add = (name: string, priority: number) => {

@@ -125,7 +125,7 @@ const filterTable: [why: string, pod: Partial<PodSpec>, node: Node, placed: Pod[
     "node(s) didn't have free ports for the requested pod ports",
   ],
 ];
-test('a port of the machine is no host port for pods, and no preemption frees it', () => {
+test('a port that the node itself serves is no host port for pods, and no preemption frees it', () => {
   const serving = nodeOf('n', ({ metadata }) => {
     metadata.annotations = { 'kontiki.io/served-ports': '80' };
   });
@@ -151,7 +151,7 @@ for (const [why, spec, node, placed, reason] of filterTable) {
   });
 }
 
-test('a node holds only as many pods as it says', () => {
+test('a node holds only as many pods as it reports it can', () => {
   const small = nodeOf('n', ({ status }) => {
     if (status?.allocatable) status.allocatable.pods = '1';
   });
@@ -234,7 +234,7 @@ test('a decision shows the points of every node that passed', () => {
   );
 });
 
-test('of a large cluster every node gets its share, although not all are looked at', () => {
+test('in a large cluster every node gets its share, although not all are evaluated', () => {
   const nodes = Array.from({ length: 300 }, (_, index) => nodeOf(`n${index}`));
   const random = seededRandom(1);
   const cache = cacheOf(nodes, []);
@@ -298,13 +298,13 @@ function nodesForClaim(more: object): string[] {
   return decisionForClaim(more, { volumes: () => volumes }).nodes.flatMap(({ node, failure }) => (failure ? [] : [node]));
 }
 
-test('a new volume is made where its driver has the most room left', () => {
+test('a new volume is created where its driver has the most free space', () => {
   const rooms: Record<string, number> = { a: 10 * 2 ** 30, b: 100 * 2 ** 30 };
   const capacityFor = (_: unknown, { metadata }: { metadata: { name: string } }) => rooms[metadata.name];
   assert.is(decisionForClaim({ resources: { requests: { storage: '5Gi' } } }, { capacityFor }).node, 'b');
 });
 
-test('a pod goes where the volume is that somebody keeps for its claim, though others are free', () =>
+test('a pod goes to the volume that is reserved for its PVC, though others are free', () =>
   assert.equal(nodesForClaim({}), ['b']));
 
 test('a pod waits until its claim has the volume that it names, and takes no other for it', () =>
@@ -320,7 +320,7 @@ test('among equal nodes the choice is random, and each is chosen', () => {
   assert.equal(chosen, new Set(['a', 'b', 'c']));
 });
 
-test('hints in the event of a pod name nobody of another namespace', () => {
+test('hints in a pod’s event name nothing from another namespace', () => {
   const holders = ['shop/web', 'default/old'].map((name) => ({ what: 'pod' as const, name, port: '80' }));
   const refusal = { filter: 'NodePorts', reason: 'taken', count: 2, machines: [], holders };
   const placement = { type: 'unplaced', machines: 2, refusals: [refusal] } as const;

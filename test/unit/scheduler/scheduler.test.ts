@@ -54,7 +54,7 @@ async function withScheduler(run: (world: World) => Promise<void>): Promise<void
   }
 }
 
-test('a pod that fits nowhere says so, waits without asking again and again, and is placed when a node comes', () =>
+test('a pod that fits nowhere reports that, waits without polling, and is scheduled when a node joins', () =>
   withScheduler(async ({ clock, client, decisionsOn, addPod, nodeOf, condition }) => {
     await addPod('early');
     await settle();
@@ -113,7 +113,7 @@ test('pods go to an uncordoned node as soon as its taint is gone, without anothe
     assert.is(nodeOf('waits'), 'a');
   }));
 
-test('a pod that leaves makes room for one that waits; a change that does not help wakes nobody', () =>
+test('a deleted pod frees resources for a pending one; a change that does not help requeues nothing', () =>
   withScheduler(async ({ clock, client, decisionsOn, addPod, nodeOf }) => {
     await client.create(r.nodes, nodeNamed('a'));
     await addPod('first', '4');
@@ -129,7 +129,7 @@ test('a pod that leaves makes room for one that waits; a change that does not he
     await clock.until(() => nodeOf('second') === 'a', 'the second');
   }));
 
-test('a pod that gets the labels with which it fits is placed at once', () =>
+test('a pod that gets labels with which it fits is scheduled at once', () =>
   withScheduler(async ({ clock, client, addPod, nodeOf }) => {
     await client.create(r.nodes, nodeNamed('a'));
     await addPod('alone', '1', (spec) => {
@@ -143,7 +143,7 @@ test('a pod that gets the labels with which it fits is placed at once', () =>
     assert.is(nodeOf('alone'), 'a');
   }));
 
-test('a pod that keeps away from another in its zone is placed as soon as the node of that one is removed', () =>
+test('a pod with zone anti-affinity to another is scheduled as soon as that one’s node is removed', () =>
   withScheduler(async ({ clock, client, addPod, nodeOf }) => {
     for (const name of ['a', 'b']) await client.create(r.nodes, inZone(name, 'z'));
     const term = { topologyKey: 'topology.kubernetes.io/zone', labelSelector: {} };
@@ -171,7 +171,7 @@ test('a finished pod holds nothing any more', () =>
     await clock.until(() => nodeOf('second') === 'a', 'the second');
   }));
 
-test('a pod that is made smaller makes room for one that waits', () =>
+test('a pod that is resized down frees resources for a pending one', () =>
   withScheduler(async ({ clock, client, addPod, nodeOf }) => {
     await client.create(r.nodes, nodeNamed('a'));
     await addPod('first', '4');
@@ -185,7 +185,7 @@ test('a pod that is made smaller makes room for one that waits', () =>
     assert.is(nodeOf('second'), 'a');
   }));
 
-test('a pod that is deleted while its volume is made gives its room back at once', () =>
+test('a pod that is deleted while its volume is provisioned releases its resources at once', () =>
   withScheduler(async ({ clock, client, addPod, nodeOf }) => {
     const claim = { metadata: { name: 'data', namespace: 'default' }, spec: { storageClassName: 'slow' } };
     await client.create(r.storageClasses, {
@@ -224,7 +224,7 @@ test('the scheduler ends at once, also while a pod is about to wait for its volu
     await asked.promise;
   }));
 
-test('a binding that fails gives the room back and is tried again after a second', () =>
+test('a failed binding releases the resources and is retried after a second', () =>
   withScheduler(async ({ clock, client, decisionsOn, addPod, nodeOf }) => {
     await client.create(r.nodes, nodeNamed('a'));
     let refusals = 1;
@@ -274,7 +274,7 @@ test('pods of other schedulers, with gates, or on their way out are left alone',
     await clock.until(() => nodeOf('gated') === 'a', 'placed when its gates are open');
   }));
 
-test('a thousand pods on a hundred nodes are all placed, none too many on any node', () =>
+test('a thousand pods on a hundred nodes are all scheduled, and no node gets too many', () =>
   withScheduler(async ({ clock, client, addPod }) => {
     client.hold(r.pods);
     for (let index = 0; index < 100; index++) await client.create(r.nodes, nodeNamed(`node-${index}`));
@@ -287,7 +287,7 @@ test('a thousand pods on a hundred nodes are all placed, none too many on any no
     assert.is(counts.size, 100);
   }));
 
-test('thousands of pods that fit nowhere leave room for timers and messages', () =>
+test('thousands of pods that fit nowhere do not starve timers and messages', () =>
   withScheduler(async ({ client, decided }) => {
     await settle();
     client.hold(r.pods);

@@ -12,7 +12,7 @@ const podOf = (name: string, cpu: string, more: Partial<PodSpec> = {}) => ({
   spec: { containers: [{ name: 'c', image: 'web:1', resources: { requests: { cpu } } }], ...more } as PodSpec,
 });
 
-test('a pod of a higher class takes the place of another; replicas that keep apart wait for a node', () =>
+test('a pod of a higher class preempts another; anti-affine replicas wait for a node', () =>
   withWholeCluster(async ({ client, clock, pods, addNode }) => {
     const pod = (name: string): Pod | undefined => pods.get('default', name);
     const scheduled = (name: string) => pod(name)?.status?.conditions?.find(({ type }) => type === 'PodScheduled');
@@ -42,7 +42,7 @@ test('a pod of a higher class takes the place of another; replicas that keep apa
     await clock.until(() => pod('apart')?.spec?.nodeName === 'four', 'the new node takes it');
   }));
 
-test('after a machine has come back, pods go there one at a time, as their budget allows', () =>
+test('after a node has returned, pods move there one at a time, as their budget allows', () =>
   withWholeCluster(
     async ({ client, clock, pods }) => {
       const cordon = (unschedulable: boolean) => client.patch(r.nodes, 'three', 'merge', { spec: { unschedulable } });
@@ -72,7 +72,7 @@ test('after a machine has come back, pods go there one at a time, as their budge
     { defaultSpread: [], rebalancing: { enabled: true, pauseSeconds: 10 } },
   ));
 
-test('nothing is moved to a machine that has come unless that is configured', () =>
+test('nothing is moved to a node that has joined unless that is configured', () =>
   withWholeCluster(
     async ({ client, clock, pods }) => {
       await client.patch(r.nodes, 'three', 'merge', { spec: { unschedulable: true } });
@@ -93,7 +93,7 @@ test('nothing is moved to a machine that has come unless that is configured', ()
     parseConfig('', 'test').scheduler,
   ));
 
-test('the cluster’s default spread binds the pods of controllers that say nothing of it, and no others', () => {
+test('the cluster’s default spread applies to the pods of controllers that set none, and to no others', () => {
   const zone = 'topology.kubernetes.io/zone';
   const defaultSpread = [{ maxSkew: 1, topologyKey: zone, whenUnsatisfiable: 'DoNotSchedule' as const }];
   return withWholeCluster(

@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CpuWatch, hasRoom } from '../../../scripts/processors.ts';
 
-test('what was free is counted in processors, over the whole time that was asked for', () => {
+test('idle time is counted in CPUs, over the whole requested period', () => {
   let [nice, idle, iowait, nowMs] = [7_000, 50_000, 300, 0];
   const watch = new CpuWatch(
     () => `cpu  900 ${nice} 800 ${idle} ${iowait} 0 5 0 0 0\ncpu0 1 1 1 1 1 0 0 0 0 0\n`,
@@ -25,7 +25,7 @@ test('what was free is counted in processors, over the whole time that was asked
   assert.equal(watch.after(1_000), { idle: 0.1, yielded: 0.5 });
 });
 
-test('the kernel of this machine counts so', () => {
+test('this host’s kernel counts the same way', () => {
   const watch = new CpuWatch();
   const free = watch.after(0);
   assert.ok(free && free.idle >= 0 && free.yielded >= 0, JSON.stringify(free));
@@ -38,14 +38,14 @@ const [busy, filled, idle] = [
   { idle: 0.5, yielded: 0 },
 ];
 
-test('one suite of each sort always runs, and one that computes for each processor when nothing else does', () => {
+test('one suite of each sort always runs, and one CPU-bound suite per CPU when nothing else does', () => {
   assert.ok(hasRoom(nodes, [computing, computing], busy, 2));
   assert.ok(hasRoom(computing, [nodes, nodes], busy, 2));
   assert.ok(hasRoom(computing, [computing, computing], undefined, 2));
   assert.not.ok(hasRoom(computing, [computing, computing, computing], idle, 2));
 });
 
-test('a further suite starts only when the processors had time left, and not without end', () => {
+test('a further suite starts only when the CPUs had idle time, and only up to a limit', () => {
   const starts = (next: object, running: object[]) =>
     [undefined, busy, filled, idle].map((free) => hasRoom(next, running, free, 2));
   assert.equal(starts(nodes, [nodes, computing]), [false, false, true, true]);

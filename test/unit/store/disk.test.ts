@@ -44,7 +44,7 @@ test('a reopened store serves no history from before, but watches from its revis
   });
 });
 
-test('durable is told to listeners and never runs ahead of what is applied', async () => {
+test('the durable index is reported to listeners and never runs ahead of the applied one', async () => {
   await withDir(async (dir) => {
     const store = await Store.open({ dir });
     const seen: number[] = [];

@@ -21,7 +21,7 @@ test('a list holds the keys of the prefix in byte order', async () => {
   assert.is(keys(store, '').length, 7);
 });
 
-test('pages follow one another and say exactly how many keys are left', async () => {
+test('pages are consecutive and report exactly how many keys remain', async () => {
   const store = await Store.open();
   for (let i = 0; i < 2500; i++) write(store, [put(`/p/${String(i).padStart(5, '0')}`, '')]);
   write(store, [put('/o', ''), put('/q', '')]);

@@ -13,7 +13,7 @@ test('the hash kept along with changes is the one of the same state built from s
   assert.is(built.stateHash(), changed.stateHash());
 });
 
-test('the hash tells values, revisions, keys and remembered requests apart', async () => {
+test('the hash distinguishes values, revisions, keys and remembered requests', async () => {
   const hashes = new Set<string>();
   const variants: ((store: Store) => void)[] = [
     (store) => write(store, [put('/a', '1')]),
@@ -44,7 +44,7 @@ test('hashes are kept at the same indexes on every peer, the latest eight', asyn
   assert.equal(two.stateHashes(), one.stateHashes());
 });
 
-test('a value that changed on disk is noticed at the next start, and a restore mends it', async () => {
+test('a value that changed on disk is detected at the next start, and a restore fixes it', async () => {
   await withDir(async (dir) => {
     const first = await Store.open({ dir });
     first.apply(randomEntries(5, 500));
@@ -86,7 +86,7 @@ test('a damaged state stays damaged, whatever is written after it', async () => 
   });
 });
 
-test('a folder without a hash is taken as it is', async () => {
+test('a directory without a hash is accepted as it is', async () => {
   await withDir(async (dir) => {
     const first = await Store.open({ dir });
     write(first, [put('/a', 'green')]);

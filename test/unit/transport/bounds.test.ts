@@ -29,7 +29,7 @@ function connectionOf(peer: string) {
   return connection as typeof connection & Connection;
 }
 
-test('64 strangers are let in, members always, and a stranger that says nothing has to go', () => {
+test('64 non-members are admitted, members always, and a silent non-member is disconnected', () => {
   let nowMs = 0;
   const connections = new Connections({
     id: 'a',
@@ -78,7 +78,7 @@ test('64 strangers are let in, members always, and a stranger that says nothing 
   assert.is(guest.status, 'aborted');
 });
 
-test('sixteen questions are answered at a time, and the next one is turned away at once', async () => {
+test('sixteen requests are served at a time, and the next one is rejected at once', async () => {
   await withPeers(2, async ([a, b]) => {
     const held = Promise.withResolvers<void>();
     const full = Promise.withResolvers<void>();

@@ -27,14 +27,14 @@ test('a certificate names the peer that has made it', async () => {
   assert.is((await peerOfCertificate(await certificateOf(peer))).toString(), peer.id);
 });
 
-test('a certificate with the proof of somebody else is refused', async () => {
+test('a certificate with another peer’s proof is refused', async () => {
   const raw = await certificateOf(await someone());
   const withOwnKey = forged(raw, (parts, own) => parts.with(6, own));
   assert.ok(new X509Certificate(withOwnKey).verify(new X509Certificate(withOwnKey).publicKey), 'it is sound in itself');
   assert.is(await errorCodeOf(peerOfCertificate(withOwnKey)), 'BadCertificate');
 });
 
-test('one without a proof, past its time, not signed by its key, or damaged is refused', async () => {
+test('a certificate that lacks a proof, has expired, is not signed by its key, or is damaged is refused', async () => {
   const raw = await certificateOf(await someone());
   const past = der(derTag.sequence, der(0x17, Buffer.from('700101000000Z')), der(0x17, Buffer.from('710101000000Z')));
   const bad = {

@@ -20,7 +20,7 @@ function network() {
   return { clock, stop, attempts, destroyed, connected, first: firstConnected(connect, stop.signal, clock) };
 }
 
-test('while nobody answers, further connections begin; the first that stands is taken, the others are given up', async () => {
+test('while no dial is answered, further ones start; the first to connect is used, and the others are aborted', async () => {
   const { clock, attempts, connected, first } = network();
   assert.is(attempts.length, 1);
   await clock.advance(2 * againMs);

@@ -79,7 +79,7 @@ test('large frames of any bytes arrive whole', async () => {
   });
 });
 
-test('what exceeds the bound of a stream is dropped and said so, and the stream goes on', async () => {
+test('what exceeds a stream’s bound is dropped and reported, and the stream continues', async () => {
   await withPeers(2, async ([a, b]) => {
     const megabyte = randomBytes(1_000_000);
     let sent = 0;

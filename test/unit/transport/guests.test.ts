@@ -87,7 +87,7 @@ test('who is no longer a guest loses what is open, too', async () => {
   });
 });
 
-test('a connection that nobody uses ends', async () => {
+test('an idle connection is closed', async () => {
   const clock = new ManualClock();
   const use = async (host: Transport, guest: Transport) => {
     host.introduce(addressOf(guest));

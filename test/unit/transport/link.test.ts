@@ -59,7 +59,7 @@ async function dialsOf(member: { lost: number; allowsLongSilence: boolean }): Pr
   return dials;
 }
 
-test('a machine that has lost hundreds of workers leaves it to them to call, and still calls other voters soon', async () => {
+test('a node that has lost hundreds of workers waits for them to dial, and still dials other voters soon', async () => {
   assert.is(await dialsOf({ lost: 700, allowsLongSilence: true }), 1);
   assert.ok((await dialsOf({ lost: 700, allowsLongSilence: false })) >= 7);
   assert.ok((await dialsOf({ lost: 1, allowsLongSilence: true })) >= 7);

@@ -41,7 +41,7 @@ test("libp2p's own implementation reaches a peer of ours, is reached by it, and 
   });
 });
 
-test('a machine proves who it is whatever the clocks say', async () => {
+test('a node proves its identity regardless of the clocks', async () => {
   const { id, key } = readIdentity((await generateIdentity()).privateKey);
   const { cert } = await identityCertificate(key);
   const present = Date.now;

@@ -12,7 +12,7 @@ async function withStranger(run: (peers: Transport[], stranger: Transport) => Pr
   }
 }
 
-test('a stranger may ask, and is answered by one that it knows by address only', async () => {
+test('a non-member may send requests, and is answered by a peer that it knows only by address', async () => {
   await withStranger(async ([a], stranger) => {
     a!.onAsk(async (from, request) => Buffer.from(`${from} said ${Buffer.from(request)}`));
     const { from, answer } = await stranger.ask(a!.addresses()[0]!, Buffer.from('let me in'), never);
@@ -45,7 +45,7 @@ test('a question ends with its signal', async () => {
   });
 });
 
-test('a stranger gets no frames, no streams and no gossip, although it believes to be a member', async () => {
+test('a non-member gets no frames, streams or gossip, although it believes it is a member', async () => {
   await withStranger(async ([a, b], stranger) => {
     const heard: string[] = [];
     a!.onFrame('consensus', (from) => heard.push(from));

@@ -34,7 +34,7 @@ test('many small messages cost one update, and a large one gets its update at on
 
 const kib = 1024;
 
-test('what nobody has read yet makes no room for more', () => {
+test('unread data does not free window space', () => {
   const { stream, updates, receive } = windowedStream(256 * kib);
   const wantMore = updateWindowWhenRead(stream);
   receive(100 * kib);

@@ -154,7 +154,7 @@ test('destroying one end is an error at the other, not an end', async () => {
   });
 });
 
-test('a peer that goes away cuts its streams: no short file is taken for a whole one', async () => {
+test('a peer that disconnects resets its streams: a truncated file is never taken for a complete one', async () => {
   await withPeers(1, async ([a]) => {
     const b = await startPeer();
     try {

@@ -64,7 +64,7 @@ test('nothing is broken while pods are ready, just starting, finished or leaving
   assert.equal([state, troubles], ['all is well', []]);
 });
 
-test('a workload with several broken pods is one thing, with the log that tells more', async () => {
+test('a workload with several broken pods is one item, with the log that shows more', async () => {
   const set = {
     metadata: { name: 'web-1', namespace: 'shop', uid: 'set', ownerReferences: [owned('Deployment', 'web', 'web')] },
     spec: {},
@@ -102,7 +102,7 @@ test('a workload whose pods cannot be created is broken, though it has none', as
   );
 });
 
-test('a silent machine comes before the pods that it had', async () => {
+test('an unresponsive node comes before the pods that it had', async () => {
   const lost = nodeNamed('a');
   lost.status = {
     ...lost.status,

@@ -123,7 +123,7 @@ test('a pod that was killed for memory: how its memory grew until then', async (
   );
 });
 
-test('a pod that fits nowhere: how many machines for which reason, with the numbers, and what would help', async () => {
+test('a pod that fits nowhere: how many nodes for which reason, with the numbers, and what would help', async () => {
   const { ask, add, decided } = world();
   await add(r.pods, unbound('big'));
   const memory = { resource: 'memory', wanted: 4 * 2 ** 30, free: 1.25 * 2 ** 30, most: 8 * 2 ** 30 };
@@ -147,7 +147,7 @@ Decisions:
   );
 });
 
-test('a pod that gets no device is told for which request, and who has them', async () => {
+test('a pod that gets no device shows for which request, and who holds the devices', async () => {
   const { ask, add, decided } = world();
   await add(r.pods, unbound('train'));
   await add(r.resourceClaims, holding('other', 'gpu-0'));
@@ -166,7 +166,7 @@ test('a pod that gets no device is told for which request, and who has them', as
   assert.match(text, 'To fix it: delete a pod that uses such a device, or check that a DRA driver publishes such devices');
 });
 
-test('a pod whose host port others have is told who, as far as the caller may know them', async () => {
+test('a pod whose host port is taken shows by whom, as far as the caller may know them', async () => {
   const { ask, add, decided, client } = world();
   await add(r.pods, unbound('edge'));
   const reason = "node(s) didn't have free ports for the requested pod ports";
@@ -205,7 +205,7 @@ test('a rollout that waits for its own host port or its own volume names the str
   assert.equal(await told(refusal('VolumeRestrictions', {})), ['the ReadWriteOncePod PVC db', true]);
 });
 
-test('a pod that waits for a device is told who has it, and where it is missing', async () => {
+test('a pod that waits for a device shows who holds it, and where it is missing', async () => {
   const { ask, add, decided } = world();
   const zigbee = 'home.example/zigbee';
   await add(r.pods, unbound('home'));
@@ -227,7 +227,7 @@ test('a pod that waits for a device is told who has it, and where it is missing'
   assert.ok((await ask({ of: 'node/c' })).why.includes(`${zigbee}: missing /dev/x`));
 });
 
-test('a service and an Ingress tell on which machines others have their port', async () => {
+test('a service and an Ingress show on which nodes others hold their port', async () => {
   const { ask, add } = world();
   const node = (name: string, address: string, ports: string) => ({
     metadata: { name, annotations: { 'kontiki.io/taken-ports': ports } },
@@ -252,7 +252,7 @@ test('a service and an Ingress tell on which machines others have their port', a
   assert.equal((await ask({ of: 'ing/web' })).why, ['Another process is using port 80 on a. Ingresses are not served there']);
 });
 
-test('a pod whose volume is on a lost machine is told which one', async () => {
+test('a pod whose volume is on a lost node shows which one', async () => {
   const { ask, add, decided } = world();
   await add(r.pods, unbound('db'));
   const cause = { type: 'volume-lost', volume: 'pvc-1', node: 'two', state: 'not ready' } as const;
@@ -263,7 +263,7 @@ test('a pod whose volume is on a lost machine is told which one', async () => {
   assert.match(text, 'To fix it: bring two back online.');
 });
 
-test('a pod that has a machine and waits for its volume there says so', async () => {
+test('a scheduled pod that waits for its volume on its node reports that', async () => {
   const { ask, add, decided } = world();
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data-db-0' } }];
   await add(r.pods, pod('db-0', { phase: 'Pending' }, { nodeName: undefined as never, volumes }));
@@ -294,7 +294,7 @@ const refusalTable: [cause: RefusalCause | undefined, why: string, cure?: string
   [{ type: 'driver-missing', driver: 'nfs.example' }, 'all lack the CSI driver nfs.example', 'install nfs.example on a node'],
   [undefined, 'all reject it: as an earlier release said it'],
 ];
-test('what keeps a pod off machines is told in plain words; of earlier releases, in theirs', () => {
+test('what keeps a pod off nodes is reported in plain words; for earlier releases, in theirs', () => {
   const reason = 'as an earlier release said it';
   const told = refusalTable.map(([cause]) => {
     const refusal = { filter: 'VolumeBinding', reason, ...(cause && { cause }), count: 2, machines: [] };
@@ -419,7 +419,7 @@ test('an image that is there does not help a pod that always asks the registry',
   assert.match(cures[0] ?? '', 'IfNotPresent');
 });
 
-test('a Deployment tells of its rollout and why its new pods are not ready; a service and an Ingress why they lead nowhere', async () => {
+test('a Deployment shows its rollout and why its new pods are not ready; a service and an Ingress why they route nowhere', async () => {
   const { ask, add } = world();
   const progress = { type: 'Progressing', status: 'False', reason: 'ProgressDeadlineExceeded' };
   const status = { replicas: 4, updatedReplicas: 1, availableReplicas: 3, conditions: [progress] };
@@ -501,7 +501,7 @@ test('an Ingress that an old annotation gives to others, and a service whose por
   assert.equal((await ask({ of: 'svc/dns' })).state, 'no address outside yet');
 });
 
-test('a name in the network that another device has is told until it is free', async () => {
+test('a network name that another device holds is reported until it is free', async () => {
   const { add, ask } = world();
   await add(r.services, {
     ...serviceNamed('music'),
@@ -517,7 +517,7 @@ test('a name in the network that another device has is told until it is free', a
   assert.equal((await ask({ of: 'svc/music' })).cures, []);
 });
 
-test('an IngressRoute tells what keeps its clients out', async () => {
+test('an IngressRoute shows what blocks its clients', async () => {
   const { ask, add } = world();
   const own = { 'ingressclass.kubernetes.io/is-default-class': 'true' };
   await add(r.ingressClasses, { metadata: { name: 'ours', annotations: own }, spec: { controller: ingressController } } as never);
@@ -561,7 +561,7 @@ async function withIngress(backend: string, annotations: Record<string, string>,
   };
 }
 
-test('an Ingress that lets nobody in is not called served, also to somebody who may not read Secrets', async () => {
+test('an Ingress that denies all requests is not reported as served, even to a user who may not read Secrets', async () => {
   const login = { 'nginx.ingress.kubernetes.io/auth-type': 'basic', 'nginx.ingress.kubernetes.io/auth-secret': 'staff' };
   const { ask, hideSecrets } = await withIngress('web', login);
   const seen = await ask();
@@ -582,7 +582,7 @@ test('an Ingress that lets nobody in is not called served, also to somebody who 
   );
 });
 
-test('whoever may not read Secrets is told of everything else, whatever it is called', async () => {
+test('a user who may not read Secrets sees everything else, whatever it is called', async () => {
   const { ask, hideSecrets } = await withIngress('secret-santa', {}, { tls: [{ secretName: 'cert' }] });
   const missing = 'Service secret-santa does not exist. Requests get HTTP 503';
   assert.is((await ask()).why.length, 2);
@@ -601,7 +601,7 @@ test('an Ingress with a plugin of Kong that is not there, or that may not be rea
   assert.match((await ask({ of: 'ing/shop' })).why.join(), /All requests are refused: KongPlugin sign-in does not exist/);
 });
 
-test('a CronJob tells what the pod of its latest run waits for', async () => {
+test('a CronJob shows what the pod of its latest run waits for', async () => {
   const { ask, add, client } = world();
   await add(r.cronJobs, { metadata: named('backup'), spec: { schedule: '0 * * * *', concurrencyPolicy: 'Forbid' } } as never);
   const { uid } = (await client.get(r.cronJobs, 'backup', { namespace: 'default' })).metadata;
@@ -637,7 +637,7 @@ test('what would keep a container running depends on how it ended', async () => 
   }
 });
 
-test('a ReplicationController and a ReplicaSet tell why pods are missing, and who sets their size', async () => {
+test('a ReplicationController and a ReplicaSet show why pods are missing, and who sets their size', async () => {
   const { ask, add } = world();
   const metadata = { name: 'web', namespace: 'default' };
   const message = 'pods "web-" is forbidden: exceeded quota: few.';
@@ -720,7 +720,7 @@ for (const [resource, spec, why, fixes] of rolloutTable) {
   });
 }
 
-test('pods that were evicted and replaced are not told of, unless others are missing', async () => {
+test('pods that were evicted and replaced are not reported, unless others are missing', async () => {
   const { ask, add } = world();
   const evicted = (name: string) => pod(name, { phase: 'Failed', reason: 'Evicted', message: 'low on memory' });
   await add(r.pods, evicted('web-1'), pod('web-2', { phase: 'Running', conditions: readiness('True') }));
@@ -736,7 +736,7 @@ test('pods that were evicted and replaced are not told of, unless others are mis
   assert.equal((await ask({ of: 'deploy/web-2' })).why, ['web-1 is Failed: Evicted: low on memory']);
 });
 
-test('machines that are lost: a StatefulSet waits for its pod there, a DaemonSet names them beside those that it is not for', async () => {
+test('lost nodes: a StatefulSet waits for its pod there, and a DaemonSet lists them beside the ineligible ones', async () => {
   const { ask, add } = world();
   const metadata = { name: 'x', namespace: 'default' };
   const lost = nodeNamed('a');
@@ -804,14 +804,14 @@ for (const [state, spec, status, why, cured] of budgetTable) {
   });
 }
 
-test('a Job that is left to another controller says so', async () => {
+test('a Job that is left to another controller reports that', async () => {
   const { ask, add } = world();
   await add(r.jobs, { metadata: { name: 'x', namespace: 'default' }, spec: { managedBy: 'example.com/queue' } } as never);
   const why = 'it is managed by the controller example.com/queue, which is not built into Kontiki';
   assert.equal((await ask({ of: 'job/x' })).why, [why]);
 });
 
-test('a claim whose volume is lost for good, and its pod, say where it was and what helps', async () => {
+test('a PVC whose volume is permanently lost, and its pod, show where it was and what helps', async () => {
   const { ask, add } = world();
   await add(r.nodes, nodeNamed('one'));
   await add(r.persistentVolumes, {
@@ -835,7 +835,7 @@ test('a claim whose volume is lost for good, and its pod, say where it was and w
   assert.equal(ofPod.cures, cures);
 });
 
-test('a claim with a mirrored volume says which copies can be used, and what could be given up', async () => {
+test('a PVC with a replicated volume shows which replicas can be used, and what could be given up', async () => {
   const copies = { wanted: 2, step: 1, term: 1, current: ['one'], line: 1, behind: { two: { since: '2026-01-01T00:00:00Z' } } };
   const look = async (nodes: Record<string, 'True' | 'Unknown'>, more: object = {}) => {
     const { ask, add } = world();
@@ -869,7 +869,7 @@ test('a claim with a mirrored volume says which copies can be used, and what cou
   assert.equal([gone.state, gone.cures[0]], ['Lost', loss]);
 });
 
-test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
+test('a PVC, a job, a cron job, an autoscaler and a node', async () => {
   const { ask, add } = world();
   const metadata = { name: 'x', namespace: 'default' };
   const put = (resource: r.Resource, spec: object, status: object = {}) => add(resource, { metadata, spec, status } as never);
@@ -949,7 +949,7 @@ test('a claim, a job, a cron job, an autoscaler and a machine', async () => {
   assert.is(node.why[1], 'default/web cannot be evicted now: PodDisruptionBudget x needs 1 healthy pod and has 1');
 });
 
-test('a claim and a machine tell when their room will be used up', async () => {
+test('a PVC and a node show when their free space will run out', async () => {
   const { ask, add } = world();
   const annotations = { [fillsUpAnnotation]: fillsUpValue(nowMs, 9 * 3_600_000) };
   await add(r.nodes, { ...nodeNamed('a'), metadata: { name: 'a', annotations } });
@@ -960,7 +960,7 @@ test('a claim and a machine tell when their room will be used up', async () => {
   assert.ok((await ask({ of: 'node/a' })).why.includes('its disk will be full in about 9 hours'));
 });
 
-test('the DNS of the machines: it answers, unless a policy lets nothing out to it', async () => {
+test('node DNS: it answers, unless a policy blocks egress to it', async () => {
   const { ask, add, client } = world();
   await add(r.nodes, { ...nodeNamed('a'), spec: { podCIDRs: ['10.42.0.0/24'] } } as Node);
   await add(r.pods, pod('web', { phase: 'Running', podIP: '10.42.0.5', podIPs: [{ ip: '10.42.0.5' }] }));
@@ -991,7 +991,7 @@ const lackTable: [finding: Finding | undefined, cure: string][] = [
   [undefined, 'resolve this error (the operation is retried automatically)'],
 ];
 
-test('what a machine lacks for its pods comes with its cure, whatever the words', async () => {
+test('what a node lacks for its pods comes with its fix, whatever the message', async () => {
   const { ask, add } = world();
   for (const [index, [finding, fix]] of lackTable.entries()) {
     const name = `web-${index}`;
@@ -1008,7 +1008,7 @@ test('what a machine lacks for its pods comes with its cure, whatever the words'
   assert.match((await ask({ of: 'node/a' })).cures[0]!, fix!);
 });
 
-test('a container that its probe has ended: which one, what it said, and when it starts again', async () => {
+test('a container that its probe has killed: which one, what it reported, and when it restarts', async () => {
   const { ask, add } = world();
   const killed = { ...terminated, exitCode: 137 };
   const status = container({ restartCount: 1, state: { waiting: back }, lastState: { terminated: killed } });
@@ -1025,7 +1025,7 @@ test('a container that its probe has ended: which one, what it said, and when it
   assert.match(cures[0]!, /^fix its liveness probe/);
 });
 
-test('a container that is not ready is told of its probe, also by events of an earlier release', async () => {
+test('an unready container shows its probe, also from events of an earlier release', async () => {
   for (const finding of [{ type: 'probe-failed', probe: 'startup', container: 'web', answer: 'refused' } as const, undefined]) {
     const { ask, add } = world();
     await add(r.pods, pod('p', { phase: 'Running', containerStatuses: [container({ state: { running: {} } })] }));
@@ -1036,7 +1036,7 @@ test('a container that is not ready is told of its probe, also by events of an e
   }
 });
 
-test('an address of a further network: whose it is, and why its own machine does not reach it', async () => {
+test('an address on a secondary network: whose it is, and why its own node does not reach it', async () => {
   const { ask, add } = world();
   await add(r.nodes, nodeNamed('a'), {
     ...nodeNamed('b'),
@@ -1070,7 +1070,7 @@ test('an address of a further network: whose it is, and why its own machine does
   ]);
 });
 
-test('who may not read others is not told of them; errors say what is wrong', async () => {
+test('objects that the caller may not read are not mentioned; errors state what is wrong', async () => {
   const { ask, add, client, decided } = world();
   await add(r.pods, unbound('p'));
   decided.set('pods/default/p', { type: 'preempted', node: 'a', by: 'secret/vip' });
@@ -1142,7 +1142,7 @@ test('each decision has its sentence', () => {
   );
 });
 
-test('a machine tells of its bad connections and its slow disk', async () => {
+test('a node reports its bad connections and its slow disk', async () => {
   const { ask, add, troubles } = world();
   await add(r.nodes, nodeNamed('a'), nodeNamed('b'));
   const fix = 'look at the cables';
@@ -1154,7 +1154,7 @@ test('a machine tells of its bad connections and its slow disk', async () => {
   assert.is((await ask({ of: 'node/b' })).why[0], 'so are others');
 });
 
-test('a machine that pods only avoid is not called closed to them', async () => {
+test('a node that pods only avoid is not reported as closed to them', async () => {
   const { ask, add } = world();
   const taints = [
     { key: 'kontiki.io/unsteady', effect: 'PreferNoSchedule' },

@@ -121,7 +121,7 @@ test('plugins that were uninstalled do not hold up the end of a pod', async () =
   assert.is(strict.calls.at(-1), 'DEL link net1');
 });
 
-test('a network says whether it is ready, and frees what belongs to nobody', async () => {
+test('a network reports its readiness, and frees orphaned attachments', async () => {
   const list = listOf({ cniVersion: '1.1.0' }, 'link', 'tune');
   await status(strict.plugins, list);
   strict.faults.set('tune STATUS', 'the daemon is away');

@@ -47,7 +47,7 @@ test('a mistake in a configuration is named with its file', () => {
   }
 });
 
-test('the first file of the folder counts, broken or not, with plugins that others have added', async () => {
+test('the first file in the directory wins, even if broken, with plugins added by third parties', async () => {
   const path = mkdtempSync(join(tmpdir(), 'kontiki-net.d-'));
   const dir = new NetworkDir(path);
   const write = (name: string, content: object | string) =>

@@ -9,7 +9,7 @@ import { installPlugin } from '../../../../src/agent/cri/cni-plugin.ts';
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-networks-'));
 test.after(() => rmSync(dir, { recursive: true }));
 
-test('what we tell containerd is no network for ourselves: we would ask us forever', async () => {
+test('the configuration written for containerd is ignored, since it would call the agent recursively', async () => {
   const cni = { binDir: join(dir, 'bin'), confDir: dir };
   await installPlugin({ config: JSON.stringify({ cni }) }, '/run/agent.sock');
   const networks = new NetworkDir(dir);

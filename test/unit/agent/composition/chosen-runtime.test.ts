@@ -25,7 +25,7 @@ function writePod(ended: boolean, ownerReferences?: object[]): void {
   writeFileSync(state, JSON.stringify({ version: 1, pod, containers: {}, ended }));
 }
 
-test('another runtime takes over a machine that was drained, and not before', async () => {
+test('a node switches to another runtime only after it was drained', async () => {
   writePod(false);
   const early = await choose(endpoint);
   assert.is(early.cri, undefined);
@@ -35,7 +35,7 @@ test('another runtime takes over a machine that was drained, and not before', as
   assert.equal([chosen.cri?.client.endpoint, chosen.notice], [endpoint, undefined]);
 });
 
-test('a runtime that is gone keeps the machine only while it has pods of it', async () => {
+test('an unreachable runtime blocks the switch only while the node has pods in it', async () => {
   writePod(false, [{ kind: 'DaemonSet' }]);
   const { cri, notice = '' } = await choose();
   assert.is(cri?.client.endpoint, endpoint);

@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { dirsIn } from '../../../../src/agent/cri/cni-plugin.ts';
 
-test('the plugin goes where the runtime looks for it, however that tells', () => {
+test("the plugin is installed in the runtime's CNI directories, however the runtime reports them", () => {
   const dirs = (cni: object) => Object.values(dirsIn({ config: JSON.stringify({ cni }) }));
   assert.equal(Object.values(dirsIn({})), ['/opt/cni/bin', '/etc/cni/net.d']);
   assert.equal(dirs({ binDir: '/bin/cni', confDir: '/conf' }), ['/bin/cni', '/conf']);

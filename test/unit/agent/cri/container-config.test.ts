@@ -56,7 +56,7 @@ function translate(
   return containerConfig(options, { logDirectory: paths.dir, ...context });
 }
 
-test('a container is told in the words of CRI', () => {
+test('a container is translated to a CRI configuration', () => {
   const config = translate(podOf({ securityContext: { readOnlyRootFilesystem: true, allowPrivilegeEscalation: false } }));
   assert.equal([config.command, config.workingDir, config.logPath], [['serve', '--fast'], '/srv', 'main/2.log']);
   assert.equal(config.envs, [{ key: 'A', value: 'b=c' }]);
@@ -69,7 +69,7 @@ test('a container is told in the words of CRI', () => {
   assert.equal(securityContext?.supplementalGroups, [7]);
 });
 
-test("the user is that of the pod, or the runtime looks up the image's", () => {
+test("the user comes from the pod, or the runtime resolves the image's", () => {
   const userOf = (securityContext: Container['securityContext'], imageUser = '') => {
     const { runAsUser, runAsGroup, runAsUsername } = translate(podOf({ securityContext }), {}, {}, imageUser).linux!
       .securityContext!;
@@ -82,7 +82,7 @@ test("the user is that of the pod, or the runtime looks up the image's", () => {
   assert.equal(userOf({ runAsGroup: 5 }), [0, 5, undefined]);
 });
 
-test('only what the machine brings in is mounted: the runtime has its own /proc, /dev and shared memory', () => {
+test("only the node's mounts are passed: the runtime provides /proc, /dev and shared memory", () => {
   const mounts = [
     bindMount(paths.shm, '/dev/shm', { readOnly: false }),
     bindMount('/data/v', '/v', { readOnly: true, propagation: 'HostToContainer' }),
@@ -91,7 +91,7 @@ test('only what the machine brings in is mounted: the runtime has its own /proc,
   assert.equal(translate(podOf(), { mounts }).mounts, [told]);
 });
 
-test('devices are told by a file outside of the container, with what may be done with them', () => {
+test('devices are passed as a file outside the container, with their permissions', () => {
   const volumeDevices = [{ path: '/dev/disk', major: 7, minor: 3, readOnly: true }];
   const hostPath = `${paths.bundle('main', 2)}/device-b-7-3`;
   assert.equal(translate(podOf(), { volumeDevices }).devices, [{ containerPath: '/dev/disk', hostPath, permissions: 'r' }]);

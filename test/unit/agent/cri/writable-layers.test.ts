@@ -2,7 +2,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { upperDir } from '../../../../src/agent/cri/writable-layers.ts';
 
-test('the kernel tells where a container writes', () => {
+test("a container's writable layer is found through the kernel", () => {
   const lines = [
     '1 0 0:1 / / rw - ext4 /dev/sda rw',
     '30 29 0:55 / / rw,relatime - overlay overlay rw,lowerdir=/l/2/fs:/l/1/fs,upperdir=/l/9/fs,workdir=/l/9/work',

@@ -111,7 +111,7 @@ test('names have the addresses of both families, and each address has its name',
   assert.is(zone.resolve(reverse('7', '3.4.d.f'), 'PTR'), undefined);
 });
 
-test('nobody else is asked about addresses of pods and services', () => {
+test('queries for pod and Service addresses are not forwarded', () => {
   const zone = zoneOfServices();
   zone.setRanges(['10.42.0.0/24', '10.43.0.0/16', 'fd42::/64']);
   const six = (digits: string) => `${digits}.ip6.arpa`;
@@ -138,7 +138,7 @@ test('nobody else is asked about addresses of pods and services', () => {
   }
 });
 
-test('while the servers outside are silent, questions fail soon, and those that somebody answers are answered', async () => {
+test('while upstream servers are silent, queries fail fast, and those that get a reply still succeed', async () => {
   const clock = new ManualClock();
   // Like a home router without internet access.
   const router = createSocket('udp4').on('message', (query, { port, address }) => {
@@ -313,7 +313,7 @@ test('a repeated question gets its own id, and the new address as soon as the se
   }
 });
 
-test('an answer that cannot be sent harms nobody else', async () => {
+test('a reply that cannot be sent affects no other client', async () => {
   let asked = 0;
   // Stands for any synchronous send error, such as for port 0, which no ordinary client can send from.
   const answer = async (query: Buffer) => (asked++ === 0 ? (1 as unknown as Buffer) : query);

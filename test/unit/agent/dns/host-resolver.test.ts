@@ -38,7 +38,7 @@ test('servers that pods cannot reach are left out while there is another', async
   assert.equal(await resolve(), { text: 'nameserver 10.0.0.9\n', complaints: [] });
 });
 
-test('a machine with nothing but a loopback resolver: the pod is told why it has no names, and what helps', async () => {
+test('a host with only a loopback resolver: the pod gets the reason why it has no DNS, and the fix', async () => {
   for (const file of behind) rmSync(file, { force: true });
   writeFileSync(etc, 'nameserver 127.0.0.1\nnameserver ::1\n');
   const { text, complaints } = await resolve();

@@ -55,7 +55,7 @@ async function ask(type: 'A' | 'SRV', name: string): Promise<unknown[]> {
   return answers.map((answer) => (answer as { data: unknown }).data);
 }
 
-test('names with a search domain behind them are still ours, whatever that domain says about all names', async () => {
+test('cluster names with a search domain appended are answered locally, even if that domain has a wildcard', async () => {
   const table: [string, string, number, unknown[]][] = [
     [`web.${domain}.home.example`, 'A', 0, ['10.43.0.7']],
     [`web.${domain}.home.example`, 'AAAA', 0, []],
@@ -73,14 +73,14 @@ test('names with a search domain behind them are still ours, whatever that domai
   }
 });
 
-test('a service name alone has the places of all its ports, each once', async () => {
+test('a bare Service name returns the targets of all its ports, each once', async () => {
   const places = async (name: string) =>
     ((await ask('SRV', name)) as { target: string; port: number }[]).map(({ target, port }) => `${target}:${port}`).sort();
   assert.equal(await places('web'), [`web.${domain}:53`, `web.${domain}:80`]);
   assert.equal(await places('db'), [`db-0.db.${domain}:80`]);
 });
 
-test('pods that share the address of their machine have names of their own', async () => {
+test("pods that share their node's address have names of their own", async () => {
   const endpoints = ['agent-0', 'agent-1'].map((hostname) => ({ addresses: ['192.0.2.1'], hostname }));
   zone.set(service('agents', { clusterIP: 'None' }), [{ ...slice('IPv4', ''), endpoints } as EndpointSlice]);
   assert.equal(await ask('A', 'agents'), ['192.0.2.1']);
@@ -94,7 +94,7 @@ test('pods of a StatefulSet have their names also below a service with an addres
   assert.equal(zone.resolve('6.0.42.10.in-addr.arpa', 'PTR')?.answers.length, 1);
 });
 
-test('an ExternalName may lead to another one', async () => {
+test('an ExternalName may point to another one', async () => {
   assert.equal(await ask('A', 'near'), [`far.${domain}`, 'printer.example', '10.0.0.9']);
   assert.ok((await ask('A', 'circle')).length < 20);
 });
@@ -197,7 +197,7 @@ test('a server that stays silent does not keep every question waiting', async ()
   assert.is(first, 'living');
 });
 
-test('the ranges of the machines that are there at the start are taken together, later ones as they come', async () => {
+test('the CIDRs of the nodes present at startup are applied in one batch, later ones as they arrive', async () => {
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
   const client = new MemoryClient({ clock, random });
   const add = (number: number) =>

@@ -67,7 +67,7 @@ test('a threshold that was met stays so until what it wants reclaimed is free to
   assert.ok(isRelieved('nodefs.available', settings(disk), free(15)));
 });
 
-test('memory comes first; what cannot be measured makes nobody go', () => {
+test('memory comes first; a signal that cannot be measured evicts nothing', () => {
   const both = { ...memory(1), 'nodefs.available': { available: 0, capacity: 100 } };
   const seen = play(settings(disk, soft, hard), [0, both], [1, {}]);
   assert.equal(seen, ['hard memory.available DiskPressure MemoryPressure', '- DiskPressure MemoryPressure']);
@@ -112,7 +112,7 @@ test('disk and inodes have an order of their own', () => {
   );
 });
 
-test('the message says what ran short, by how much, and which containers used more than they asked for', () => {
+test('the message names the resource, the shortfall, and the containers that exceeded their requests', () => {
   const candidate = { pod: podOf('p', { memory: '100Mi' }), usage: usage({ memory: 200 * mi }) };
   const seen = { available: 50 * mi, capacity: 1000 * mi };
   assert.is(
@@ -156,7 +156,7 @@ test('limits on the disk: of a volume, of the pod, of a container', () => {
   );
 });
 
-test('what the machine says of itself is read as it is written', async () => {
+test("the host's statistics are parsed as written", async () => {
   assert.equal(memoryOf('MemTotal:  2048 kB\nMemFree: 1 kB\nMemAvailable:   1024 kB\n'), { available: mi, capacity: 2 * mi });
   assert.is(memoryOf('MemTotal: 1 kB\n'), undefined);
   assert.equal(pidsOf('4194304\n', '1000\n', '0.1 0.2 0.3 2/300 4711\n'), { available: 700, capacity: 1000 });
@@ -167,7 +167,7 @@ test('what the machine says of itself is read as it is written', async () => {
   }
 });
 
-test('a disk tells its room and its inodes, if it has a number of them', () => {
+test('a disk reports its free space, and its inodes if their number is fixed', () => {
   const disk = { bavail: 10, blocks: 40, bsize: 4096, ffree: 5, files: 100 };
   assert.equal(diskSignals('imagefs', disk), {
     'imagefs.available': { available: 40_960, capacity: 163_840 },
@@ -201,7 +201,7 @@ test('a pod’s data lies in its emptyDirs, its logs and the layers of what runs
   assert.equal([...found.containers], [['app', ['/p/app', '/layers/id']]]);
 });
 
-test('new pods are refused while the machine runs short: of memory the careless, of anything else all but the critical', () => {
+test('under node pressure new pods are rejected: BestEffort ones for memory, all but critical ones otherwise', () => {
   const take = (pod: Pod, ...pressure: ('MemoryPressure' | 'DiskPressure' | 'PIDPressure')[]) => {
     const ledger = new Ledger({ cpuMilli: 1000, memoryBytes: 10_000 * mi, ephemeralStorageBytes: 100, pods: 10 });
     const hostPorts = new HostPorts({ setHostPorts: async () => {} }, systemClock);
@@ -262,7 +262,7 @@ function victim(name: string, willing = true) {
   return { pod, evictions, end };
 }
 
-test('one pod goes at a time, and the next only when it is gone and the machine is still short', async () => {
+test('one pod is evicted at a time, the next only when it is gone and the pressure persists', async () => {
   const [a, b] = [victim('a'), victim('b')];
   const { clock, events, seen, manager, start } = node(settings(hard), [a.pod, b.pod]);
   seen.now = memory(50);

@@ -4,7 +4,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { cpuTicks, mapsUsers, osName, readHostInfo } from '../../../../src/agent/host/host-info.ts';
 
-test('capacity and facts come from this machine', async () => {
+test('capacity and system information come from this host', async () => {
   const host = await readHostInfo({ dataDir: tmpdir(), podsMax: 110 });
   assert.is(host.capacity.memoryBytes, totalmem());
   assert.is(host.capacity.pods, 110);
@@ -14,13 +14,13 @@ test('capacity and facts come from this machine', async () => {
   assert.match(host.bootId, /^[0-9a-f-]{36}$/);
 });
 
-test('several nodes on one machine each say the part they were given', async () => {
+test('several nodes on one host each report their own share', async () => {
   const host = await readHostInfo({ dataDir: tmpdir(), podsMax: 10, capacity: { cpuMilli: 500, memoryBytes: 1e9 } });
   assert.is(host.capacity.cpuMilli, 500);
   assert.is(host.capacity.memoryBytes, 1e9);
 });
 
-test('usage stays within the machine, call after call', async () => {
+test("usage stays within the host's capacity on every call", async () => {
   const host = await readHostInfo({ dataDir: tmpdir(), podsMax: 110 });
   for (let call = 0; call < 3; call++) {
     const usage = await host.usage();
@@ -30,12 +30,12 @@ test('usage stays within the machine, call after call', async () => {
   }
 });
 
-test('processor time: stolen time is busy, waiting for the disk is idle', () => {
+test('CPU time: steal counts as busy, iowait as idle', () => {
   const stat = 'cpu  10 20 30 400 50 6 7 8 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n';
   assert.equal(cpuTicks(stat), { busy: 81, total: 531 });
 });
 
-test('a machine is in a user namespace if its users have other numbers outside', () => {
+test('a node is in a user namespace if its UIDs map to different ones outside', () => {
   assert.not(mapsUsers('         0          0 4294967295\n'));
   assert.ok(mapsUsers('         0       1000          1\n         1     100000      65536\n'));
   // A kernel without user namespaces has no map.

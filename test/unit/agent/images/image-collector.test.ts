@@ -106,7 +106,7 @@ test('above the high threshold images go until the low one, least recently used 
   assert.equal(here.seen, ['removed', 'removed', 'removed']);
 });
 
-test('images in use, pinned, or young stay, and that this is not enough is told in the words of Kubernetes', async () => {
+test("used, pinned and young images stay, and the shortfall is reported with Kubernetes' message", async () => {
   const here = node();
   here.add('in-use', 10_000, { usedBy: ['pod a/b'] });
   here.add('pinned', 10_000, { pinned: true });
@@ -136,7 +136,7 @@ test('an agent that has just started takes nothing of what it found before the m
   assert.is(here.ids(), '');
 });
 
-test('an image that nobody has used for the maximum age goes whatever the disk says, also with the thresholds off', async () => {
+test('an image unused for the maximum age is removed regardless of disk usage, even with the thresholds off', async () => {
   const here = node({ maximumAgeMs: 10 * minuteMs, highPercent: 100 });
   const nowMs = here.clock.wallMs();
   here.add('a', 1);
@@ -155,7 +155,7 @@ test('an image that nobody has used for the maximum age goes whatever the disk s
   assert.is(here.ids(), 'c');
 });
 
-test('it looks every five minutes, says ImageGCFailed from the second failure in a row on, and writes uses down', async () => {
+test('it runs every five minutes, emits ImageGCFailed from the second consecutive failure, and persists image use', async () => {
   const here = node();
   here.capacityBytes = 0;
   here.collector.start();

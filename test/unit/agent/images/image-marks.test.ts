@@ -35,7 +35,7 @@ test('an image is open to those who have pulled it, also when their secret has a
   }
 });
 
-test('an imported image is open to everybody, and stays so when somebody pulls it', async () => {
+test('an imported image is usable by all pods, even after a later pull', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'marks-'));
   try {
     const marks = new ImageMarks(dir, silentLogger);

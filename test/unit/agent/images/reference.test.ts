@@ -55,7 +55,7 @@ test('what is no name is refused in the words users know', () => {
   assert.throws(() => parseReference(`x/${'y'.repeat(260)}`), /must not be more than 255 characters/);
 });
 
-test('ids are told from names', () => {
+test('IDs are distinguished from names', () => {
   assert.is(imageIdOf(digest), digest);
   assert.is(imageIdOf(digest.slice(7)), digest);
   assert.is(imageIdOf('nginx'), undefined);

@@ -108,7 +108,7 @@ test('pods come and go also while haproxy refuses a new configuration', async ()
   }
 });
 
-test('a new agent serves nothing before it knows the Gateways, whose clients would be turned away', async () => {
+test('a new agent serves nothing before it has synced the Gateways, whose clients would be rejected', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
   const { executor, close } = await standIn(dir);
   const common = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
@@ -217,13 +217,13 @@ async function edgeIn(dir: string) {
   };
 }
 
-test('a machine begins to serve a class when it gets the label that the class asks for', () =>
+test('a node starts serving a class when it gets the label that the class selects', () =>
   withEdge(async ({ becomeEdge, nextPorts }) => {
     becomeEdge();
     assert.equal(await nextPorts(), [80, 443]);
   }));
 
-test('pods do not make a machine compute its routes again, and other services cost it nothing', () =>
+test("pod changes do not recompute a node's routes, and unrelated Services cost nothing", () =>
   withEdge(async ({ client, commands, becomeEdge, looked, nextPorts, settled }) => {
     const addService = (name: string) => client.create(r.services, { metadata: { name }, spec: { ports: [{ port: 80 }] } });
     const addPod = (name: string, ip: string) =>

@@ -28,7 +28,7 @@ test('a line of haproxy has at most 64 words', () => {
   for (const line of lines) assert.ok(line.split(' ').length <= 64, line);
 });
 
-test('more or longer origins than a server can look for are refused', () => {
+test('too many or too long origins for a server to match are rejected', () => {
   const ingress = (value: string) => {
     const annotations = {
       'nginx.ingress.kubernetes.io/enable-cors': 'true',

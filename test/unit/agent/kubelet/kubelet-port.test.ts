@@ -119,7 +119,7 @@ test('the API is asked once for a while, and sooner after a refusal', async () =
   }
 });
 
-test('a revoked certificate is refused at once, and the log that it follows ends', async () => {
+test('a revoked certificate is rejected at once, and its log stream ends', async () => {
   const clock = new ManualClock();
   const { kubelet, port } = await open({ clock, answer: (_, response) => void response.writeHead(200).write('a line') });
   kubelet.renewTls(tls);
@@ -143,7 +143,7 @@ test('a revoked certificate is refused at once, and the log that it follows ends
 const configOf = (kubeletPort: number) =>
   ({ nodeName: 'one', nodeIp: '127.0.0.1', api: { address: '0.0.0.0' }, agent: { kubeletPort } }) as NodeConfig;
 
-test('a port that another program has is told of, and taken when it is free', async () => {
+test('a port in use by another process is reported, and bound once it is free', async () => {
   const clock = new ManualClock();
   const warnings: string[] = [];
   let changed = Promise.withResolvers<void>();

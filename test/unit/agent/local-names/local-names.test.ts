@@ -40,7 +40,7 @@ const shares = (names: ReturnType<typeof routedNames>, hosts = nodes) =>
     namesOf(metadata.name, names, hosts).map(({ name, addresses }) => [metadata.name, name, ...addresses]),
   );
 
-test('one machine announces a name, with its own addresses; the next one does when it is gone', () => {
+test('one node announces a name, with its own addresses; the next takes over when it is gone', () => {
   const names = routedNames([ingress('Photos.local', ...all)], []);
   const [share, ...others] = shares(names);
   assert.equal(others, []);
@@ -75,7 +75,7 @@ test('other names, wildcards and what has no address yet are not announced', () 
   assert.equal(routedNames([...hosts, ingress('photos.local')], []), []);
 });
 
-test('a name that somebody has is asked for again, told when that lasts, and told again when it is free', async () => {
+test('a conflicting name is probed again, reported if the conflict lasts, and reported again when it is free', async () => {
   const clock = new ManualClock();
   const events: unknown[][] = [];
   const published: NameWithAddresses[] = [];

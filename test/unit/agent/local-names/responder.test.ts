@@ -106,7 +106,7 @@ test('who has a name keeps it, and gives it up to the next one only by going', a
   assert.equal(second.told.at(-1), { type: 'announced' });
 });
 
-test('of machines that ask for a name at the same moment, one gets it', async () => {
+test('of nodes that probe for a name simultaneously, one gets it', async () => {
   for (let seed = 1; seed < 40; seed += 2) {
     const network = new Network();
     const both = [states(), states()];

@@ -9,7 +9,7 @@ import { errorCode } from '../../../../src/lib/errors.ts';
 
 const mebibyte = 1 << 20;
 
-test('parts of a file get room and give it back, in the order in which it was asked', async () => {
+test('ranges of a file are allocated and deallocated in request order', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'file-room-'));
   const file = await open(join(dir, 'file'), 'w+');
   try {

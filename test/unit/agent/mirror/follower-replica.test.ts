@@ -24,7 +24,7 @@ test.after.each(async () => {
 
 const codeOf = (done: Promise<unknown>) => done.then(() => undefined, errorCode);
 
-test('a copy takes room and gives it back', async () => {
+test('a replica allocates and releases space', async () => {
   await Promise.all([copy.allocate(0, mebibyte), copy.allocate(4 * mebibyte, mebibyte)]);
   assert.is((await copy.facts()).taken, 2 * mebibyte);
   await copy.zero(0, mebibyte);
@@ -33,7 +33,7 @@ test('a copy takes room and gives it back', async () => {
   assert.is(await codeOf(copy.allocate(0, 2 ** 62)), 'EFBIG');
 });
 
-test('a copy of another machine is given up when it takes what the disk must keep free, not when it is rewritten', async () => {
+test("a follower replica is dropped when it would use the disk's reserve, but not for overwrites", async () => {
   const data = Buffer.alloc(8 * mebibyte, 1);
   let full = 0;
   const guest = new FollowerReplica(copy, { keepFree: Number.POSITIVE_INFINITY, isUnfit: () => full++ });

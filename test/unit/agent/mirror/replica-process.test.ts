@@ -40,7 +40,7 @@ test.after(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test('a replica is opened once, although it is made while somebody asks for it', async () => {
+test('a replica is opened once, even if it is requested while being created', async () => {
   const file = 'raced.ext4';
   writeFileSync(join(copies, file), 'data');
   // Like `look`, a scrub opens a replica without creating one. It then fails, since the volume is not served.

@@ -80,7 +80,7 @@ test('an older replica is not served while the imported file is on its way', asy
   assert.is(await start(dir, imported, older), undefined);
 });
 
-test('an imported file takes the place of an older replica, also after a restore', async ({ dir }) => {
+test('an imported file replaces an older replica, also after a restore', async ({ dir }) => {
   for (const copies of [imported, changedReplicaRecord(imported, { type: 'restore' })!]) {
     writeFileSync(join(dir, 'replicas', file), 'older');
     writeFileSync(join(dir, 'places', file), 'imported');

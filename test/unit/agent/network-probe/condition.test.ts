@@ -45,7 +45,7 @@ test('a broken path has an alert, but no taint', () => {
   assert.equal([planTaints(node, 0), brokenPodNetworks([node])[0]?.name], [undefined, 'PodPathBroken']);
 });
 
-test('after an agent without the probe has reported, the condition is removed and nobody probes the node', () => {
+test('after an agent without the probe has reported, the condition is removed and the node is not probed', () => {
   const stale = statusOf(cutOff).conditions!.find(({ type }) => type === 'NetworkUnavailable')!;
   const earlier = statusOf(undefined, 5_000).conditions!;
   const readyOf = (conditions: NodeCondition[] = []) => conditions.find(({ type }) => type === 'Ready')?.message;

@@ -97,7 +97,7 @@ const counters = (counts: Record<string, number>) =>
     .map(([key, packets]) => `\t\tip saddr 10.42.1.2 counter packets ${packets} bytes 60 accept comment "${key}"`)
     .join('\n');
 
-test('a drop of a packet that somebody else traces is not ours', () => {
+test('the drop of a packet traced by another tool is ignored', () => {
   const events = `trace id aa inet kontiki_probe forward_first rule meta nftrace set 1 comment "forward first probe" (verdict continue)
 trace id bb inet filter input policy drop
 trace id aa ip filter FORWARD rule iifname "kontiki0" counter packets 7 bytes 420 drop (verdict drop)`;

@@ -183,7 +183,7 @@ test('a network that drops all pod traffic marks every node', async () => {
   assert.equal(cluster.marked, [0, 1, 2]);
 });
 
-test('dead peers mark nobody, even while they still count as Ready', async () => {
+test('dead peers cause no node to be marked, even while they are still Ready', async () => {
   const cluster = await Cluster.of(3);
   cluster.frozen.add(1).add(2);
   cluster.isolate(0);
@@ -202,7 +202,7 @@ test('a marked node stays so when one of its two witnesses dies', async () => {
   assert.equal(cluster.marked, [0]);
 });
 
-test('a broken probe is rebuilt, and marks nobody', async () => {
+test('a broken probe is rebuilt, and marks no node', async () => {
   for (let phaseMs = 0; phaseMs < roundMs; phaseMs += stepMs) {
     const cluster = await Cluster.of(3, phaseMs);
     cluster.outcome = (from, to) => (from === 1 || to === 1 ? 'small' : 'ok');
@@ -214,7 +214,7 @@ test('a broken probe is rebuilt, and marks nobody', async () => {
   }
 });
 
-test('a fault that lasts for less than 4 s marks nobody', async () => {
+test('a fault shorter than 4 s marks no node', async () => {
   for (let phaseMs = 0; phaseMs < roundMs; phaseMs += stepMs) {
     const cluster = await Cluster.of(3, phaseMs);
     faults['a cause on the node']!.apply(cluster, 1);

@@ -43,7 +43,7 @@ test('taken addresses are passed over; with all taken there is none', () => {
   assert.is(nextAddress(range, taken, address('10.42.1.2')), undefined);
 });
 
-test('the MAC follows from the address', () => {
+test('the MAC is derived from the IP address', () => {
   assert.is(macOf(address('10.42.1.255')), '0a:58:0a:2a:01:ff');
 });
 

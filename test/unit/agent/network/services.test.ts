@@ -32,7 +32,7 @@ test('two services that want one address in different spellings do not both get 
   assert.equal([...(part.maps?.get('service_ports') ?? [])], [['fd99::1 . tcp . 80', 'goto service_refuse']]);
 });
 
-test('a client from outside stays with its pod among those of the machine that it came to', () => {
+test('an external client sticks to its pod among those on the node that it reached', () => {
   const [here] = backends;
   const nodePort: ServiceFrontend = { protocol: 'tcp', port: 30080, public: true, backends };
   for (const frontend of [balanced, nodePort]) {
@@ -116,7 +116,7 @@ test('after any changes the kernel has what a new agent would write, also when s
   fc.assert(fc.property(fc.array(step, { minLength: 6, maxLength: 12 }), follows), { seed: 1, numRuns: 150 });
 });
 
-test('a changed service costs no look at the backends of the others', () => {
+test('a changed Service does not read the backends of other Services', () => {
   let looks = 0;
   const other = Object.defineProperty({ ...balanced, port: 81 }, 'backends', { get: () => ++looks && backends });
   const rules = new ServiceRules();
@@ -162,7 +162,7 @@ test('a service in a range that came later gets this range a way, one with an ad
   assert.equal([written, asked], [['10.43.0.0/16', '10.43.0.0/16,10.44.0.0/24'], 2]);
 });
 
-test('a machine that gets a zone prefers the pods there at once', async () => {
+test("a node that gets a zone prefers that zone's pods at once", async () => {
   const service = { metadata: { namespace: 'x', name: 'web' }, spec: { clusterIP: '10.43.0.5', ports: [{ port: 80 }] } };
   const endpoints = ['a', 'b'].map((name, index) => ({ addresses: [`10.42.0.${index + 1}`], hints: { forZones: [{ name }] } }));
   const slice = { addressType: 'IPv4', ports: [{ name: '', port: 80, protocol: 'TCP' }], endpoints };

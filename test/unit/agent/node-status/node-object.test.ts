@@ -40,7 +40,7 @@ test('memory in huge pages cannot be had as other memory', () => {
   assert.equal(['hugepages-64Ki', 'hugepages-2Mi', 'hugepages-1Gi'].map(pageSizeName), ['64KB', '2MB', '1GB']);
 });
 
-test('a machine that takes pods says so as a kubelet does', () => {
+test('a node that accepts pods reports so as a kubelet does', () => {
   const ready = statusOf().conditions?.find(({ type }) => type === 'Ready');
   assert.equal([ready?.status, ready?.reason, ready?.message], ['True', 'KubeletReady', 'kubelet is posting ready status']);
 });

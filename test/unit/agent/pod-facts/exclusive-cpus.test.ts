@@ -66,7 +66,7 @@ test('what an init container had is used again, what a sidecar has is not', () =
   assert.equal(own, { first: '1-4', proxy: '1', second: '2-4', main: '2-3', other: '4' });
 });
 
-test('a new agent knows what containers have, unless the machine has changed', () => {
+test("a new agent restores the containers' assignments, unless the host has changed", () => {
   const [old, smaller] = [new CpuLedger(node(1, 8, 1), 0), new CpuLedger(node(1, 4, 1), 0)];
   const own = old.take('a', { containers: [container('main', '4')] })!;
   assert.is(smaller.adopt('a', own), false);
@@ -77,7 +77,7 @@ test('a new agent knows what containers have, unless the machine has changed', (
 
 const seed = 20_261_222;
 
-test('no processor belongs to two containers that run at once, whatever starts, ends and restarts', () => {
+test('no CPU is assigned to two running containers, whatever starts, exits and restarts', () => {
   const size = fc.constantFrom('500m', '1', '2', '3', '1500m');
   const pod = fc.record({
     init: fc.array(fc.tuple(size, fc.boolean()), { maxLength: 3 }),

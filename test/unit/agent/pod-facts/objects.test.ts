@@ -47,7 +47,7 @@ test('the watch of the certificate that every pod has waits for the next pod of 
   }
 });
 
-test('a pod does not wait for the pause of a watch that was refused while the machine had no pod for it', async () => {
+test('a pod does not wait out the back-off of a watch that was forbidden while no pod on the node needed it', async () => {
   const client = new FakeApi();
   await client.create(configMaps, { metadata: { name: 'kube-root-ca.crt', namespace: 'a' }, data: { text: 'yes' } });
   const list = client.list.bind(client);
@@ -72,7 +72,7 @@ test('a pod does not wait for the pause of a watch that was refused while the ma
   }
 });
 
-test('that watch is not begun again while no pod needs it: the machine may not read the object any more', async () => {
+test('that watch is not restarted while no pod needs it: the node may no longer read the object', async () => {
   const api = new FakeApi();
   await api.create(configMaps, { metadata: { name: 'kube-root-ca.crt', namespace: 'a' } });
   const [clock, stopping, broken] = [new ManualClock(), new AbortController(), Promise.withResolvers<void>()];

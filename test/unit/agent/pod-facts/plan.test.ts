@@ -82,7 +82,7 @@ test('a container that is stopped because a probe failed runs again, though it e
   assert.ok(plan({ restartPolicy: 'Never' }, { app }).finished);
 });
 
-test('a failed start has another name than its end only where another follows', () => {
+test('a failed start counts as restarting only if another attempt follows', () => {
   const side = { name: 'side', restartPolicy: 'Always' };
   const spec = (restartPolicy: string) =>
     ({
@@ -177,7 +177,7 @@ test('restarts back off: at once, 10 s, 20 s, …, 5 min, and anew after ten qui
   assert.equal([10_000, 80_000, 300_000].map(backOffText), ['10s', '1m20s', '5m0s']);
 });
 
-test('a container in back-off waits and says so, and the plan tells when to look again', () => {
+test('a container in back-off waits and reports it, and the plan gives the time of the next sync', () => {
   const next = plan({}, { app: { ...exited(1), backOffMs: 20_000, backOffRaisedAtMs: nowMs - 5_000 } });
   assert.equal(next.starts, []);
   assert.equal(next.waiting.app, {

@@ -67,14 +67,14 @@ test('a pod is Pending until each container has run once', () => {
   assert.is(statusOf(two, { containers: { app: running, b: running } }).phase, 'Running');
 });
 
-test('a status tells the version of the spec that it is about, as do its conditions', () => {
+test('a status and its conditions report the observed generation of the spec', () => {
   const status = statusOf({}, { containers: { app: running } }, { pod: { metadata: { name: 'p', generation: 3 } } });
   assert.is(status.observedGeneration, 3);
   assert.equal(new Set(status.conditions?.map(({ observedGeneration }) => observedGeneration)), new Set([3]));
   assert.not('observedGeneration' in statusOf({}, {}), 'a static pod has no version');
 });
 
-test('how a pod ended is said when nothing of it runs any more', () => {
+test("a pod's terminal phase is reported once none of its containers runs", () => {
   const failed = { reason: 'Evicted', message: 'no memory', disruption: true as const };
   const going = statusOf({}, { failed, containers: { app: running } });
   assert.equal([going.phase, going.reason, condition(going, 'DisruptionTarget')], ['Running', undefined, undefined]);
@@ -85,7 +85,7 @@ test('how a pod ended is said when nothing of it runs any more', () => {
   assert.is(statusOf(served, { containers: { side: running, app: exited(0) } }).phase, 'Running');
 });
 
-test('containers are told by name, and addresses in both forms', () => {
+test('containers are listed by name, and IP addresses in both forms', () => {
   const status = statusOf({ containers: [{ name: 'b' }, { name: 'a' }] }, { containers: { a: running, b: running } });
   assert.equal(
     status.containerStatuses?.map(({ name }) => name),
@@ -94,7 +94,7 @@ test('containers are told by name, and addresses in both forms', () => {
   assert.equal([status.podIP, status.podIPs, status.hostIPs], ['10.0.0.2', [{ ip: '10.0.0.2' }], [{ ip: '1.1.1.1' }]]);
 });
 
-test('without a sandbox no container can be started, and the pod says so', () => {
+test('without a sandbox no container can start, and the pod reports it', () => {
   const told = (hadSandbox: boolean) => {
     const found = condition(statusOf({}, { hadSandbox }, { sandboxReady: false }), 'PodReadyToStartContainers');
     return [found?.status, found?.reason, found?.message];
@@ -122,7 +122,7 @@ test('a failed init container fails a pod that is not restarted, and others wait
   assert.is(condition(begun, 'Initialized')?.status, 'True', 'what runs has been prepared');
 });
 
-test('of a pod that ended, containers that never ran say so; where init containers failed they only wait', () => {
+test('in a terminated pod, containers that never ran report that; after failed init containers they only wait', () => {
   const initContainers = [{ name: 'first' }, { name: 'second' }];
   const ended = { restartPolicy: 'Never', initContainers };
   const failed = statusOf(ended, { containers: { first: exited(1) }, ended: true });
@@ -148,7 +148,7 @@ test('a container that is replaced is on its way until it runs again, or its pod
   assert.not.ok(of({ containers: { app: { current: creating, last: exited(0).current! } } }));
 });
 
-test('a pod that the machine holds back says why', () => {
+test('a pod that the node holds back reports why', () => {
   const blocked = { reason: 'AppArmor', message: 'it is off' };
   const status = statusOf({}, {}, { blocked, waiting: { app: { reason: 'Blocked' } } });
   assert.equal([status.phase, status.reason, status.message], ['Pending', 'AppArmor', 'it is off']);
@@ -195,20 +195,20 @@ test('PodScheduled is about the current generation', () => {
   assert.is(condition(statusOf({}, { containers: { app: running } }, { pod }), 'PodScheduled')?.observedGeneration, 2);
 });
 
-test('a refused pod says why, and nothing of containers that never were', () => {
+test('a rejected pod reports why, without statuses for containers that never existed', () => {
   const status = statusOf({}, { failed: { reason: 'OutOfcpu', message: 'no' }, ended: true, hadSandbox: false });
   assert.is(status.phase, 'Failed');
   assert.is(status.reason, 'OutOfcpu');
   assert.equal([status.containerStatuses, status.conditions], [undefined, []]);
 });
 
-test('a readiness gate must be met by somebody', () => {
+test('a readiness gate must be satisfied externally', () => {
   const status = statusOf({ readinessGates: [{ conditionType: 'x/ok' }] }, { containers: { app: running } });
   assert.is(condition(status, 'ContainersReady')?.status, 'True');
   assert.is(condition(status, 'Ready')?.reason, 'ReadinessGatesNotReady');
 });
 
-test('a pod that may restart all its containers says whether it does, and is pending while init containers run again', () => {
+test('a pod that may restart all its containers reports whether it does, and is pending while init containers rerun', () => {
   const rule = { action: 'RestartAllContainers', exitCodes: { operator: 'In', values: [88] } };
   const spec = { initContainers: [{ name: 'init' }], containers: [{ name: 'app', image: 'img', restartPolicyRules: [rule] }] };
   const inPhases = (status: ReturnType<typeof statusOf>) => [status.phase, condition(status, 'AllContainersRestarting')?.status];

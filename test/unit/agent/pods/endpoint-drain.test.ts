@@ -38,7 +38,7 @@ async function waited(
   return endedMs!;
 }
 
-test('a pod is told to end once no service leads new connections to it', async () => {
+test('a pod is stopped once no Service routes new connections to it', async () => {
   const ready = slice({ ready: true, terminating: false });
   const leaving = slice({ ready: false, serving: true, terminating: true });
   assert.is(await waited([], 0, []), 0, 'no service has it');

@@ -83,7 +83,7 @@ async function success(api: FakeApi): Promise<void> {
   for await (const { object } of news) if ((object as Pod).status?.phase === 'Succeeded') return;
 }
 
-test('an agent tells the end of a pod that the one before it did not live to tell', async () => {
+test("an agent reports a pod's final status that its predecessor died before reporting", async () => {
   const { api, parts } = node();
   const { pod, record } = await podOf(api, 'untold', { phase: 'Running' });
   const worker = new PodWorker({ pod, record: { ...record, ended: true }, parts });
@@ -93,7 +93,7 @@ test('an agent tells the end of a pod that the one before it did not live to tel
   await worker.shutDown();
 });
 
-test('the end of a pod is told although its ports could not be released at first', async () => {
+test("a pod's final status is reported although releasing its ports failed at first", async () => {
   const { api, parts, network } = node();
   await parts.hostPorts.start();
   const { pod, record } = await podOf(api, 'ports', { phase: 'Running' });

@@ -6,7 +6,7 @@ import { LeaseGate } from '../../../../src/agent/pods/lease-gate.ts';
 import { needsLease } from '../../../../src/machinery/pods/lease-loss.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
-test('pods of StatefulSets need the lease unless they say otherwise, others if they say so', () => {
+test('StatefulSet pods need the lease unless they opt out, other pods if they opt in', () => {
   const owned = (kind: string, controller = true) => [{ apiVersion: 'apps/v1', kind, name: 'x', uid: 'u', controller }];
   const needs = (ownerReferences: ReturnType<typeof owned> | undefined, wish?: string) =>
     needsLease({ metadata: { name: 'p', ownerReferences, annotations: wish ? { 'kontiki.io/on-lease-loss': wish } : {} } });
@@ -60,7 +60,7 @@ test('a loss closes the gate at once, and ends what runs after the configured ti
   assert.not(made.over, 'it was back in time');
 });
 
-test('a machine that is back starts nothing before it knows what has become of its pods', async () => {
+test('a node that reconnects starts nothing before it has resynced its pods', async () => {
   const { made, caughtUp } = gate(0);
   made.regained();
   await settle();

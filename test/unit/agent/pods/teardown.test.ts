@@ -5,7 +5,7 @@ import { type TeardownParts, tearDownPod } from '../../../../src/agent/pods/tear
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 
-test("a pod leaves its networks before its runtime removes their namespace, with the machine's cards in it", async () => {
+test("a pod is detached from its networks before the runtime removes the namespace that holds the host's NICs", async () => {
   const done: string[] = [];
   const does = (what: string) => async () => void done.push(what);
   const nothing = async () => undefined;

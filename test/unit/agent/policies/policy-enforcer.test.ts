@@ -61,7 +61,7 @@ test('an agent sees where the pods of others are and how they are labelled, and 
   assert.not.match(JSON.stringify([items, value]), secret);
 });
 
-test('policies stand when a pod may start, and follow what happens elsewhere', async ({ api, stop }) => {
+test('policies are in force before a pod may start, and track remote changes', async ({ api, stop }) => {
   const { admin, agent } = await clientsOf(api);
   const told: (readonly PodIsolation[])[] = [];
   let onTold = () => {};
@@ -208,7 +208,7 @@ async function observed(api: ListeningApi, signal: AbortSignal) {
   };
 }
 
-test('a machine follows only the namespaces that the policies of its own pods name', async ({ api, stop }) => {
+test("a node watches only the namespaces that its own pods' policies select", async ({ api, stop }) => {
   const node = await observed(api, stop.signal);
   const { admin, enforcer, clock } = node;
   await node.addNamespace('shop');
@@ -243,7 +243,7 @@ test('a machine follows only the namespaces that the policies of its own pods na
   await node.until({ watched: [], peers: undefined });
 });
 
-test('one watch takes the place of many, and a pod starts with the peers of all', async ({ api, stop }) => {
+test('one watch replaces many, and a pod starts with the peers from all of them', async ({ api, stop }) => {
   const node = await observed(api, stop.signal);
   const peers: string[] = [];
   for (let number = 0; number <= namespacesMax; number++) {

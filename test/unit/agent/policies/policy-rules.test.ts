@@ -27,7 +27,7 @@ for (const { name, policies, allowed, protocol = 'tcp', port = 80 } of ruleCases
   });
 }
 
-test("the machines' DNS counts as the pods that answer names elsewhere", () => {
+test('the node-local DNS server counts as the kube-dns pods', () => {
   const service = { metadata: dnsService, spec: { clusterIP: '10.43.0.10', clusterIPs: ['10.43.0.10', 'fd43::a'] } } as Service;
   const dns = dnsPods(service, { spec: { podCIDRs: ['10.98.0.0/24', 'fd98::/64'] } });
   const [asker] = pods;

@@ -65,7 +65,7 @@ test('with its own user ids a container gets a mount of the device file', () => 
   assert.equal([mounts.at(-1)?.destination, mounts.at(-1)?.source], ['/dev/stick', '/dev/ttyUSB0']);
 });
 
-test('mounts replace those at their place, and hide none below', () => {
+test('mounts replace those at the same path, and hide none below it', () => {
   const edits = [{ mounts: [bind('/data'), bind('/usr/lib/x.so')] }, { mounts: [{ ...bind('/usr/lib/x.so/'), source: '/new' }] }];
   const { mounts } = applyEdits(bare(), edits);
   assert.equal(

@@ -26,7 +26,7 @@ const executor = { run: async () => ({ exitCode: 0, stdout: '', stderr: '' }) } 
 const exec: PodRuntime['exec'] = (...command) => execIn(commands, executor, ...command);
 const runtime = { ...commands, exec } as unknown as ContainerRuntime;
 
-test('exec probes go on when there is room again', async () => {
+test('exec probes resume when there is free space again', async () => {
   const bundle = join(dir, 'probed');
   const makeRoom = () => {
     mkdirSync(bundle, { recursive: true });
@@ -50,7 +50,7 @@ test('exec probes go on when there is room again', async () => {
   probes.stopAll();
 });
 
-test('kubectl exec is told why its command cannot be run', async () => {
+test('kubectl exec reports why its command cannot run', async () => {
   const decoder = new FrameDecoder();
   const said: string[] = [];
   const client = new Duplex({

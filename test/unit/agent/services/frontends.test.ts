@@ -57,7 +57,7 @@ test('proxies get the pods of both families, also where one has none', () => {
   assert.equal(ips(slice({}), six), [[], ['fd42::5']]);
 });
 
-test('load balancers are told how many ready pods this machine has', async () => {
+test('load balancers get the number of ready pods on this node', async () => {
   const holder = createServer().listen(0);
   await once(holder, 'listening');
   const { port } = holder.address() as AddressInfo;
@@ -81,7 +81,7 @@ test('load balancers are told how many ready pods this machine has', async () =>
   }
 });
 
-test('policies choose those of this machine, and tell silence from refusal', () => {
+test("Local traffic policies choose this node's pods, and distinguish drop from reject", () => {
   const internal = (endpoints: Record<string, Partial<Endpoint>>) => {
     const frontend = inside({ internalTrafficPolicy: 'Local' }, endpoints);
     return [names(frontend?.backends), frontend?.drop];
@@ -110,7 +110,7 @@ test('hints count when every endpoint has them', () => {
   assert.is(names(inside({}, { a: near('west', 'one'), b: near('west', 'two') })?.backends), 'a');
 });
 
-test('what others look after, or has no address, is left alone', () => {
+test('Services that are handled elsewhere or have no address are ignored', () => {
   const slices = [slice({ a: ready })];
   for (const spec of [{ clusterIP: 'None' }, { type: 'ExternalName', clusterIP: '' }])
     assert.equal(frontendsOf(service(spec), slices, place), []);
@@ -136,7 +136,7 @@ test('a load balancer has its addresses, and its ranges hold for these alone', (
   );
 });
 
-test('each family of a service leads to the addresses of that family', () => {
+test('each IP family of a Service routes to addresses of that family', () => {
   const both = { clusterIPs: ['10.43.0.9', 'fd43::9'], type: 'NodePort', ports: [{ name: 'http', port: 80, nodePort: 30_080 }] };
   const six: EndpointSlice = { ...slice({}), addressType: 'IPv6', endpoints: [{ addresses: ['fd42::a'], ...ready }] };
   const found = frontendsOf(service(both), [slice({ a: ready }), six], place);

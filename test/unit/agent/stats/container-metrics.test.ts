@@ -49,7 +49,7 @@ const reading = (version: 1 | 2, texts: Record<string, string>, more = '') => ({
   details: readDetails(version, texts, `${path}${more}`),
 });
 
-test('both versions of cgroups tell the same', () => {
+test('cgroup v1 and v2 yield the same metrics', () => {
   const [one, two] = [reading(1, v1), reading(2, v2)];
   assert.equal(one, { ...two, details: { ...two.details, cpuShares: 204 } });
   assert.ok(Math.abs(two.details.cpuShares - 204) < 15, 'weights are coarser');
@@ -58,7 +58,7 @@ test('both versions of cgroups tell the same', () => {
   assert.is(reading(2, { ...v2, 'cpu.max': 'max 100000\n' }).details.quota, undefined);
 });
 
-test('a container, its pod and the machine have the names and labels of cAdvisor', () => {
+test("a container, its pod and the node have cAdvisor's names and labels", () => {
   const dev = '  eth0:1000 5 1 2 0 0 0 0 2000 6 3 4 0 0 0 0\n';
   const spec = { containers: [{ name: 'app' }] };
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'web', namespace: 'shop', uid: 'u1' }, spec };

@@ -48,7 +48,7 @@ test('files are answered as they are, also through links among them', async () =
   assert.equal(await get('empty'), { code: 200, text: '' });
 });
 
-test('a folder is a page whose links lead to its files, whatever their names', async () => {
+test('a directory is a page with links to its files, whatever their names', async () => {
   const { text } = await get('');
   assert.match(text, '<a href="./apt/">apt/</a>');
   assert.match(text, '>a &#60;b&#62; &#38; c: 100%</a>');
@@ -57,7 +57,7 @@ test('a folder is a page whose links lead to its files, whatever their names', a
   assert.is((await get('apt/')).code, 200);
 });
 
-test('nothing outside the folder can be read', async () => {
+test('nothing outside the directory can be read', async () => {
   for (const path of ['out', '..%2Fsecret', 'apt%2F..%2F..%2Fsecret', 'missing', 'syslog/x', 'a%00b'])
     assert.is((await get(path)).code, 404, path);
 });

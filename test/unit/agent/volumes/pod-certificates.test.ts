@@ -107,7 +107,7 @@ test('a pod waits for its first certificate, keeps it until the next one is ther
   assert.is.not(certificates.get('own', 0)!.key, key);
 });
 
-test('without an answer the pod says what it waits for, and a request that vanished is made again', async () => {
+test('without a reply the pod reports what it waits for, and a request that vanished is recreated', async () => {
   const { clock, asked, state, certificates } = setUp();
   const why = certificates.ensure(pod, signal).catch((error: Error) => error.message);
   await requests(asked, 1);
@@ -133,7 +133,7 @@ test('a refusal is final for a pod without a certificate', async () => {
   assert.is(asked.length, 1);
 });
 
-test('the next agent finds the certificate in its file, also while the API is away', async () => {
+test('the next agent finds the certificate in its file, even while the API is unreachable', async () => {
   const volumesDir = join(dir, 'earlier');
   mkdirSync(join(volumesDir, 'own'), { recursive: true });
   const key = '-----BEGIN PRIVATE KEY-----\nKKKK\n-----END PRIVATE KEY-----\n';

@@ -70,7 +70,7 @@ test('each token is asked for once, bound to the pod, and again at four fifths o
   assert.is(tokens.get('access', 'vault'), 'token-2');
 });
 
-test('a token from a clock that was ahead is replaced soon: nobody else accepts it yet', async () => {
+test('a token issued by a clock that was ahead is replaced soon: no other server accepts it yet', async () => {
   const { clock, state, tokens } = setUp();
   state.aheadMs = 86_400_000;
   await tokens.ensure(pod, signal);
@@ -101,7 +101,7 @@ test('when another key signs, each token is replaced at once, and asked for agai
   assert.is(tokens.dueAtMs(pod), clock.wallMs() + 800_000);
 });
 
-test('while the API is away an old token stays, and is tried again soon', async () => {
+test('while the API is unreachable the old token stays, and renewal is retried soon', async () => {
   const { clock, state, tokens } = setUp();
   await tokens.ensure(pod, signal);
   state.away = true;

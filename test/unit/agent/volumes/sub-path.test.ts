@@ -31,7 +31,7 @@ test('only files of the volume itself are read', async () => {
   rmSync(dir, { recursive: true });
 });
 
-test('missing folders are made in the volume alone, though a link is put on their way meanwhile', async () => {
+test('missing directories are created only inside the volume, even if a symlink appears in the path meanwhile', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-volume-'));
   // As if the directory had been swapped after the lookup.
   const [volume, origin, outside] = ['looked-up', 'volume', 'outside'].map((name) => join(dir, name)) as [string, string, string];

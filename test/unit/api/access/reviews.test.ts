@@ -20,7 +20,7 @@ async function post(it: ListeningApi, path: string, body: object, headers = {}) 
   return it.request(path, { method: 'POST', headers: { ...json, ...headers }, body: JSON.stringify(body) });
 }
 
-test('a subject access review says who may, and stores nothing', async ({ it }) => {
+test('a subject access review reports who is allowed, and stores nothing', async ({ it }) => {
   const { revision } = it.store;
   const ask = async (spec: object) => {
     const answer = await post(it, `${access}/subjectaccessreviews`, { spec });
@@ -88,7 +88,7 @@ test('a bearer token counts only when it is good, and only for this API', async 
   assert.is((await as('Basic YTpi', '/api')).code, 403);
 });
 
-test('a list of what one may says when it is not all, or a role is missing', async ({ it }) => {
+test('a rules review reports when it is incomplete or a role is missing', async ({ it }) => {
   const ask = async (headers: Record<string, string>) =>
     (await post(it, `${access}/selfsubjectrulesreviews`, { spec: { namespace: 'default' } }, headers)).json<{
       status: { incomplete: boolean; evaluationError?: string };
@@ -109,7 +109,7 @@ test('a list of what one may says when it is not all, or a role is missing', asy
   assert.equal([agent.incomplete, agent.evaluationError], [true, 'node authorizer does not support user rule resolution']);
 });
 
-test('acting as somebody else needs the right to each part of them', async ({ it }) => {
+test('impersonation needs permission for each part of the identity', async ({ it }) => {
   const who = async (headers: Record<string, string>, agent = it.agents.admin) => {
     const body = JSON.stringify({});
     const answer = await it.request(
@@ -155,7 +155,7 @@ test('acting as somebody else needs the right to each part of them', async ({ it
   assert.is(await who(uid, alice), denied('uids', '7', 'authentication.k8s.io'));
 });
 
-test('acting as somebody else for certain requests only', async ({ it }) => {
+test('impersonation can be limited to certain requests', async ({ it }) => {
   const rbac = '/apis/rbac.authorization.k8s.io/v1';
   const apiGroup = 'rbac.authorization.k8s.io';
   const group = 'authentication.k8s.io';
@@ -208,7 +208,7 @@ test('a token for an account that was made anew in the meantime is refused', asy
   assert.is(answer.code, 409, answer.text);
 });
 
-test('a pod gets the folder of its account in every container that has none', async () => {
+test('a pod gets its service account mount in every container that has none', async () => {
   const { client } = await testRegistry();
   const namespace = 'default';
   const path = '/var/run/secrets/kubernetes.io/serviceaccount';

@@ -163,7 +163,7 @@ test('match conditions: one that does not hold decides, an error denies unless i
   await red(1);
 });
 
-test('rules, exclusions and selectors say which writes are meant', async () => {
+test('rules, exclusions and selectors decide which writes match', async () => {
   const { client, put, widget } = await cluster({
     matchConstraints: {
       resourceRules: [{ ...widgetRule, apiVersions: ['v1beta1'] }],

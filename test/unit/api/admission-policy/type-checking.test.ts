@@ -64,7 +64,7 @@ test('what fits is not complained about', () => {
   assert.equal(warningsOf([rule('example.com', 'v1', 'gadgets')], gadget), []);
 });
 
-test('types, variables, parameters and messages are looked at', () => {
+test('types, variables, parameters and messages are checked', () => {
   const paramKind = { apiVersion: 'example.com/v1', kind: 'Gadget' };
   const told = typeWarnings(
     {
@@ -92,7 +92,7 @@ test('types, variables, parameters and messages are looked at', () => {
   );
 });
 
-test('nothing is said of what cannot be known: wildcards, kinds that nobody serves', () => {
+test('no warnings for what cannot be known: wildcards and unserved kinds', () => {
   const wrong = ['object.nothing == 1'];
   assert.equal(
     warningsOf([rule('*', 'v1', 'deployments'), rule('apps', '*', 'deployments'), rule('apps', 'v1', '*')], wrong),

@@ -26,7 +26,7 @@ async function world() {
   return { ...made, claim, give };
 }
 
-test('of two who take a device at the same time, one is refused; what no driver offers is nobody’s', async () => {
+test('of two concurrent allocations of a device, one is refused; a device that no driver offers is not reserved', async () => {
   const { claim, give, client } = await world();
   const claims = await Promise.all(['a', 'b', 'c', 'd'].map((name) => claim(name)));
   const outcomes = await Promise.allSettled(claims.map((each) => give(each, 'gpu-0')));
@@ -82,7 +82,7 @@ test('access to devices in use is for namespaces that have the label', async () 
   await claim('spy', asking({ adminAccess: true }));
 });
 
-test('a driver tells about its own devices, on its own machine', async () => {
+test('a driver reports only on its own devices, on its own node', async () => {
   const { claim, give, client, clientOf } = await world();
   const role = (name: string, verb: string) => ({
     metadata: { name },

@@ -8,7 +8,7 @@ const test = suite('limit ranges');
 const range = (limits: Fields[], name = 'limits') => ({ metadata: { name }, spec: { limits } });
 const annotation = 'kubernetes.io/limit-ranger';
 
-test('containers get what they do not say, and the pod says so', async () => {
+test('containers get defaults for unset values, and the pod records that', async () => {
   const { make, run } = await admissionWorld();
   const item = { type: 'Container', default: { cpu: '1', memory: '1Gi' }, defaultRequest: { cpu: '100m', memory: '256Mi' } };
   await make('LimitRange', range([item]));
@@ -40,7 +40,7 @@ test('containers get what they do not say, and the pod says so', async () => {
   assert.is(status?.qosClass, 'Burstable');
 });
 
-test('a pod that says all itself is left alone', async () => {
+test('a pod that sets every value is unchanged', async () => {
   const { make, run } = await admissionWorld();
   await make('LimitRange', range([{ type: 'Container', default: { cpu: '1' } }]));
   const made = await run(podOf('a', withResources({ cpu: '1' }, { cpu: '2' })));

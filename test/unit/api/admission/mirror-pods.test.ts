@@ -89,7 +89,7 @@ for (const [why, change, said] of rows) {
   });
 }
 
-test('nobody else gives a mirror what only the API has', async () => {
+test('other users cannot make a mirror pod reference API objects either', async () => {
   const { client, create } = await registryWithNode();
   const failure = await failureOf(create(({ spec }) => (spec!.serviceAccountName = 'default'), client));
   assert.is(failure.code, 403);

@@ -155,7 +155,7 @@ for (const [what, given, expected] of tolerations) {
   });
 }
 
-test('a pod leaves an unreachable machine soon only if another one takes its place at no cost', async () => {
+test('a pod is evicted early from an unreachable node only if it can be replaced at no cost', async () => {
   const { run } = await admissionWorld();
   const secondsOf = async (kind?: string) => {
     const pod = podOf(`of-${kind ?? 'nobody'}`.toLowerCase(), {});
@@ -322,7 +322,7 @@ const sandbox = {
   scheduling: { nodeSelector: { sandbox: 'yes' }, tolerations: [{ key: 'sandbox', operator: 'Exists' }] },
 };
 
-test('a pod gets overhead and placement of its runtime', async () => {
+test('a pod gets the overhead and scheduling of its RuntimeClass', async () => {
   const { make, run } = await admissionWorld();
   await make('RuntimeClass', sandbox);
   const { spec } = await run(podOf('a', {}, { runtimeClassName: 'sandbox', nodeSelector: { disk: 'ssd' } }));
@@ -364,7 +364,7 @@ async function signingRequest(signerName: string, subject: string) {
 
 const clientSigner = 'kubernetes.io/kube-apiserver-client';
 
-test('nobody asks for the group of those who may do everything', async () => {
+test('a request for the superuser group is refused', async () => {
   const { client, make, refusedWith } = await admissionWorld();
   const csr = await signingRequest(clientSigner, 'CN=eve, O=system:masters');
   assert.is(

@@ -76,7 +76,7 @@ async function world() {
   return { ...made, keys, ask, issue, answer };
 }
 
-test('a machine asks for its own pods, and for what they mount', async () => {
+test('a node requests certificates only for its own pods, and only those they mount', async () => {
   const { ask } = await world();
   const refused = async (user: User, fields?: object) => (await failureOf(ask(user, fields))).message;
   assert.match(await refused(agent('two')), /node "two" can only request certificates for pods on itself/);

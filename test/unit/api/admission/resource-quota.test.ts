@@ -22,7 +22,7 @@ async function used(client: Client, name = 'q', of = namespace) {
   return (await client.get<ResourceQuota>(r.resourceQuotas, name, { namespace: of })).status?.used;
 }
 
-test('of 50 creations at once exactly as many pass as the quota has room for', async () => {
+test('of 50 concurrent creations, exactly as many pass as the quota allows', async () => {
   const { client, make, run } = await admissionWorld();
   await make('ResourceQuota', quota({ pods: '20' }));
   const outcomes = await Promise.allSettled(Array.from({ length: 50 }, (_, index) => run(podOf(`p${index}`))));

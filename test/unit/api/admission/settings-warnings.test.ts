@@ -27,7 +27,7 @@ async function warningsFor(...specs: object[]): Promise<string[]> {
   }
 }
 
-test('a name by which nothing would be encrypted is told once, with the one that was meant', async () => {
+test('a resource name that would encrypt nothing is warned about once, with a suggestion', async () => {
   const wrong = { configmap: 'configmaps', cm: 'configmaps', deployments: 'deployments.apps', konfigmaps: 'configmaps' };
   const of = (name: string) => ({ encryption: { resources: ['secrets', name] } });
   const told = await warningsFor(...[...Object.keys(wrong), 'konfigmaps', 'ingresses.networking.k8s.io', 'zzzzzzzzzz'].map(of));
@@ -37,7 +37,7 @@ test('a name by which nothing would be encrypted is told once, with the one that
   assert.match(told[2] as string, 'kubectl api-resources');
 });
 
-test('a pool with the address of a machine is told once', async () => {
+test('a pool that contains a node’s IP address is warned about once', async () => {
   const of = (range: string) => ({ loadBalancer: { addresses: [range] } });
   const [free, whole, again] = await warningsFor(of('192.168.1.240/28'), of('192.168.1.0/24'), of('192.168.1.0/24'));
   assert.equal([free, again], ['', '']);

@@ -92,7 +92,7 @@ for (const [node, before, change, expected] of cases) {
   });
 }
 
-test('only the machine that answers for the volume reports on it', async () => {
+test('only the node responsible for the volume reports on it', async () => {
   const { write, refused } = await world(used);
   const report = { status: { phase: 'Failed' }, metadata: { annotations: { 'kontiki.io/used': '1Mi' } } };
   assert.is((await write('a', 'merge', report)).status?.phase, 'Failed');
@@ -100,7 +100,7 @@ test('only the machine that answers for the volume reports on it', async () => {
   assert.match(await refused(write('d', 'merge', report)), /^node "d" has no replica of this volume$/);
 });
 
-test('a machine cannot take the record away, nor give one to a volume', async () => {
+test('a node cannot remove the replica record, or add one to a volume', async () => {
   const without = { metadata: { annotations: { [replicaRecordAnnotation]: null } } };
   const mirrored = await world(used);
   assert.match(await mirrored.refused(mirrored.write('a', 'merge', without)), /can only make replica changes/);
@@ -109,7 +109,7 @@ test('a machine cannot take the record away, nor give one to a volume', async ()
   assert.match(await plain.refused(plain.write('a', 'merge', given)), /cannot enable replication for a volume$/);
 });
 
-test('nobody can write a record that the cluster could not read', async () => {
+test('no user can write a record that the cluster could not parse', async () => {
   const { client } = await testRegistry();
   const common = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'] };
   const make = (text: string, spec: object = { csi: localSource('v', 'a') }) =>

@@ -168,7 +168,7 @@ test('the groups of this server are listed as local and always available', async
   );
 });
 
-test('an APIService becomes available step by step, and says what is missing', async () => {
+test('an APIService becomes available step by step, and reports what is missing', async () => {
   const spec = {
     group: 'metrics.example.com',
     version: 'v1',
@@ -210,7 +210,7 @@ test('requests go on with the front proxy’s certificate and the caller’s nam
   assert.is(meters().length, 1);
 });
 
-test('an extension server gets no credentials of a person, sets no cookies and sends nobody elsewhere', async () => {
+test('an extension server gets no user credentials, and cannot set cookies or redirect', async () => {
   asked = [];
   const token = 'base64url.bearer.authorization.k8s.io.c2VjcmV0';
   const headers = { cookie: 'a=b; __Host-kontiki-abc=SESSION', 'x-forwarded-client-cert': 'Subject="CN=admin"' };
@@ -243,7 +243,7 @@ test('a renewed certificate of the front proxy is shown at once, though a connec
   assert.is.not(after?.serial, before?.serial);
 });
 
-test('our own code reads it in the preferred version, and learns that nobody serves a group', async () => {
+test('internal clients read it in the preferred version, and learn when a group is not served', async () => {
   const path = '/namespaces/a/meters?limit=5';
   const answer = await world.api.readExtension({ group: 'metrics.example.com', path });
   assert.equal(answer, { kind: 'MeterList', url: `${root}${path}` });
@@ -286,7 +286,7 @@ test('an upgrade is handed on', async () => {
   assert.is(echoed, 'ping');
 });
 
-test('discovery and OpenAPI tell of it, in the order of priorities', async () => {
+test('discovery and OpenAPI list it, in priority order', async () => {
   const groups = (await world.request('/apis')).json<{ groups: { name: string; preferredVersion: object }[] }>().groups;
   assert.equal(
     groups.slice(0, 2).map((group) => group.name),
@@ -369,7 +369,7 @@ test('the document of OpenAPI v2 is sent again only when it has changed', async 
   assert.is((await ask({ accept: 'text/html' })).code, 406);
 });
 
-test('an OpenAPI document stays known while its server does not say where it is, and goes when there is none', async () => {
+test('an OpenAPI document is kept while its server’s index is unavailable, and dropped when there is none', async () => {
   const clock = new ManualClock();
   const answers = new Map<string, object | Error>([[root, { resources: [resource] }]]);
   const ask = async (_: unknown, { path }: { path: string }) => {
@@ -414,7 +414,7 @@ test('one endpoint that does not answer makes no server unavailable', async () =
   await client().patch(endpointSlices, 'ext-1', 'merge', { endpoints: slice?.endpoints }, { namespace });
 });
 
-test('a failure that is told in other words now and then is no news, and is when they last', () => {
+test('a changed failure message counts as a change only once it persists', () => {
   const timeout = { status: 'False', reason: 'FailedDiscoveryCheck', message: 'context deadline exceeded' } as const;
   const reset = { ...timeout, message: 'node two is unreachable: socket hang up' };
   const service = { status: { conditions: [{ type: 'Available', ...timeout }] } } as unknown as RemoteService;

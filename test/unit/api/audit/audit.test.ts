@@ -56,7 +56,7 @@ test('the first rule that matches decides, by every part of a rule', () => {
   assert.is(decide(policyOf([{ level: 'None', users: ['ann'] }, { level: 'Metadata' }]), pod).level, 'None');
 });
 
-test('a policy that is wrong says where', () => {
+test('an invalid policy reports the location of the error', () => {
   const wrong = [
     { level: 'Loud', user: 'x' },
     { level: 'None', nonResourceURLs: ['/a*b'], namespaces: ['n'] },
@@ -100,7 +100,7 @@ async function audited(rules: object[], more = {}) {
 
 const path = '/api/v1/namespaces/default';
 
-test('an event says who asked for what, whether they might, and what became of it', async () => {
+test('an event records the user, the request, the authorization decision and the outcome', async () => {
   const it = await audited([{ level: 'RequestResponse' }], { omitManagedFields: true });
   try {
     const body = JSON.stringify({ metadata: { name: 'a' }, data: { k: 'v' } });
@@ -145,7 +145,7 @@ test('an event says who asked for what, whether they might, and what became of i
   }
 });
 
-test('what admission has to say is told: rules that only audit, annotations of policies, what PodSecurity audits', async () => {
+test('admission results are logged: audit-only rules, policy annotations and PodSecurity audits', async () => {
   const it = await audited([{ level: 'Metadata' }]);
   try {
     const post = async (to: string, body: object, code = 201) => {
@@ -210,7 +210,7 @@ test('what admission has to say is told: rules that only audit, annotations of p
   }
 });
 
-test('nothing of a secret or a token is ever told, at any level, in any way of asking', async () => {
+test('secrets and tokens are never logged, at any level or for any kind of request', async () => {
   const it = await audited([{ level: 'RequestResponse' }]);
   try {
     const word = Buffer.from('never to be told').toString('base64');
@@ -239,7 +239,7 @@ test('nothing of a secret or a token is ever told, at any level, in any way of a
   }
 });
 
-test('a large body is left out, and the event says so; nobody is told of what level None covers', async () => {
+test('a large body is omitted, and the event notes it; requests at level None are not logged', async () => {
   const it = await audited([{ level: 'None', verbs: ['get'] }, { level: 'Request' }]);
   try {
     const body = JSON.stringify({ metadata: { name: 'big' }, data: { k: 'v'.repeat(200_000) } });

@@ -20,7 +20,7 @@ test('pods of a workload share what is equal, also with those of another between
   assert.equal([first, second], [pod('web', 'web-1', 'a'), pod('web', 'web-2', 'b')]);
 });
 
-test('no pod says anything else afterwards, whatever its siblings have', () => {
+test('sharing never changes a pod’s content, whatever its siblings contain', () => {
   const name = fc.constantFrom('a', 'b', '0', 'length', 'constructor', '__proto__');
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof(

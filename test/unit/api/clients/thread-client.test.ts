@@ -98,7 +98,7 @@ test('a list and the watch that goes on from it leave nothing out', () =>
     assert.is(Number(all[2]?.object.metadata.resourceVersion) > Number(all[1]?.object.metadata.resourceVersion), true);
   }));
 
-test('what several watches tell of is sent and parsed once', () =>
+test('an event shared by several watches is sent and parsed once', () =>
   withClient(async ({ client, own, signal, messages }) => {
     const watches = [1, 2].map(() => take(client.watch(widgets, { namespace, signal }), 1));
     // Both watches have started once the registry has answered a later request.
@@ -110,7 +110,7 @@ test('what several watches tell of is sent and parsed once', () =>
     assert.ok(messages.reduce((sum, { bytes }) => sum + bytes.length, 0) < 2_000);
   }));
 
-test('what says whose an object is comes whole, and with the version of the event', () =>
+test('ownership metadata arrives complete, with the version of the event', () =>
   withClient(async ({ client, own, signal }) => {
     const owner = { apiVersion: 'v1', kind: 'Node', name: 'n', uid: 'n-1' };
     const metadata = { name: 'a', finalizers: ['x/y'], ownerReferences: [owner], labels: { big: 'yes' } };
@@ -146,7 +146,7 @@ test('a watch can leave out what is bound to nothing until it is bound or goes',
     assert.equal(told(await events), ['ADDED d', 'MODIFIED b', 'MODIFIED b', 'DELETED b', 'DELETED c']);
   }));
 
-test('a thread that follows only owners has its own writes before their answers', () =>
+test('a thread that watches only ownership sees its own writes before their responses', () =>
   withClient(async ({ client, messages, signal }) => {
     const { resourceVersion } = await client.list(widgets, { namespace });
     const events = take(client.watch(widgets, { namespace, ownershipOnly: true, resourceVersion, signal }), 5);
@@ -158,7 +158,7 @@ test('a thread that follows only owners has its own writes before their answers'
     await events;
   }));
 
-test('a watch from a past that is gone, and one that is too slow, end with 410', () =>
+test('a watch from a compacted revision, and one that is too slow, end with 410', () =>
   withClient(async ({ client, own, store, signal }) => {
     const { resourceVersion } = await client.list(widgets);
     await own.create(widgets, { metadata: { name: 'a' } }, { namespace });

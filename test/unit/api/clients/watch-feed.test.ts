@@ -5,7 +5,7 @@ import type { StreamEvents } from '../../../../src/api/clients/thread-protocol.t
 import { EventFeed } from '../../../../src/api/clients/watch-feed.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-test('events that may wait are gathered while they follow each other, and keep their order among the others', async () => {
+test('consecutive deferrable events are batched, and keep their order among the others', async () => {
   const clock = new ManualClock();
   const sent: number[][] = [];
   const call = async (_method: string, { events }: StreamEvents) => sent.push(events.filter((_, at) => at % 5 === 2));

@@ -28,7 +28,7 @@ test('those who ask at about the same time share an answer, and later ones get a
   assert.is((await summaries.of(['a'])).get('a')?.windowMs, 3);
 });
 
-test('an agent that hangs is left out, and nobody waits for it again for a while', async () => {
+test('a hung agent is skipped, and not waited for again for a while', async () => {
   const { clock, asked, summaries } = agents();
   const first = summaries.of(['hung', 'a']);
   await clock.advance(hangMs);

@@ -5,7 +5,7 @@ import { listeningApi } from '../listening.ts';
 
 const test = suite('component statuses');
 
-test('all parts are healthy while reads are confirmed, and say why when they are not', async () => {
+test('all components are healthy while reads are confirmed, and report why when they are not', async () => {
   const world = await listeningApi();
   const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' };
   const rows = async (path: string) => {

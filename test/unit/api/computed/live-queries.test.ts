@@ -40,7 +40,7 @@ async function following({ costMs = 1 } = {}) {
   return { clock, asked, put, follow };
 }
 
-test('a changed answer is there within half a second, an equal one is not told again', async () => {
+test('a changed result arrives within half a second, and an unchanged one is not resent', async () => {
   const { clock, asked, put, follow } = await following();
   const page = follow(jane);
   await clock.advance(1_000);
@@ -76,7 +76,7 @@ test('pages of one person share the work, others have their own answers', async 
   await Promise.all([...pages, late].map(({ over }) => over));
 });
 
-test('costly answers leave most of the processor to others, however much changes', async () => {
+test('expensive queries leave most of the CPU to other work, at any rate of change', async () => {
   const { clock, asked, put, follow } = await following({ costMs: 100 });
   const page = follow(jane);
   for (let round = 0; round < 100; round++) {
@@ -88,13 +88,13 @@ test('costly answers leave most of the processor to others, however much changes
   await page.over;
 });
 
-test('who may not ask is told so', async () => {
+test('an unauthorized user gets an error', async () => {
   const { follow } = await following();
   const refused = await follow({ name: 'nobody', groups: [] }).over.catch((error: Error) => error.message);
   assert.is(refused, 'who are you?');
 });
 
-test('over HTTP each answer is a line, made with the rights of whoever asks', async () => {
+test('over HTTP each result is one line, computed with the caller’s permissions', async () => {
   const it = await listeningApi({
     explain: async ({ client, signal }) => ({
       names: (await client.list(r.namespaces, { signal })).items

@@ -26,7 +26,7 @@ const summary = {
   windowMs: 3_004,
 };
 
-test('nodes and pods have the usage that their agents tell; what has no numbers is left out', async () => {
+test('nodes and pods have the usage that their agents report; those without metrics are omitted', async () => {
   const agents = await fakeAgents();
   agents.answers.set('/stats/summary?only_cpu_and_memory=true', JSON.stringify(summary));
   const connector = {

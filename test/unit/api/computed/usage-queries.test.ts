@@ -8,7 +8,7 @@ import { listeningApi } from '../listening.ts';
 
 const test = suite('usage');
 
-test('whoever may see an object gets its numbers, also when it is gone; machines that do not answer are named', async () => {
+test('a user who may read an object gets its usage, even after deletion; unresponsive nodes are listed', async () => {
   const agents = await fakeAgents();
   const questions: URLSearchParams[] = [];
   const item = { kind: 'pods', namespace: 'shop', name: 'gone', uid: '1', node: 'n1', at: [1, 2], cpu: [100, 200] };

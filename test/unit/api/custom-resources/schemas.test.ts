@@ -64,7 +64,7 @@ test('restrictions and rules name only fields that the schema declares', () => {
   for (const path of ['spec', '.status', '.spec.a.b', '.spec[0]']) assert.match(ruleAt(path).join(), 'must be a valid path');
 });
 
-test('a schema that somebody vouches for is not checked again', () => {
+test('a trusted schema is not validated again', () => {
   const wrong = { type: 'object', properties: { spec: { type: 'nonsense' } } } as JsonSchema;
   const version = { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: wrong } };
   assert.ok(schemaErrors(wrong, 'schema').length > 0);
@@ -202,7 +202,7 @@ test('an update may leave a wrong value as it was, and not make another one wron
   assert.equal(lines(validateCustom({ spec: { a: 9, b: 2 } }, schema)).length, 1);
 });
 
-test('pruning removes what no schema knows, and says what', () => {
+test('pruning removes unknown fields, and reports them', () => {
   const schema: JsonSchema = {
     type: 'object',
     properties: {
@@ -236,7 +236,7 @@ test('pruning removes what no schema knows, and says what', () => {
   assert.equal(pruneCustom(object, schema), []);
 });
 
-test('defaults fill in what is missing, also below other defaults and in place of a wrong null', () => {
+test('defaults fill in missing fields, also below other defaults and for an invalid null', () => {
   const schema: JsonSchema = {
     type: 'object',
     properties: {
@@ -469,7 +469,7 @@ test('a member of an atomic map is compared with what it was', () => {
   assert.equal(lines(check?.(object(1), object(2)) ?? []), ['spec.major: Invalid value: "integer": only up']);
 });
 
-test('rules see the old state, tell where and why, and do not repeat what was let pass', () => {
+test('rules see the old object, report path and reason, and do not repeat errors that were tolerated', () => {
   const check = compileRules(
     of({
       type: 'object',
@@ -553,7 +553,7 @@ test('an object from before its list became a set may keep what is repeated', ()
   assert.equal(lines(objectErrors(kind, object('a', 'a'), object('a'))), ['spec[1]: Duplicate value: "a"']);
 });
 
-test('rules are run beside complaints about values, but not on wrong types and sizes, and that is told', () => {
+test('rules run despite value errors, but not after type and size errors, which is reported', () => {
   const schema = of({
     type: 'object',
     properties: { min: { ...number, minimum: 1 }, max: number },
@@ -574,7 +574,7 @@ test('rules are run beside complaints about values, but not on wrong types and s
   ]);
 });
 
-test('a format that nobody checks gives a warning, once', () => {
+test('an unchecked format gives one warning', () => {
   const withFormats = (generation: number, ...formats: string[]) => {
     const properties = Object.fromEntries(formats.map((format, index) => [`p${index}`, { ...text, format }]));
     const schema = { openAPIV3Schema: of({ type: 'object', properties }) };
@@ -652,7 +652,7 @@ test('versions are ordered as Kubernetes does', () => {
   assert.equal(versions.sort(compareVersions), ['v10', 'v2', 'v1', 'v11beta2', 'v1beta2', 'v1alpha1', 'foo1', 'foo10']);
 });
 
-test('who applies a field that the schema does not have is told so', () => {
+test('applying a field that is not in the schema is reported', () => {
   const shape = customShape(of({ type: 'object', properties: { a: text } }));
   assert.equal(problemsOf({ spec: { a: 'x', b: 1 }, metadata: { labels: { c: 'd' } } }, shape), [
     '.spec.b: field not declared in schema',

@@ -161,7 +161,7 @@ test('is discovered and described as soon as it is established, and no longer wh
   assert.is((await it.request('/apis/example.com/v1')).code, 404);
 });
 
-test('a peer that is a moment behind catches up before it says that there is no such resource', async ({ it }) => {
+test('a lagging peer catches up before it reports that there is no such resource', async ({ it }) => {
   await establish(it, definition());
   const record = it.store.get('/registry/apiextensions.k8s.io/customresourcedefinitions/things.example.com');
   assert.ok(record);
@@ -199,7 +199,7 @@ test('status and spec are apart, and count generations as they should', async ({
   );
 });
 
-test('is scaled, also when the object did not say yet how many', async ({ it }) => {
+test('is scaled, also when the object has no replica count yet', async ({ it }) => {
   const scale = { specReplicasPath: '.spec.replicas', statusReplicasPath: '.status.replicas' };
   await establish(it, definition({ versions: [version('v1', { subresources: { status: {}, scale } })] }));
   await ask(it, 'POST', things, thing('a'));
@@ -585,7 +585,7 @@ test('webhooks and policies get objects in the version that they name', async ({
   }
 });
 
-test('is shown whole to whoever asks for the view that machines have of pods, whatever its name and content', async ({ it }) => {
+test('is returned whole when the nodes’ view of pods is requested, whatever its name and content', async ({ it }) => {
   await establish(it, definition({}, { plural: 'pods', kind: 'Pod' }));
   const path = '/apis/example.com/v1/namespaces/default/pods';
   const spec = { containers: 5 };

@@ -74,7 +74,7 @@ test('a FlowSchema decides from the moment it is stored: 429 with Retry-After, a
   await it.close();
 });
 
-test('an operator whose requests hang holds up nobody but operators', async () => {
+test('an operator whose requests hang blocks only operators', async () => {
   const it = await withTeam({ requestSeats: 30 });
   const hang = Promise.withResolvers<void>();
   const server = await webhookServer(async ({ userInfo }) => {
@@ -120,7 +120,7 @@ async function fewSeats() {
   return { clock, control, enter };
 }
 
-test('who waits too long is refused, and who goes away gives its place to the next', async () => {
+test('a request that waits too long is refused, and a cancelled one yields to the next', async () => {
   const { clock, control, enter } = await fewSeats();
   const gone = new AbortController();
   const held: ReleaseSeats[] = [];

@@ -23,7 +23,7 @@ const operator: Caller = ['system:serviceaccount:shop:operator', 'system:service
 const dns: Caller = ['system:serviceaccount:kube-system:dns', 'system:serviceaccounts'];
 const node: Caller = ['system:node:a', 'system:nodes'];
 
-test('the defaults tell people, operators, agents, leaders and administrators apart', () => {
+test('the defaults distinguish users, operators, agents, leaders and administrators', () => {
   const schemas = inOrder(defaultFlowSchemas.map(({ name, spec }) => new Schema({ metadata: { name }, spec })));
   const taken = (...request: Parameters<typeof asked>) => {
     const schema = schemas.find((each) => each.matches(asked(...request)));

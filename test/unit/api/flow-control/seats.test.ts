@@ -61,7 +61,7 @@ test('a flow that has many seats comes after one that has none', () => {
   assert.is(seated.at(-1), 'modest');
 });
 
-test('a level has its own seats at once, also while others have borrowed them; nobody borrows more than is lent', () => {
+test('a level gets its own seats at once, even while they are borrowed; no level borrows more than is lent', () => {
   const { levels, come } = house({ high: { nominal: 4, lendable: 2 }, low: { nominal: 1 }, poor: { nominal: 1, borrowable: 0 } });
   assert.equal(
     [1, 2, 3, 4].map(() => come('low', 'operator')),
@@ -118,7 +118,7 @@ test('an exempt level never waits, and does not use up what others may borrow', 
   assert.equal([come('low', 'a'), come('low', 'a'), come('low', 'a')], ['seated', 'seated', 'waiting']);
 });
 
-test('in any order of coming and going no seat is lost, and nobody waits for a free one', () => {
+test('in any order of arrivals and departures no seat is lost, and no request waits while one is free', () => {
   const random = seededRandom(7);
   const { levels, seats, places, come } = house({
     high: { nominal: 5, lendable: 3 },
@@ -167,7 +167,7 @@ test('shares divide the seats; percentages are parts of what a level has', () =>
   assert.is(all.get('exempt')?.exempt, true);
 });
 
-test('a list takes a seat for each hundred objects that are looked at', () => {
+test('a list takes one seat per hundred objects scanned', () => {
   const widths = [
     { stored: 0, limit: undefined, selects: false },
     { stored: 450, limit: undefined, selects: false },

@@ -9,7 +9,7 @@ import { gatewayClasses, gateways, httpRoutes } from '../../../../src/routing/ga
 import { definingApi } from '../crd-support.ts';
 import { testRegistry } from '../widgets.ts';
 
-test('its kinds are defined, unless somebody has brought others', async () => {
+test('its CRDs are installed, unless a user has installed others', async () => {
   const { client, claims } = await testRegistry();
   const again = () => bootstrapCluster(client, claims, AbortSignal.timeout(240_000));
   const defined = async () =>
@@ -33,7 +33,7 @@ test('its kinds are defined, unless somebody has brought others', async () => {
   assert.equal([found.spec.names.shortNames, found.metadata.annotations], [['theirs'], annotations]);
 });
 
-test('a new leader leaves its own definitions alone, and brings those of an earlier release up to date', async () => {
+test('a new leader leaves its own CRDs alone, and updates those of an earlier release', async () => {
   const { client, claims, store } = await testRegistry();
   const again = () => bootstrapCluster(client, claims, AbortSignal.timeout(240_000));
   const name = 'gateways.gateway.networking.k8s.io';

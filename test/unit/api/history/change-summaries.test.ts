@@ -19,7 +19,7 @@ test('a change has a word, or names its first fields', () => {
   assert.equal(said(at('1'), at('2')), { did: 'restarted' });
 });
 
-test('a deletion is told once, and a new status not at all', () => {
+test('a deletion is reported once, and a status change not at all', () => {
   const [there, leaving] = [object({}), object({}, { deletionTimestamp: '2030-01-01T00:00:00Z' })];
   assert.equal(describeChange(undefined, there), { did: 'created' });
   assert.equal([describeChange(there, leaving), describeChange(there, undefined)], [{ did: 'deleted' }, { did: 'deleted' }]);

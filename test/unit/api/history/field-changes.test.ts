@@ -6,7 +6,7 @@ import type { KubeObject } from '../../../../src/machinery/types.ts';
 const settings = (spec: object) =>
   ({ apiVersion: 'kontiki.io/v1', kind: 'ClusterSettings', metadata: { name: 'cluster' }, spec }) as KubeObject;
 
-test('changes of the settings of the cluster are told without tokens and secret addresses', () => {
+test('changes of the cluster settings are reported without tokens and secret URLs', () => {
   const receiver = { type: 'slack', url: 'https://hooks.example.com/services/secret' };
   const before = settings({ openId: { clientId: 'a', clientSecret: 'old' }, alerts: { receivers: [] } });
   const after = settings({ openId: { clientId: 'b', clientSecret: 'new' }, alerts: { receivers: [receiver] } });

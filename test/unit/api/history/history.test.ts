@@ -42,7 +42,7 @@ async function write(it: ListeningApi, method: string, path: string, body?: obje
 
 const maps = '/api/v1/namespaces/default/configmaps';
 
-test('an object tells its changes after it was deleted, with who made them and without noise', async ({ it }) => {
+test('a deleted object still lists its changes, with their authors and without noise', async ({ it }) => {
   await write(it, 'POST', maps, { metadata: { name: 'conf' }, data: { a: '1', b: '1' } });
   await write(it, 'PATCH', `${maps}/conf`, { data: { a: '2', b: null } });
   await write(it, 'DELETE', `${maps}/conf`);
@@ -67,7 +67,7 @@ test('an object tells its changes after it was deleted, with who made them and w
   assert.equal([gone.existed, gone.exists], [true, false]);
 });
 
-test('a change on the web page is not told as one with Mozilla', async ({ it }) => {
+test('a change in the dashboard is not attributed to Mozilla', async ({ it }) => {
   const headers = { ...json, 'user-agent': 'Mozilla/5.0 (X11; Linux x86_64)', 'kontiki-page': '1' };
   await it.request(maps, { method: 'POST', headers, body: JSON.stringify({ metadata: { name: 'conf' } }) });
   const { changes } = (await it.request('/kontiki/history?of=cm/conf')).json<ObjectHistory>();
@@ -77,7 +77,7 @@ test('a change on the web page is not told as one with Mozilla', async ({ it }) 
   );
 });
 
-test('what people have changed lately, for whoever may read it, without what the cluster does itself', async ({ it }) => {
+test('recent changes by users are listed for those who may read them, without the cluster’s own', async ({ it }) => {
   await write(it, 'POST', maps, { metadata: { name: 'conf' }, data: { a: '1' } });
   await write(it, 'PATCH', `${maps}/conf`, { data: { a: '2' } });
   await write(it, 'POST', '/api/v1/namespaces/default/secrets', { metadata: { name: 's' }, stringData: { word: 'sesame' } });
@@ -108,7 +108,7 @@ test('what people have changed lately, for whoever may read it, without what the
   assert.is((await it.request('/kontiki/history/recent?limit=0')).code, 400);
 });
 
-test('values of Secrets are not told', async ({ it }) => {
+test('values of Secrets are not shown', async ({ it }) => {
   const secrets = '/api/v1/namespaces/default/secrets';
   await write(it, 'POST', secrets, { metadata: { name: 's' }, stringData: { word: 'sesame' } });
   await write(it, 'PATCH', `${secrets}/s`, { stringData: { word: 'other' } });
@@ -132,7 +132,7 @@ test('a former state answers like the API, with the permissions of today, and ta
   assert.is((await it.request(`${then}${maps}/conf`, {}, it.agents.nobody)).code, 401);
 });
 
-test('whoever has rights in a namespace sees nothing of an earlier one with the same name', async ({ it }) => {
+test('permissions in a namespace reveal nothing of an earlier one with the same name', async ({ it }) => {
   const namespace = { metadata: { name: 'team' } };
   await write(it, 'POST', '/api/v1/namespaces', namespace);
   await write(it, 'POST', '/api/v1/namespaces/team/configmaps', { metadata: { name: 'conf' }, data: { old: 'theirs' } });
@@ -156,7 +156,9 @@ test('whoever has rights in a namespace sees nothing of an earlier one with the 
   assert.equal([await codeOf(past, it.agents.admin), await codeOf(difference, it.agents.admin)], [200, 200]);
 });
 
-test('what was deleted is found without its name, if one may read it, and leads to before the deletion began', async ({ it }) => {
+test('a deleted object is found without its name, if readable, and points to the revision before its deletion began', async ({
+  it,
+}) => {
   const client = it.api.client();
   const [a, b] = ['a', 'b'].map((name) => ({ metadata: { name, namespace: 'default' }, data: {} }));
   await client.create(configMaps, { ...a!, metadata: { ...a!.metadata, finalizers: ['x.example.com/wait'] } }, inDefault);
@@ -348,7 +350,7 @@ test('a namespace comes back as it was, or nothing of it when anything is refuse
   assert.equal((await client.get(services, 's', { namespace })).spec?.ports?.[0]?.port, 80);
 });
 
-test('a plan says who has the node port and the path now, and goes on without them', async ({ it }) => {
+test('a plan reports who holds the node port and the path now, and proceeds without them', async ({ it }) => {
   const client = it.api.client();
   const namespace = 'shop';
   for (const name of ['shop', 'other']) await write(it, 'POST', '/api/v1/namespaces', { metadata: { name } });

@@ -22,7 +22,7 @@ function told(...versions: ObjectVersion[]) {
   return objectHistory(source, named, new URLSearchParams(), 0);
 }
 
-test('changes around a missing part are told, without guesses, and the part is named', async () => {
+test('changes around a gap are reported without guessing, and the gap is named', async () => {
   const history = await told(made(30, { x: '3' }), made(21, { x: '2' }), gap, made(10, { x: '1' }));
   assert.equal(
     history.changes.map(({ revision, type, fields }) => [revision, type, fields.length]),

@@ -72,7 +72,7 @@ function restored(it: ListeningApi, path: string, headers = {}, agent = it.agent
   });
 }
 
-test('it goes on when whoever asked has gone, and writes as they do', async ({ it, events }) => {
+test('a restore continues after the client disconnects, and writes as that user', async ({ it, events }) => {
   const then = await lostShop(it, 30);
   const begun = writes(it.store, 5);
   events.length = 0;
@@ -100,10 +100,7 @@ test('it goes on when whoever asked has gone, and writes as they do', async ({ i
   assert.is(again.json<RestorationRun>().began, run.began);
 });
 
-test('when its machine stops halfway, the others know how far it came, and asking again writes the rest', async ({
-  it,
-  past,
-}) => {
+test('when its node stops halfway, the others know its progress, and a retry writes the rest', async ({ it, past }) => {
   const then = await lostShop(it, 30);
   const halfway = writes(it.store, 10);
   const asked = it.request(address('ns/shop', then), { method: 'POST' }).catch(() => undefined);
@@ -127,7 +124,7 @@ test('when its machine stops halfway, the others know how far it came, and askin
   }
 });
 
-test('nobody gets more rights by it, or writes what they have not seen', async ({ it }) => {
+test('a restore grants no extra permissions, and writes nothing that the user has not seen', async ({ it }) => {
   const then = await lostShop(it, 2);
   const role = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'view' };
   const subjects = [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: 'ann' }];

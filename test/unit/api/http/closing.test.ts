@@ -70,7 +70,7 @@ test('what is under way when the server closes is finished, on HTTP/1.1 and on H
   }
 });
 
-test('who connects while the server closes is told at once to ask another machine', async () => {
+test('a client that connects during shutdown is told at once to use another node', async () => {
   const it = await listeningApi();
   const tcp = connect(it.port, '127.0.0.1');
   await once(tcp, 'connect');

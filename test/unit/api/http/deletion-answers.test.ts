@@ -51,7 +51,7 @@ test('a pod that goes at once shows that it had no grace', async ({ it }) => {
   assert.is(metadata.deletionGracePeriodSeconds, 0);
 });
 
-test('whoever removes the last finalizer sees the object without it', async ({ it }) => {
+test('removing the last finalizer returns the object without it', async ({ it }) => {
   await made(it, at.configMaps, { metadata: { name: 'held', finalizers: ['example.com/wait'] } });
   await deleted(it, `${at.configMaps}/held`);
   const { path, ...ask } = patch(`${at.configMaps}/held`, 'merge', { metadata: { finalizers: null } });
@@ -60,7 +60,7 @@ test('whoever removes the last finalizer sees the object without it', async ({ i
   assert.is((await it.request(path)).code, 404);
 });
 
-test('who deletes a job without a word about its pods is told what becomes of them', async ({ it }) => {
+test('deleting a job without a propagation policy warns about its pods', async ({ it }) => {
   const warnings: unknown[] = [];
   for (const query of ['', '?propagationPolicy=Orphan', '?propagationPolicy=Background']) {
     await made(it, at.jobs, { metadata: { name: 'a' }, spec: { template: { spec: podSpec({ restartPolicy: 'Never' }) } } });

@@ -5,7 +5,7 @@ import { DocumentCache, LatestDocuments } from '../../../../src/api/http/documen
 
 const mebibytes = (count: number) => Buffer.alloc(count * 1024 * 1024, count);
 
-test('what is asked for again is not made again, and what nobody asks for goes when there is no room', () => {
+test('a requested document is cached, and an unused one is evicted when the cache is full', () => {
   const documents = new DocumentCache();
   const made: number[] = [];
   const ask = (size: number) =>

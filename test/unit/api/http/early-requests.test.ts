@@ -42,7 +42,7 @@ async function withConnection(run: (socket: tls.TLSSocket, requests: string[]) =
   }
 }
 
-test('a long body that follows a long answer is read whole', () =>
+test('a long body after a long response is read whole', () =>
   withConnection(async (socket) => {
     socket.write(
       `${askLong}POST / HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: 100000\r\n\r\n${'x'.repeat(100_000)}`,

@@ -93,7 +93,7 @@ test('every error is a Status', async ({ it }) => {
   assert.is(patch.code, 415);
 });
 
-test('unknown fields are refused, told or dropped, as the caller wishes', async ({ it }) => {
+test('unknown fields are refused, warned about or dropped, as the caller requests', async ({ it }) => {
   const body = (name: string) => JSON.stringify({ metadata: { name }, dta: {} });
   const post = (name: string, query: string) =>
     it.request(`${path}${query}`, { method: 'POST', headers: json, body: body(name) });
@@ -107,7 +107,7 @@ test('unknown fields are refused, told or dropped, as the caller wishes', async 
   assert.is(ignore.headers.warning, undefined);
 });
 
-test('users are told apart by their certificates', async ({ it }) => {
+test('users are identified by their certificates', async ({ it }) => {
   for (const open of ['/version', '/healthz', '/livez', '/readyz']) {
     assert.is((await it.request(open, {}, it.agents.nobody)).code, 200, open);
   }
@@ -368,7 +368,7 @@ test('OpenAPI, health in detail and metrics are there', async ({ it }) => {
   assert.match((await it.request('/metrics/slis')).text, /^kubernetes_healthcheck\{name="quorum",type="readyz"\} 1$/m);
 });
 
-test('health tells how long ago each part of the daemon got on, and fails for one that stands still', async () => {
+test('health reports when each daemon component last made progress, and fails for a stalled one', async () => {
   const parts = [
     { name: 'agent', ageMs: 1_500, ageMsMax: 30_000 },
     { name: 'control-loops/replicaset', ageMs: 0, ageMsMax: 300_000 },
@@ -480,7 +480,7 @@ test('a request ends when its caller has given it time enough', async () => {
   }
 });
 
-test('who may not know more is told that a check fails, not why', async () => {
+test('an unprivileged user sees that a check fails, not why', async () => {
   const it = await listeningApi({
     above: async (store) =>
       new Proxy(store, {
@@ -539,7 +539,7 @@ test('an upgrade that names no stream of a pod is refused with a Status', async 
   assert.is((await upgrade('/api/v1/namespaces/default/pods/p')).code, 404);
 });
 
-test('a watcher that does not read is told to list again, or cut off; others go on', async ({ it: { authority } }) => {
+test('a watcher that does not read is told to relist, or disconnected; others continue', async ({ it: { authority } }) => {
   const clock = new ManualClock();
   const it = await listeningApi({ clock, authority });
   const [slow, stuck] = [await it.open(`${path}?watch=true`), await it.open(`${path}?watch=true`)];

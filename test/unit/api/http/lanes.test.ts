@@ -14,7 +14,7 @@ function busyApi() {
   return listeningApi({ clock: { ...systemClock, monotonicMs: () => (nowMs += 10) } });
 }
 
-test("a client's request does not wait for a flood of another machine", async () => {
+test("a client's request does not wait behind a flood from another node", async () => {
   const count = 200;
   const it = await busyApi();
   const door = createServer().listen(0, '127.0.0.1');

@@ -24,7 +24,7 @@ async function follow<T extends KubeObject>({ open }: ListeningApi, path: string
   };
 }
 
-test('machines hear of others when their addresses, ranges or health change, and not of their images', async ({ it }) => {
+test('nodes are notified when the addresses, CIDRs or health of others change, but not their images', async ({ it }) => {
   const change = async (path: string, body: object) => {
     const { code } = await it.request(`/api/v1/nodes/far${path}`, {
       method: 'PATCH',
@@ -100,7 +100,7 @@ test('they hear of a pod when it gets an address, other labels, or ends', async 
   watch.end();
 });
 
-test('among many machines, changes that follow each other are told together; a selection hears at once', async () => {
+test('with many nodes, consecutive changes are batched; a watch with a selector gets them at once', async () => {
   const clock = new ManualClock();
   const it = await listeningApi({ clock });
   const path = '/api/v1/namespaces/default/services';

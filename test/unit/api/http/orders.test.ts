@@ -10,7 +10,7 @@ import { MemoryCluster } from '../memory-cluster.ts';
 
 const test = suite('orders');
 
-test('only whoever has a role for it may order something, and the audit log does not repeat the answer', async () => {
+test('only a user with the role may request an action, and the audit log omits the response', async () => {
   const events: object[] = [];
   const { policy } = parsePolicy({ apiVersion: 'audit.k8s.io/v1', kind: 'Policy', rules: [{ level: 'RequestResponse' }] });
   async function* bytes() {

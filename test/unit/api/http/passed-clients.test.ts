@@ -69,7 +69,7 @@ async function passing() {
   };
 }
 
-test('they are served as everybody, under the names of the machine that they know', async () => {
+test('forwarded clients are served like any other, under the names of the node that they connected to', async () => {
   const { it, authority, events, port, close } = await passing();
   const ask = (options: https.RequestOptions) =>
     new Promise<{ message?: string; shown: string }>((resolve, reject) => {
@@ -99,7 +99,7 @@ test('they are served as everybody, under the names of the machine that they kno
   await close();
 });
 
-test('a worker that stops takes nobody in any more, and waits for answers that are due', async () => {
+test('a stopping worker accepts no new connections, and waits for pending responses', async () => {
   const sockets = new Set<Socket>();
   const api = createServer((socket) => void sockets.add(socket));
   await once(api.listen(0, '127.0.0.1'), 'listening');

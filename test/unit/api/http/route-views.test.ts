@@ -119,7 +119,7 @@ test('when one of a hundred pods leaves, the agent hears of that one, and DNS of
   assert.is((await first({ namesOnly: true })).type, 'DELETED');
 });
 
-test('of a lost machine, agents hear only that its address is gone, and only where they use it', async ({ client, stop }) => {
+test('when a node is lost, agents learn only that its address is gone, and only where they use it', async ({ client, stop }) => {
   const ingress = Array.from({ length: 200 }, (_, host) => ({ ip: `10.0.0.${host + 1}` }));
   /** The first event of each view after the loss. Then deletes the object. */
   const heard = async (resource: Resource, spec: object, ...views: object[]) => {
@@ -149,7 +149,7 @@ test('of a lost machine, agents hear only that its address is gone, and only whe
   assert.equal(await heard(ingresses, { rules: [{ host: 'shop.example' }, { host: 'music.local' }] }, agent), [rest]);
 });
 
-test('DNS lists again when its copy is from an earlier release, which sends whole slices', async ({ client, stop }) => {
+test('DNS relists when its cache is from an earlier release, which sends whole slices', async ({ client, stop }) => {
   const pod = (host: number, ready = true) => ({ addresses: [`10.42.0.${host}`], conditions: { ready } });
   await client.create(endpointSlices, sliceOf('web', {}, [pod(1, false), pod(2)]), inDefault);
   let lists = 0;

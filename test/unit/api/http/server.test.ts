@@ -100,7 +100,7 @@ test('a connection that was used stays for two minutes more; one with a quiet wa
   await close();
 });
 
-test('an address that the machine has for a while is served until it is given up, whether or not the server listens at all', async () => {
+test('a temporary address of the node is served until it is released, whether or not the server is listening', async () => {
   for (const host of ['127.0.0.1', '0.0.0.0']) {
     const { port, serveAt, close } = await listening(undefined, host);
     const end = await serveAt('127.0.0.9');

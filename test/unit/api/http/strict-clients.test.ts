@@ -271,7 +271,7 @@ test('unknown fields in the metadata of an embedded resource are refused or drop
   assert.equal((await ask('POST', wheels, wheel)).body.embedded.metadata, { name: 'a' });
 });
 
-test('a metrics server takes the place of the built-in APIService and role, by create, apply or Helm', async () => {
+test('a metrics server replaces the built-in APIService and role, by create, apply or Helm', async () => {
   const group = 'metrics.k8s.io';
   const spec = {
     group,
@@ -329,7 +329,7 @@ test('request headers may have 1 MiB, and longer ones get an answer', async () =
   }
 });
 
-test('small things that clients look at', async () => {
+test('small details that clients check', async () => {
   const pod = example('v1', 'Pod');
   pod.spec.terminationGracePeriodSeconds = -1;
   assert.is((await ask('POST', `${core}/pods`, pod)).body.spec.terminationGracePeriodSeconds, 1);

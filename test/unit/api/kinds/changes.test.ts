@@ -161,7 +161,7 @@ test('a job that runs cannot ask for less, and a suspended one not for another i
   assert.equal(problemsOf(sizedJob(true, '2'), sizedJob(true, '2', 'other')), ['spec.template']);
 });
 
-test('what is deprecated or has no effect in a service is told', () => {
+test('deprecated or ineffective fields of a service give a warning', () => {
   const { warnings } = kindOf('Service');
   const told = (spec: object) => warnings?.(object('Service', { spec: { sessionAffinity: 'None', ...spec } }), undefined);
   assert.equal(told({ externalIPs: ['1.2.3.4'], externalName: 'a.example', trafficDistribution: 'PreferClose' }), [

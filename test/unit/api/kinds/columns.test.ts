@@ -128,7 +128,7 @@ test('a pod that is being deleted is Terminating, or Unknown when its node is lo
   assert.is(deleted({ phase: 'Succeeded' }), 'Succeeded');
 });
 
-test('restarts tell when the last one was', () => {
+test('restarts show when the last one was', () => {
   const container = { ...running('web'), restartCount: 3, lastState: { terminated: { exitCode: 1, finishedAt: at(300) } } };
   const status = { phase: 'Running', containerStatuses: [container] } as unknown as PodStatus;
   assert.is(row({ ...pod(), status } as Pod).Restarts, '3 (5m ago)');
@@ -296,7 +296,7 @@ test('scale shows and sets replicas', () => {
   assert.equal(shown?.status, { replicas: 0, selector: 'app=web' });
 });
 
-test('selectable fields read what their names say', () => {
+test('selectable fields read the field that they name', () => {
   const value = (of: KubeObject, field: string) => kindOf(of.kind).selectableFields?.[field]?.(of);
   assert.is(value(pod({ spec: podSpec({ nodeName: 'n' }) }), 'spec.nodeName'), 'n');
   assert.is(value(pod(), 'status.phase'), 'Pending');

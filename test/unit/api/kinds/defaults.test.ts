@@ -211,7 +211,7 @@ test('a service gets type, protocol, target port and policies', () => {
   });
 });
 
-test('a namespace gets its label, finalizer and phase, and updates cannot take the finalizer away', () => {
+test('a namespace gets its label, finalizer and phase, and updates cannot remove the finalizer', () => {
   const namespace = created('Namespace') as Namespace;
   assert.equal(namespace.metadata.labels, { 'kubernetes.io/metadata.name': 'a' });
   assert.equal(namespace.spec, { finalizers: ['kubernetes'] });
@@ -240,12 +240,12 @@ test('data that is no base64 is a bad request', () => {
   );
 });
 
-test('a new pod is Pending whatever its creator says, and its class follows from its resources', () => {
+test('a new pod is Pending whatever its creator sets, and its QoS class follows from its resources', () => {
   const pod = created('Pod', { spec: podSpec(), status: { phase: 'Running', podIP: '1.2.3.4' } }) as Pod;
   assert.equal(pod.status, { phase: 'Pending', qosClass: 'BestEffort' });
 });
 
-test('whoever writes a status need not repeat the class nor the second form of the address', () => {
+test('a status write need not repeat the QoS class or the second form of the IP address', () => {
   const pod = created('Pod', { spec: podSpec() }) as Pod;
   pod.status = { phase: 'Running', podIP: '10.42.0.7' };
   kindOf('Pod').setDefaults?.(pod);

@@ -172,7 +172,7 @@ for (const [kind, wrongs] of all) {
   }
 }
 
-test('neither the spec of a claim nor what tells slices apart can change', () => {
+test('the spec of a claim and the identifying fields of a slice are immutable', () => {
   assert.match(updateProblems('ResourceClaim', request(), request({ count: 2 })).join(), /^spec: .*field is immutable$/);
   assert.equal(updateProblems('ResourceSlice', device({}), device({ taints: [{ key: 'a', effect: 'None' }] })), []);
   assert.equal(updateProblems('ResourceSlice', device({}), device({}, { driver: 'b.example.com' })), [

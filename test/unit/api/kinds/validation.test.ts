@@ -654,7 +654,7 @@ test("a node's range and a slice's family stay", () => {
   ]);
 });
 
-test('a namespace says Terminating exactly while it is being deleted', () => {
+test('a namespace is Terminating exactly while it is being deleted', () => {
   const kind = kindOf('Namespace');
   const active = created('Namespace');
   const terminating = { ...active, status: { phase: 'Terminating' } };

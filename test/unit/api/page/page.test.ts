@@ -14,7 +14,7 @@ async function signedIn({ request, agents: { nobody } }: ListeningApi) {
   return { answer, body, cookie: cookieOf(answer.headers) };
 }
 
-test('a browser that opens / is led to the page, and programs get the list of paths', async () => {
+test('a browser that opens / is redirected to the dashboard, and other clients get the list of paths', async () => {
   const api = await listeningApi();
   const led = await api.request('/', { headers: { accept: 'text/html,application/xhtml+xml' } }, api.agents.nobody);
   assert.equal([led.code, led.headers.location], [302, '/ui/']);
@@ -49,7 +49,7 @@ test('each list of the page has an address of its own, whatever its kind is call
   await api.close();
 });
 
-test('the page may ask the other machines, also those with IPv6 addresses, which no policy can name', async () => {
+test('the dashboard may call the other nodes, also those with IPv6 addresses, which no policy can name', async () => {
   const api = await listeningApi();
   const slice = {
     metadata: { name: 'more', labels: { 'kubernetes.io/service-name': 'kubernetes' } },
@@ -68,7 +68,7 @@ test('the page may ask the other machines, also those with IPv6 addresses, which
   await api.close();
 });
 
-test('a link signs in once; its session has the rights of whoever asked for the link', async () => {
+test('a link signs in once; its session has the permissions of the user who requested it', async () => {
   const api = await listeningApi();
   const { answer, body, cookie } = await signedIn(api);
   assert.is(answer.code, 201);

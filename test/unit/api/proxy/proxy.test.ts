@@ -127,21 +127,21 @@ test('a pod gets its own cookies and no credentials of the caller', async () => 
   assert.is((page.json() as unknown as Seen).headers.cookie, undefined);
 });
 
-test('cookies of a pod count only below its own path, and none takes the place of the page’s', async () => {
+test('cookies of a pod are scoped to its own path, and none replaces the dashboard’s', async () => {
   const { headers } = await world.request(`${podPath}/web/proxy/cookies`);
   const path = `Path=${podPath}/web/proxy/`;
   assert.equal(headers['set-cookie'], [`a=b; HttpOnly; ${path}`, `c=d; ${path}`]);
   assert.is(headers['clear-site-data'], undefined);
 });
 
-test('a path without its last slash is redirected, and redirects of the pod lead through the proxy', async () => {
+test('a path without a trailing slash is redirected, and redirects of the pod go through the proxy', async () => {
   const bare = await world.request(`${podPath}/web/proxy?a=b`);
   assert.equal([bare.code, bare.headers.location], [301, `${podPath}/web/proxy/?a=b`]);
   const moved = await world.request(`${podPath}/web/proxy/moved`);
   assert.equal([moved.code, moved.headers.location], [302, `${podPath}/web/proxy/elsewhere?x=1`]);
 });
 
-test('the links of a page lead through the proxy', async () => {
+test('links in a page are rewritten to go through the proxy', async () => {
   const page = await world.request(`${podPath}/web/proxy/page`);
   assert.is(page.text, `<a href="${podPath}/web/proxy/next">on</a><a href="next">on</a>`);
   assert.equal([page.headers['content-encoding'], page.headers['content-length']], [undefined, undefined]);
@@ -158,7 +158,7 @@ test('a service is found by number or name of its port', async () => {
   assert.is(wrong.code, 503);
 });
 
-test('whoever may write services and endpoints reaches only pods of the namespace by them', async () => {
+test('a user who may write services and endpoints reaches only pods of that namespace through them', async () => {
   const client = world.api.client();
   const { port } = web.address() as AddressInfo;
   await client.create(namespaces, { metadata: { name: 'other' } });
@@ -194,7 +194,7 @@ test('whoever may write services and endpoints reaches only pods of the namespac
   assert.equal(agents.asked, []);
 });
 
-test('a machine that calls a loopback address its own leads nobody there', async () => {
+test('requests are not proxied to a loopback address that a node reports as its own', async () => {
   const client = world.api.client();
   const { port } = web.address() as AddressInfo;
   for (const [name, address] of Object.entries({ four: '127.0.0.1', six: '::ffff:127.0.0.1', cloud: '169.254.169.254' })) {
@@ -229,7 +229,7 @@ test('a server may answer as loosely as Go reads', async () => {
   }
 });
 
-test('what cannot be reached, is misnamed or not allowed is told as a Status', async () => {
+test('an unreachable, misnamed or forbidden target is reported as a Status', async () => {
   agents.ports.set('node-2 default/web:9999', 1);
   const closed = await world.request(`${podPath}/web:9999/proxy/`);
   assert.is(closed.code, 503);
@@ -265,7 +265,7 @@ test('a node answers for its agent, which is only read, or asked for a checkpoin
   assert.match(refused.json<{ message: string }>().message, /cannot create resource "nodes\/proxy"/);
 });
 
-test('the right to `get` reads how a machine is, and none of its volumes and images', async () => {
+test('the `get` permission reads a node’s state, but none of its volumes and images', async () => {
   const client = world.api.client();
   const rules = [{ apiGroups: [''], resources: ['nodes/proxy'], verbs: ['get'] }];
   const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'scraper' };

@@ -114,7 +114,7 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
   };
 }
 
-test('it begins with what has changed since, and then tells of these objects alone', async ({
+test('it starts with the changes since the given version, then delivers events for these objects only', async ({
   admin,
   node,
   stop: { signal },
@@ -140,7 +140,7 @@ test('it begins with what has changed since, and then tells of these objects alo
   assert.equal(told.slice(4), ['ADDED later new', 'MODIFIED same new', 'DELETED changed new']);
 });
 
-test('a machine names only what its pods need, and the names allow it nothing else', async ({ it, admin, identity }) => {
+test('a node may name only what its pods need, and the names grant nothing else', async ({ it, admin, identity }) => {
   await runPod(admin, 'web', ['own']);
   const agent = it.as(identity);
   const own = 'object=default/own/1';
@@ -160,7 +160,7 @@ test('a machine names only what its pods need, and the names allow it nothing el
   }
 });
 
-test('all machines hear of a certificate, also when one has left, and may read it only while an Ingress names it', async (context) => {
+test('all nodes get a certificate’s events, also after one has left, and may read it only while an Ingress references it', async (context) => {
   const { it, admin, node, identity, stop } = context;
   const tls = (secretName: string) => ({
     tls: [{ secretName }],

@@ -35,7 +35,7 @@ const textOf = (notice: ObjectNotice | BookmarkNotice) =>
     ? `BOOKMARK ${notice.revision}`
     : `${notice.type} ${(JSON.parse(Buffer.from(notice.record.value).toString()) as Widget).metadata.name}`;
 
-test('a watch that is resumed after a partition on a peer that is behind is told nothing again, and misses nothing', async () => {
+test('a watch resumed on a lagging peer after a partition repeats nothing and misses nothing', async () => {
   const { store, watch, create, createElsewhere } = await cluster();
   await create('a');
   store.cutOff();

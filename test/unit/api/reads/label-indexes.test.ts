@@ -24,7 +24,7 @@ async function manyObjects() {
   return world;
 }
 
-test('lists by label tell what a look at all objects tells', async () => {
+test('lists by label match a full scan', async () => {
   const { client } = await manyObjects();
   const random = seededRandom(5);
   const app = () => ['', 'app-1', 'app-10', 'app-2'][random.int(4)]!;
@@ -44,7 +44,7 @@ test('lists by label tell what a look at all objects tells', async () => {
   }
 });
 
-test('from the second request on, only the objects with the rarest label are looked at', async () => {
+test('from the second request on, only the objects with the rarest label are scanned', async () => {
   const { store, clock } = await manyObjects();
   const indexes = new LabelIndexes(store, clock);
   const looked = (labels: Record<string, string>) => indexes.list(prefix, labels)?.records.length ?? 'all';
@@ -52,7 +52,7 @@ test('from the second request on, only the objects with the rarest label are loo
   assert.equal([looked({ app: 'none' }), looked({ stage: 'live' })], [0, 'all']);
 });
 
-test('an index that nobody asks for a minute is dropped with the next change', async () => {
+test('an index that is unused for a minute is dropped at the next change', async () => {
   const { client, store, clock } = await manyObjects();
   let watches = 0;
   const counting = Object.assign(Object.create(null), {

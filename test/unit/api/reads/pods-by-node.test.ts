@@ -13,7 +13,7 @@ const namespaces = ['default', 'kube-system'];
 const nodes = ['a', 'b', 'c'];
 const nameOf = ({ metadata }: Pod) => `${metadata.namespace}/${metadata.name}@${metadata.resourceVersion}`;
 
-test('lists and watches of a node tell what a look at all pods tells', async () => {
+test('lists and watches of a node’s pods match a full scan', async () => {
   const { client, store } = await testRegistry();
   const random = seededRandom(3);
   const pick = <T>(from: readonly T[]) => from[random.int(from.length)]!;
@@ -78,7 +78,7 @@ test('lists and watches of a node tell what a look at all pods tells', async () 
   await Promise.all(watches.map(({ ended }) => ended));
 });
 
-test('a copy that may not be served tells no machine that it has no pods', async () => {
+test('a store replica that may not serve never reports that a node has no pods', async () => {
   const { client, store } = await testRegistry();
   const read = () => client.list(pods, { fieldSelector: 'spec.nodeName=a', resourceVersion: '0' });
   assert.equal((await read()).items, []);
@@ -89,7 +89,7 @@ test('a copy that may not be served tells no machine that it has no pods', async
   assert.is((await failureOf(read())).code, 503);
 });
 
-test('a machine goes on after the window has passed, unless it has missed a change of its own pods', async () => {
+test('a node’s watch resumes after the window has passed, unless it has missed a change to its own pods', async () => {
   const { client, store } = await testRegistry({ windowRevisionsMax: 2 });
   const run = (name: string, nodeName: string) =>
     client.create(

@@ -64,7 +64,7 @@ test('pages show one state, whatever is written between them', async () => {
   assert.is(third.continue, undefined);
 });
 
-test('pages of a selection are full, and the last one says so', async () => {
+test('pages of a selection are full, and the last one is marked', async () => {
   const { registry, target } = await withWidgets(['a', 'b', 'c', 'd', 'e']);
   const first = await registry.list(target, { limit: 2, fieldSelector: 'spec.color=blue' });
   assert.is(namesOf(first.entries.map(({ object }) => object)), 'c,d');
@@ -154,7 +154,7 @@ async function collect<T>(
   return seen;
 }
 
-test('a watch tells what there is, then every change in order', async () => {
+test('a watch delivers the existing objects, then every change in order', async () => {
   const { client } = await withWidgets(['a', 'b']);
   const seen = collect(client.watch(widgets, { namespace, signal: AbortSignal.timeout(240_000) }), 5);
   await client.get(widgets, 'a', inDefault);
@@ -164,7 +164,7 @@ test('a watch tells what there is, then every change in order', async () => {
   assert.equal(await seen, ['ADDED a', 'ADDED b', 'MODIFIED b', 'ADDED c', 'DELETED a']);
 });
 
-test('a watch from a version tells what came after it', async () => {
+test('a watch from a version delivers what came after it', async () => {
   const { client } = await withWidgets(['a']);
   const { resourceVersion } = await client.list(widgets, inDefault);
   await client.create(widgets, { metadata: { name: 'b' } }, inDefault);
@@ -205,7 +205,7 @@ test('a watch from a version that is no longer known ends with 410', async () =>
   assert.match(error.message, /^too old resource version: 2 \(\d+\)$/);
 });
 
-test('bookmarks come every minute and carry the present version', async () => {
+test('bookmarks come every minute and carry the current version', async () => {
   const { client, clock, store } = await withWidgets(['a']);
   const signal = AbortSignal.timeout(240_000);
   const watch = client.watch(widgets, { namespace, allowWatchBookmarks: true, resourceVersion: String(store.revision), signal });
@@ -215,7 +215,7 @@ test('bookmarks come every minute and carry the present version', async () => {
   assert.equal(value, { type: 'BOOKMARK', object: { metadata: { resourceVersion: String(store.revision) } } });
 });
 
-test('a watch whose time is nearly up says where it is', async () => {
+test('a watch that is about to time out reports its position', async () => {
   const { registry, target, clock, store } = await withWidgets(['a']);
   const told: string[] = [];
   const prepared = await registry.watch(target, {

@@ -59,7 +59,7 @@ test('each hears its events once, whenever it comes and goes', async () => {
   assert.ok(checks.length > 50);
 });
 
-test('an event that says nothing is looked at once, however many watch', async () => {
+test('an irrelevant event is evaluated once, however many watches there are', async () => {
   const { store, counts, put, open } = await watched();
   if (store.revision % 2 === 1) await put('/other');
   for (let count = 0; count < 100; count++) open('even', '/a/');
@@ -69,7 +69,7 @@ test('an event that says nothing is looked at once, however many watch', async (
   assert.equal(counts, { asked: 2, calls: 100 });
 });
 
-test('one that begins while an event is told gets it once', async () => {
+test('a watch that starts while an event is being delivered gets it once', async () => {
   const { store, put, open } = await watched();
   const before = store.revision;
   let late: ReturnType<typeof open> | undefined;

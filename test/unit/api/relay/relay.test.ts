@@ -119,7 +119,7 @@ function ask({ adminSocket }: Relayed, url: string, options: Ask = {}): Promise<
 
 const messageOf = ({ text }: { text: string }) => (JSON.parse(text) as { message: string }).message;
 
-test('reads and writes are those of the other machine, errors too', async (context) => {
+test('reads, writes and errors are those of the other node', async (context) => {
   const made = await ask(context, path, { method: 'POST', headers: json, body: configMap('one') });
   assert.is(made.code, 201);
   assert.is(context.it.store.revision, Number(JSON.parse(made.text).metadata.resourceVersion));
@@ -176,7 +176,7 @@ test('reads and watches share a connection, which breaks for all of them, and wr
   assert.is(connections(), made + 1);
 });
 
-test('a machine of an earlier release is asked for watches by HTTP/1.1', async (context) => {
+test('watches to a node of an earlier release use HTTP/1.1', async (context) => {
   const { adminSocket, dir, lead } = context;
   const earlier = http.createServer((request, response) => response.end(`${request.httpVersion} ${request.url}`));
   await once(earlier.listen(`${dir}/earlier`), 'listening');
@@ -187,7 +187,7 @@ test('a machine of an earlier release is asked for watches by HTTP/1.1', async (
   earlier.close();
 });
 
-test('the agent asks as its node, whatever its machine says', async (context) => {
+test('the agent acts as its node, whatever identity is claimed', async (context) => {
   const { agentSocket, adminSocket, dir, lead } = context;
   const client = createHttpClient({ socketPath: agentSocket });
   await client.list(services, { namespace: 'default' });
@@ -206,7 +206,7 @@ test('the agent asks as its node, whatever its machine says', async (context) =>
   forged.close();
 });
 
-test('without a machine that serves, the answer is 503 at once, and later requests go through again', async (context) => {
+test('without a serving node the response is 503 at once, and later requests succeed again', async (context) => {
   const { dir, lead } = context;
   lead(undefined);
   const refused = await ask(context, path, { method: 'POST', headers: json, body: configMap('late') });
@@ -355,7 +355,7 @@ async function relayed(dir: string, write: string, body: string): Promise<number
   return answer.statusCode;
 }
 
-test('what nobody has taken in yet takes effect once, or not at all when it comes late', async ({ it, dir }) => {
+test('a write that no node has accepted yet takes effect once, or not at all when it comes late', async ({ it, dir }) => {
   const id = '0123-abcd';
   const since = it.store.revision;
   const send = (attempt: number, name: string) => relayed(dir, `${id} ${attempt} ${since}`, configMap(name));
@@ -381,7 +381,7 @@ async function forgetAll({ store }: ListeningApi): Promise<void> {
 const generated = JSON.stringify({ metadata: { generateName: 'some-' } });
 const countOf = async ({ request }: ListeningApi) => (await request(path)).json<{ items: unknown[] }>().items.length;
 
-test('a write whose outcome was forgotten before another machine took it over is not done again', async (context) => {
+test('a write whose outcome was forgotten before another node took it over is not repeated', async (context) => {
   const { it, dir, lead } = context;
   const before = await countOf(it);
   const { socket, server } = await forgetful(dir, () => lead(forgetAll(it).then(() => `${dir}/entry`)));
@@ -393,10 +393,7 @@ test('a write whose outcome was forgotten before another machine took it over is
   server.close();
 });
 
-test('a write that comes late has no effect either when it was forgotten that another machine took it over', async ({
-  it,
-  dir,
-}) => {
+test('a late write has no effect, even when its takeover by another node was forgotten', async ({ it, dir }) => {
   const before = await countOf(it);
   const since = it.store.revision;
   assert.is(await relayed(dir, `0123-abcd 2 ${since}`, generated), 201);

@@ -45,7 +45,7 @@ test.before.each(async (context) => {
 });
 test.after.each(({ it }) => it.close());
 
-test('whoever is impersonated has the name that the client meant, also in the audit log', async ({ it, events }) => {
+test('an impersonated user has the name that the client sent, also in the audit log', async ({ it, events }) => {
   const answer = await it.request(path, { method: 'POST', body, headers });
   const { userInfo } = answer.json<Review>().status;
   assert.is(userInfo.username, person);
@@ -72,7 +72,7 @@ test('a certificate names its user in any letters', async ({ it }) => {
   assert.ok(groups.includes('開発者'));
 });
 
-test('extension servers are told names in UTF-8', () => {
+test('extension servers get names in UTF-8', () => {
   const told = remoteUserHeaders({ name: person, groups: ['開発者'], uid: 'ü', extra: { Straße: ['Kölner Straße'] } });
   assert.equal(told, {
     'x-remote-user': raw(person),

@@ -53,14 +53,14 @@ test('those that come together go together', async () => {
   assert.is(store.writes, 2);
 });
 
-test('who finds no room is refused, the others pass', async () => {
+test('a write over the limit is refused, and the others pass', async () => {
   const { write, kindOf, counter } = await world(3);
   const outcomes = await Promise.all(['a', 'b', 'c', 'd', 'e'].map((name) => kindOf(write(name))));
   assert.equal(outcomes, [true, true, true, 'no room', 'no room']);
   assert.is(counter(), '3');
 });
 
-test('who is late for its own object is told, and is not charged', async () => {
+test('a write that conflicts on its own object fails, and is not charged', async () => {
   const { store, put, write, kindOf, counter } = await world(100);
   await store.write({ conditions: [], operations: [put('/own/b', 'taken')] });
   assert.equal(await Promise.all(['a', 'b', 'c', 'd'].map((name) => kindOf(write(name)))), [true, false, true, true]);
@@ -84,7 +84,7 @@ test('what has ids of its own goes alone, and a second time has no second effect
   assert.is(await kindOf(relayed('c', '4')), 'no room');
 });
 
-test('of two for one key the second is told', async () => {
+test('of two writes to one key the second fails', async () => {
   const { write, kindOf, counter } = await world(100);
   assert.equal(await Promise.all(['x', 'a', 'a', 'b'].map((name) => kindOf(write(name)))), [true, true, false, true]);
   assert.is(counter(), '3');

@@ -64,7 +64,7 @@ test('what the agent refuses comes back as it is, and an unreachable node as 503
   assert.equal(await refusal(read(world, '', far)), [503, 'node gone cannot be reached']);
 });
 
-test('a log that is followed ends with its signal', async ({ world }) => {
+test('a followed log ends when its signal aborts', async ({ world }) => {
   const stop = new AbortController();
   const log = await openPodLog(pod, new URLSearchParams('follow=true'), { agents: world.agents, signal: stop.signal });
   const closed = new Promise<void>((resolve) => log.once('close', () => resolve()));

@@ -67,7 +67,7 @@ test('connections over one SPDY connection, each to the port it names', async ({
   client.end();
 });
 
-test('a port that nobody listens on is told on the error stream, and the next connection works', async ({ world }) => {
+test('a closed port is reported on the error stream, and the next connection works', async ({ world }) => {
   world.refuse = failure(502, 'InternalError', 'connection refused').status;
   const client = await direct(world);
   const { error } = await exchange(client, 'x', '0');
@@ -78,7 +78,7 @@ test('a port that nobody listens on is told on the error stream, and the next co
   client.end();
 });
 
-test('a number that is no port is told on the error stream', async ({ world }) => {
+test('an invalid port number is reported on the error stream', async ({ world }) => {
   const client = await direct(world);
   const { error } = await exchange(client, 'x', '0', '70000');
   assert.is(error, 'error forwarding port 70000 to pod web, uid u1: "70000" is not a valid port');
@@ -122,7 +122,7 @@ test('what a client sends after the pod has ended still arrives, and then its en
   client.end();
 });
 
-test('a client that goes away ends its connections to the agent', async ({ world }) => {
+test('a client disconnect closes its connections to the agent', async ({ world }) => {
   const opened = new Promise<AgentSession>((resolve) => {
     world.onSession = resolve;
   });

@@ -153,7 +153,7 @@ test('a client gets credit for what was read', async ({ world }) => {
   assert.is(got, 2 * bytes);
 });
 
-test('a client that goes away ends the agent connection', async ({ world }) => {
+test('a client disconnect closes the agent connection', async ({ world }) => {
   const opened = new Promise<AgentSession>((resolve) => {
     world.onSession = resolve;
   });
@@ -187,7 +187,7 @@ test('bytes that are no SPDY end the connection', async ({ world }) => {
   assert.ok(over);
 });
 
-test('an agent that goes away without a word is told as an error', async ({ world }) => {
+test('an abrupt agent disconnect is reported as an error', async ({ world }) => {
   world.onSession = (session) => void session.socket.destroy();
   const client = await connect(world, '/exec?command=x&stdout=true');
   const error = await client.open({ streamtype: 'error' });

@@ -61,7 +61,7 @@ test('a command runs: path, input with half-close, output, Status, close 1000', 
   assert.equal(status(client), success);
 });
 
-test('the exit code of a failing command arrives as the agent told it', async ({ world }) => {
+test('the exit code of a failing command arrives as the agent reported it', async ({ world }) => {
   const failed: Status = {
     kind: 'Status',
     apiVersion: 'v1',
@@ -166,14 +166,14 @@ test('large input arrives whole although the agent reads it late', async ({ worl
   await client.closed;
 });
 
-test('an agent that goes away without a word is told as an error', async ({ world }) => {
+test('an abrupt agent disconnect is reported as an error', async ({ world }) => {
   world.onSession = (session) => void session.socket.destroy();
   const client = await open(world, '/exec?command=x&stdout=true');
   assert.is(await client.closed, 1000);
   assert.is(status(client).message, 'Internal error occurred: the connection to the node was lost');
 });
 
-test('a client that goes away ends the agent connection', async ({ world }) => {
+test('a client disconnect closes the agent connection', async ({ world }) => {
   const opened = new Promise<AgentSession>((resolve) => {
     world.onSession = resolve;
   });
@@ -219,7 +219,7 @@ test('before v4 a failure is plain text', async ({ world }) => {
   assert.is(text(client, channels.error), 'broken');
 });
 
-test('nothing is said before the client has answered a ping: it may not be ready to listen', async ({ world }) => {
+test('nothing is sent before the client has answered a ping: it may not be listening yet', async ({ world }) => {
   world.onSession = (session) => {
     session.write(channels.stdout, 'quick');
     session.end();

@@ -62,7 +62,7 @@ test('each eviction takes one of what the budget allows, and the last is refused
   assert.match((await failureOf(evict('c'))).message, /^This pod has more than one PodDisruptionBudget/);
 });
 
-test('a budget that its controller has not looked at since it changed refuses for now', async () => {
+test('a budget that its controller has not observed since it changed refuses for now', async () => {
   const status = { currentHealthy: 1, desiredHealthy: 0, disruptionsAllowed: 1 };
   const { evict, client } = await worldWith({ names: ['a'], status });
   await client.patch(r.podDisruptionBudgets, 'web', 'merge', { spec: { minAvailable: 5 } }, { namespace });
@@ -71,7 +71,7 @@ test('a budget that its controller has not looked at since it changed refuses fo
   assert.is(details?.causes?.[0]?.message, 'The disruption budget web is still being processed by the server.');
 });
 
-test('a pod that serves nobody goes without being counted, when its application is well or the budget says so', async () => {
+test('a pod that is not serving is evicted without being counted, if its application is healthy or the budget allows it', async () => {
   const status = { currentHealthy: 0, desiredHealthy: 1, disruptionsAllowed: 0 };
   const { evict, left, setStatus, setBudget } = await worldWith({ names: ['a', 'b', 'c'], status });
   await setStatus('a', { phase: 'Failed' });
@@ -85,7 +85,7 @@ test('a pod that serves nobody goes without being counted, when its application 
   assert.equal((await left())?.disruptedPods, undefined);
 });
 
-test('with AlwaysAllow pods that are not ready go whatever the budget says, and no others', async () => {
+test('with AlwaysAllow, unready pods and no others are evicted regardless of the budget', async () => {
   const spec = { minAvailable: 2, unhealthyPodEvictionPolicy: 'AlwaysAllow' };
   const status = { currentHealthy: 1, desiredHealthy: 2, disruptionsAllowed: 0 };
   const { evict, left, setStatus } = await worldWith({ names: ['a', 'b'], spec, status });

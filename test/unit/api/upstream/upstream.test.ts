@@ -62,7 +62,7 @@ test('hundreds of requests that are given up while their connections begin end n
   for (let n = 0; n < 5; n++) assert.is(await answerWith(root.ca), 'welcome');
 });
 
-test('without a bundle the store of the machine counts', async () => {
+test('without a bundle the host’s trust store is used', async () => {
   const file = join(dir, 'company.crt');
   writeFileSync(file, root.ca);
   // The trust store is read once per process.

@@ -47,7 +47,7 @@ test.after.each(async () => {
 
 test.after(() => world.close());
 
-test('a validating webhook is told all about a write, and its refusal is the caller’s', async () => {
+test('a validating webhook gets the whole request, and its denial reaches the caller', async () => {
   const server = await serve(({ operation }) =>
     operation === 'UPDATE' ? { allowed: false, status: { message: 'no changes here', code: 403, reason: 'Forbidden' } } : {},
   );
@@ -143,7 +143,7 @@ test('a pod that a webhook gives a container gets the account’s token there to
   await client().delete(pods, 'p', { namespace, gracePeriodSeconds: 0 });
 });
 
-test('what is silent, wrong or not to be trusted fails the write, or is ignored, as its policy says', async () => {
+test('an unresponsive, invalid or untrusted webhook fails the write or is ignored, per its failure policy', async () => {
   const gone = await webhookServer();
   const slow = await serve(() => new Promise(() => undefined));
   const odd = await serve(() => ({ uid: 'another' }));
@@ -341,7 +341,7 @@ test('match conditions that cannot be evaluated are refused when they are writte
   assert.match(refused.message, /webhooks\[0\]\.matchConditions\[0\]\.expression: Invalid value: "not\(an expression": /);
 });
 
-test('match conditions decide whether a webhook is asked; one that fails counts as its policy says', async () => {
+test('match conditions decide whether a webhook is called; a failing one is handled per the failure policy', async () => {
   const server = await serve();
   const own = await listeningApi();
   const named = (name: string, expression: string, rest: object = {}) =>

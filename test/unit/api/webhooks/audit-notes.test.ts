@@ -58,11 +58,11 @@ const metadata = {
   'failed-open.validating.webhook.admission.k8s.io/round_0_index_0': 'open.example.com',
 };
 
-test('each hook is told of by its round and place, and those that were passed over', async () => {
+test('each webhook is logged with its round and index, as are those that were skipped', async () => {
   assert.equal(await annotationsAt('Metadata'), metadata);
 });
 
-test('patches are told of where bodies are', async () => {
+test('patches are logged at the levels that log bodies', async () => {
   const { 'patch.webhook.admission.k8s.io/round_0_index_1': patch, ...rest } = await annotationsAt('Request');
   assert.equal(rest, metadata);
   assert.equal(JSON.parse(String(patch)), {

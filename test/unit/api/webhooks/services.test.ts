@@ -63,7 +63,7 @@ test('a ready pod behind the service is asked through its node’s agent, under 
   await client().delete(validatingConfigurations, 's');
 });
 
-test('a service that is missing, has nothing ready, or has a certificate for another name is told as such', async () => {
+test('a service that is missing, has no ready endpoint, or has a certificate for another name is reported as such', async () => {
   const server = await webhookServer();
   const failure = async (name: string) => {
     const clientConfig = { service: { namespace, name, port: 443 }, caBundle: server.caBundle };

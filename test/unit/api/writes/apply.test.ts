@@ -105,7 +105,7 @@ test('items that another manager has repeated stay as they are when their applie
   assert.equal(left.spec?.template?.spec?.containers[0]?.env, [one, two, other]);
 });
 
-test('a conflict is told in full, and force takes over', async () => {
+test('a conflict is reported in full, and force takes over', async () => {
   const { apply, client } = await withClient();
   await client.create(widgets, { metadata: { name: 'a' }, spec: { size: 1, color: 'red' } }, as('other'));
   const one = await failureOf(apply('me', { size: 2 }));
@@ -132,7 +132,7 @@ test('a conflict is told in full, and force takes over', async () => {
   assert.equal(entries(taken)[1]!.fieldsV1, { 'f:spec': {} });
 });
 
-test('a conflict over very many fields is told at once', async () => {
+test('a conflict over very many fields is reported at once', async () => {
   const { client } = await withClient();
   const config = (value: string) => {
     const data = Object.fromEntries(Array.from({ length: 30_000 }, (_, index) => [`k${index}`, value]));
@@ -279,7 +279,7 @@ test('owners at an older version keep their fields, whatever these are called th
   );
 });
 
-test("what the server allots is nobody's, so a service can be applied again and again", async () => {
+test('server-allocated fields have no manager, so a service can be applied repeatedly', async () => {
   const { client } = await withClient();
   const config = {
     apiVersion: 'v1',

@@ -7,7 +7,7 @@ import { failureOf, testRegistry, widgets } from '../widgets.ts';
 const inDefault = { namespace: 'default' };
 const large = 'x'.repeat(5_000);
 
-test('while disks are full, creations and growing updates get 507, and what makes room or reports is taken', async () => {
+test('while disks are full, creations and growing updates get 507, and writes that free space or report status are accepted', async () => {
   const { client, registry } = await testRegistry();
   await client.create(configMaps, { metadata: { name: 'a', namespace: 'default' }, data: { large } } as never, inDefault);
   await client.create(widgets, { metadata: { name: 'w', finalizers: ['test/hold'] } }, inDefault);

@@ -192,7 +192,7 @@ test('warnings', async () => {
   );
 });
 
-test('nobody owns the rules of a Role that was created without any', async () => {
+test('the rules of a Role that was created without any have no manager', async () => {
   const { path, object } = await create('Role', { rules: null });
   const rules = [{ apiGroups: [''], resources: ['pods'], verbs: ['get'] }];
   assert.is((await ask('PATCH', `${path}?fieldManager=other`, { ...object, rules }, apply)).code, 200);

@@ -152,7 +152,7 @@ test('more than the node has is refused at once, with a cause for tools', async 
   await resize({ limits: { cpu: '2' }, requests: { cpu: '2' } });
 });
 
-test('not without the subresource, not for the mirror of a static pod, not where the machine does not know how', async () => {
+test('a resize is refused without the subresource, for a mirror pod, and on a node that does not support it', async () => {
   const { client } = await podIn();
   const containers = [{ name: 'main', resources: { requests: { cpu: '110m' } } }];
   const direct = await failureOf(client.patch(pods, 'p', 'strategic', { spec: { containers } }, { namespace }));

@@ -114,7 +114,7 @@ test('versions with objects stay: no definition may lose them', async () => {
   }
 });
 
-test('Helm, which refuses templates whose objects exist without its labels, finds only definitions that belong to somebody', async () => {
+test('Helm, which refuses templates whose objects exist without its labels, finds only CRDs that have an owner', async () => {
   const it = await listeningApi();
   try {
     const seenBy = async (agent: string) =>

@@ -68,7 +68,7 @@ test('generateName gives each object a name of its own, never longer than a labe
   assert.is(names.size, 20);
 });
 
-test('nothing is created in a namespace that is missing or going away, even when only other peers know', async () => {
+test('nothing is created in a missing or terminating namespace, even when only other peers know', async () => {
   const { client, store } = await testRegistry();
   const missing = await failureOf(client.create(widgets, { metadata: { name: 'a' } }, { namespace: 'nowhere' }));
   assert.is(missing.code, 404);
@@ -136,7 +136,7 @@ test('an update that changes nothing writes nothing', async () => {
   assert.is(same.metadata.resourceVersion, made.metadata.resourceVersion);
 });
 
-test('the server-owned metadata stays, whatever an update says', async () => {
+test('server-owned metadata is kept, whatever an update contains', async () => {
   const { client } = await testRegistry();
   const made = await client.create(widgets, { metadata: { name: 'a' } }, inDefault);
   const lie = {

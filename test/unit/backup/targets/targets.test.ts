@@ -62,7 +62,7 @@ async function withServer(
   await work(server, new S3Target({ client, prefix: 'of us/', partBytes: 4 })).finally(() => server.close());
 }
 
-test('a new bucket gets nothing that others can read before somebody has decided, and one with backups goes on', () =>
+test('a new bucket gets no unencrypted data before an explicit choice, and one with backups keeps working', () =>
   withServer(async (_, place) => {
     const settings = (to: string) => ({ to, onRootDisk: false, s3: { addressing: 'auto' as const } });
     const ask = () => refused(requireEncryptionChoice(settings('s3://backups/of us'), place));
@@ -100,7 +100,7 @@ async function keeps(place: BackupTarget): Promise<void> {
   assert.equal(await place.list(''), [{ name: 'f', bytes: 12 }]);
 }
 
-test('a folder keeps what was written whole, for its owner alone', async () => {
+test('a directory keeps completely written files, readable by their owner only', async () => {
   await withDir(async (dir) => {
     const place = new DirectoryTarget({ dir, onRootDisk: true });
     await keeps(place);
@@ -112,7 +112,7 @@ test('a folder keeps what was written whole, for its owner alone', async () => {
   });
 });
 
-test('a disk that is not mounted is noticed, whether its folder is missing or empty', async () => {
+test('an unmounted disk is detected, whether its directory is missing or empty', async () => {
   await withDir(async (dir) => {
     const { dev } = statSync(dir);
     const on = (rootDevice: number, name = '', onRootDisk = false) =>
@@ -199,7 +199,7 @@ test('slashes too many in the name of a bucket change nothing', async () => {
   }
 });
 
-test('a busy server is asked again, a connection that breaks is gone on with, and no secret is told', async () => {
+test('a busy server is retried, a broken connection is resumed, and no secret is leaked', async () => {
   await withServer(async (server, place) => {
     let left = 3;
     server.disturb = (_, response) => left-- > 0 && !!response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
@@ -250,7 +250,7 @@ test('signatures are those of the example in the documentation', () => {
   );
 });
 
-test('keys in the settings are for processes to read, and not for whoever lists them', async () => {
+test('keys in the settings are readable by processes, but hidden from listings', async () => {
   const s3 = { addressing: 'auto' as const, accessKeyId: 'id', secretAccessKey: 'secret', credentialsFile: '/none' };
   const { task, env } = withoutKeys({ keep: 1, place: { to: 's3://b', onRootDisk: false, s3 } });
   assert.equal(task, { keep: 1, place: { to: 's3://b', onRootDisk: false, s3: { addressing: 'auto' } } });

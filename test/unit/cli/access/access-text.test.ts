@@ -14,13 +14,13 @@ const ann = view('ann', 'aaaaaaaaaa', { usedMs: nowMs - 3_600_000 * 3 });
 const root = view('kubernetes-admin', 'bbbbbbbbbb', { purpose: 'kubeconfig', rights: [admin] });
 const file = view('kubernetes-admin', 'cccccccccc', { purpose: 'machine', machine: 'one', rights: [admin] });
 
-test('the table says who may do what, until when', () => {
+test('the table shows who may do what, and until when', () => {
   const [, first = '', second = ''] = accessTable([ann, file], nowMs).split('\n');
   assert.equal(first.split(/ {2,}/), ['ann', 'good', '2026-03-02', '3h ago', 'kontiki access', 'aaaaaaaaaa', 'edit in shop']);
   assert.match(second, /never +file on one +cccccccccc +cluster-admin by system:masters/);
 });
 
-test('before a revocation one learns what ends, and when nobody else would be administrator', () => {
+test('a revocation first shows what it ends, and warns if no administrator would remain', () => {
   const warning = 'no other user has an administrator certificate';
   assert.not.match(revocationText('ann', [ann, root], nowMs), warning);
   assert.match(revocationText('kubernetes-admin', [ann, root, file], nowMs), warning);

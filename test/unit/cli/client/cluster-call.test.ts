@@ -32,7 +32,7 @@ test('each asks the cluster of the context that is named, as its user', () =>
     }
   }));
 
-test('a backup to the place of the cluster is not made by the daemon of another one', () =>
+test("a backup to the cluster's target is not made by another cluster's daemon", () =>
   withMockApi(refusal, async (world) => {
     assert.match(await failureOf('snapshot', 'save', '--kubeconfig', twoContexts(world)), /pass a file/);
     assert.equal(world.asked, []);
@@ -47,7 +47,7 @@ test('a kubeconfig without a current context, and one of another Kubernetes, are
       assert.match(await failureOf(...words, '--kubeconfig', write('config', config)), /is not Kontiki/);
   }));
 
-test('the parts of a new version and the order share a connection, which a load balancer leads to one machine', () => {
+test('upgrade chunks and the upgrade request share one connection, which a load balancer routes to one node', () => {
   let count = 0;
   const answer = () => (++count <= 3 ? { has: count * 2 ** 20 } : refusal);
   return withMockApi(answer, async (world) => {
@@ -57,7 +57,7 @@ test('the parts of a new version and the order share a connection, which a load 
   });
 });
 
-test('parts that reach two machines in turns are not sent for ever', () => {
+test('chunks that alternate between two nodes are not resent forever', () => {
   let count = 0;
   const answer = () => (++count > 100 ? refusal : { has: (count % 2) * 2 ** 20 });
   return withMockApi(answer, async (world) => {

@@ -15,7 +15,7 @@ test.after.each(() => rmSync(base, { recursive: true }));
 
 const isUsage = (error: unknown) => errorCode(error) === 'Usage';
 
-test("a new cluster does not take the place of a user's files", () => {
+test("a new cluster does not overwrite a user's files", () => {
   writeFileSync(join(base, 'notes'), 'mine');
   refuseExisting(base, ['kubeconfig', 'peer-1']);
   writeFileSync(join(base, 'kubeconfig'), 'mine');

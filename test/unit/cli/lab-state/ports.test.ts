@@ -22,7 +22,7 @@ const service = (name: string, type: string, ports: ServicePort[], ...addresses:
 const placesOf = (...services: Service[]) =>
   servedPorts(services, nodes).map(({ address, port }) => (address ? `${address}:${port}` : port));
 
-test('what services and Gateways open on the machines is served: node ports, balanced ports, listeners, each once', () => {
+test('ports that Services and Gateways open on nodes are served once each: node ports, load balancer ports, listeners', () => {
   assert.equal(placesOf(), [80, 443, 9000]);
   assert.equal(placesOf(service('inside', 'ClusterIP', [{ port: 80 }])), [80, 443, 9000]);
   assert.equal(placesOf(service('a', 'NodePort', [{ port: 80, nodePort: 30_001 }])), [80, 443, 30_001, 9000]);
@@ -32,7 +32,7 @@ test('what services and Gateways open on the machines is served: node ports, bal
   assert.equal(placesOf(service('udp', 'NodePort', [{ port: 53, nodePort: 30_003, protocol: 'UDP' }])), [80, 443, 9000]);
 });
 
-test('a balanced port at an address of its own is another one than that of the machines', () => {
+test('a load balancer port on its own IP address is distinct from the same port on the nodes', () => {
   const pooled = service('c', 'LoadBalancer', [{ port: 80 }], '10.77.0.200');
   assert.equal(placesOf(pooled), [80, 443, '10.77.0.200:80', 9000]);
 });
@@ -49,7 +49,7 @@ test('each port is tried at its own number or, where only root may have it, 8000
   assert.equal(localPorts(65_535), [65_535]);
 });
 
-test('output with addresses of a local cluster is followed by where these answer, but not output for programs', () => {
+test("output with a local cluster's addresses is followed by where to reach them, unless it is machine-readable", () => {
   const open = [
     { port: 80, localPort: 8081, for: 'Ingresses and Gateways' },
     { port: 30_001, localPort: 30_001, for: 'service default/web', service: 'default/web' },

@@ -78,7 +78,7 @@ const exchange = (port: number | undefined, data: string | Buffer = '') =>
 
 const named = (name: string) => (socket: Socket) => socket.resume().end(name);
 
-test('connections spread over the ready peers, past those that are dead, cut off or paused', async () => {
+test('connections spread over the ready peers, skipping dead, partitioned and paused ones', async () => {
   const dead = ['127.0.0.1', '1', join(dir, 'none.sock')];
   const cutOff = await peer('500 Internal Server Error', named('cut off'));
   const paused = await peer(undefined, named('paused'));
@@ -138,7 +138,7 @@ test('the end of a cluster ends its balancer, also one of the first release, and
   assert.equal(await otherEnded, [0, null]);
 });
 
-test('the kubeconfig follows the port of all peers when another program has taken that', () => {
+test('the kubeconfig is updated when another process has taken the port shared by all peers', () => {
   const file = join(dir, 'kubeconfig');
   writeFileSync(file, 'server: https://127.0.0.1:4001\nuser: x\n');
   updateKubeconfigPort({ dir, port: 4002 }, 4001);

@@ -17,7 +17,7 @@ function fileOf(text: string): string {
 
 const own = { nodeName: 'peer-1', agent: { cgroupRoot: 'here', eviction: { hard: { 'nodefs.available': '0%' } } } };
 
-test('what the file says comes to what a machine has, or replaces it, with the types that the configuration wants', () => {
+test("the file's settings extend or replace a node's, with the types that the configuration requires", () => {
   const settings = readSettings(
     fileOf('agent: {labels: {zone: 1.10}, eviction: {hard: {memory.available: 5%}}}\nhistory: {keep: 2d}'),
   );
@@ -35,7 +35,7 @@ test('what the file says comes to what a machine has, or replaces it, with the t
   assert.equal(replaced, { ...own, agent: { cgroupRoot: 'here', eviction: { hard: { 'nodefs.available': '3%' } } } });
 });
 
-test('a machine has them or not', () => {
+test('whether a node has the settings is detected', () => {
   const settings = readSettings(fileOf('agent: {podsMax: 20}'));
   const configFile = join(dir, 'config.yaml');
   for (const [config, has] of [
@@ -48,7 +48,7 @@ test('a machine has them or not', () => {
   assert.ok(areSet([], configFile));
 });
 
-test('what the local cluster decides, and what no machine would take, is refused by name', () => {
+test('settings that the local cluster controls, or that no node would accept, are rejected by name', () => {
   const refused = (text: string, reason: RegExp) => assert.throws(() => readSettings(fileOf(text)), reason);
   refused(
     'nodeName: mine\ncluster: {podCidr: 10.1.0.0/16}',

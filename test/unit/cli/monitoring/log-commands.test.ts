@@ -65,7 +65,7 @@ test('a reader that has seen enough ends it without a complaint', ({ dir }) =>
     assert.equal([stdout, stderr], ['line\n', '']);
   }));
 
-test('without a daemon it says who may have the log', async ({ dir }) => {
+test('without a daemon it suggests where the log may be', async ({ dir }) => {
   const problem = await logs(dir).catch(errorMessage);
   assert.is(problem, 'no daemon is running on this host; the logs of an earlier run are wherever its output was redirected');
 });

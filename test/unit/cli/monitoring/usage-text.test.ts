@@ -36,7 +36,7 @@ test('no line is wider than the terminal; curves go first, then columns', () => 
   }
 });
 
-test('one object tells when it used most, and when it ended', () => {
+test('a single object shows its peak usage time, and when it ended', () => {
   const killed = pod('web-1', {
     at: at.slice(0, 20),
     cpu: at.slice(0, 20).map(() => 1_500),
@@ -49,7 +49,7 @@ test('one object tells when it used most, and when it ended', () => {
   assert.match(text, /no data from n2: unreachable/);
 });
 
-test('a volume tells how full it is', () => {
+test('a volume shows how full it is', () => {
   const volume: UsageColumns = {
     kind: 'volumes',
     namespace: 'shop',

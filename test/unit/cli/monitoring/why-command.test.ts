@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { kontikiProgram } from '../../../../src/cli/program.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
 
-test('where neither a daemon nor a kubeconfig can be asked, it says what to do', async () => {
+test('with neither a daemon nor a kubeconfig, it prints what to do', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-why-'));
   const { KUBECONFIG } = process.env;
   process.env.KUBECONFIG = join(dir, 'none');

@@ -4,7 +4,7 @@ import { takenBackText } from '../../../../src/cli/nodes/key-rotation.ts';
 
 const taken = { message: 'm3 is no longer a member', isReplaced: true, ended: [], secrets: [], heldState: true };
 
-test('after a theft it says what nobody can take back by a command', () => {
+test('after a theft it lists what no command can revoke', () => {
   const worker = takenBackText({ ...taken, ended: ['ann'], secrets: ['shop/db'], heldState: false });
   assert.match(worker, /^m3 is no longer a member\nthe cluster's keys are rotated/);
   assert.match(worker, /revoked certificates: ann; to renew: kontiki access renew NAME/);

@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { joinCommand, nodesOf, tokenRow } from '../../../../src/cli/nodes/member-commands.ts';
 
-test('the command for another machine is one line, and gives the token to no argument', () => {
+test('the command for another node is one line, and passes the token in no argument', () => {
   for (const [isWitness, options] of [[false, ''] as const, [true, '--witness '] as const]) {
     const line = joinCommand({ address: '10.0.0.1:7420', token: 'kontiki.a.b.c' }, isWitness);
     const said = execFileSync('sh', ['-c', `kontiki() { echo "$@"; cat; }; ${line}`], { encoding: 'utf8' });
@@ -11,7 +11,7 @@ test('the command for another machine is one line, and gives the token to no arg
   }
 });
 
-test('a token says how many machines it still admits', () => {
+test('a token shows how many more nodes it admits', () => {
   const token = { id: 'a', expiresMs: 0, expired: false };
   const told = (nodesLeft?: number) => tokenRow({ ...token, machinesLeft: nodesLeft }).slice(2);
   assert.equal(

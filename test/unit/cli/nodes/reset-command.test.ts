@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { kontikiProgram } from '../../../../src/cli/program.ts';
 
-test('the manual says for each kind of reset what it takes', () => {
+test('the manual documents what each kind of reset removes', () => {
   const manual = readFileSync('docs/user/nodes.md', 'utf8');
   const reset = kontikiProgram().commands.find((command) => command.name() === 'reset');
   const options = reset?.options.map(({ long }) => long).filter((name) => name !== '--config') ?? [];

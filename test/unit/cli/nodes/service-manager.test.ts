@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { isHostShuttingDown } from '../../../../src/cli/nodes/service-manager.ts';
 
-test('pods end with the machine, and run on when only the daemon stops or nobody knows', async () => {
+test('pods stop on host shutdown, and keep running when only the daemon stops or the cause is unknown', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-systemctl-'));
   const systemctl = join(dir, 'systemctl');
   /** As with systemd, only a host without failed units is a success. */

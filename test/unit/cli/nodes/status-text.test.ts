@@ -7,7 +7,7 @@ import type { MemberView } from '../../../../src/rpc/messages/membership.ts';
 const consensus = { role: 'leader', term: 3 };
 const part = (name: string, ageMs = 0, at?: string) => ({ name, ageMs, ageMsMax: 30_000, ...(at === undefined ? {} : { at }) });
 
-test('a machine that is well takes a few lines', () => {
+test('a healthy node takes a few lines', () => {
   const parts = [part('peer-thread'), part('agent', 1_000), part('control-loops/replicaset'), part('control-loops/scheduler')];
   assert.is(
     statusText({ nodeName: 'a', pid: 7, disk: { state: 'ok' }, consensus, parts }),
@@ -45,7 +45,7 @@ test('what stands still, waits, or is passed over is named with its key', () => 
   );
 });
 
-test('whether any one machine may fail, and else what the worst failure would do', () => {
+test('whether any one node may fail, and otherwise the impact of the worst failure', () => {
   const told = (losses: NodeStatus['losses']) =>
     statusText({ nodeName: 'a', pid: 7, consensus, losses: losses ?? [] })
       .split('\n')
@@ -60,7 +60,7 @@ test('whether any one machine may fail, and else what the worst failure would do
   ]);
 });
 
-test('of two machines, whose failure would stop all changes, and what prevents that', () => {
+test('with two nodes: whose failure would block all writes, and how to prevent that', () => {
   const node = (name: string, role: MemberView['role'], more: Partial<MemberView> = {}) =>
     ({ name, role, wanted: 'auto', ...more }) as MemberView;
   const pair = [node('a', 'leader'), node('b', 'learner')];
@@ -78,13 +78,13 @@ test('of two machines, whose failure would stop all changes, and what prevents t
   assert.match(statusText({ nodeName: 'c', pid: 7, consensus, witness: true }), /^c: process 7, witness, term 3\n$/);
 });
 
-test('a removed machine, and a worker', () => {
+test('a removed node, and a worker', () => {
   assert.is(statusText({ nodeName: 'a', removed: true, message: 'a was removed' }), 'a was removed\n');
   const served = { nodeName: 'a', pid: 7, servedBy: 'b', consensus: { role: 'client', term: 3 } };
   assert.is(statusText(served), 'a: process 7, worker, term 3\nconnected to b\n');
 });
 
-test('after a replacement of all keys it says who still has the former ones, and what to do', () => {
+test('after a key rotation it shows who still has the former keys, and what to do', () => {
   const told = (newKeys: NodeStatus['newKeys']) =>
     statusText({ nodeName: 'a', pid: 7, consensus, newKeys }).split('\n').slice(1, -1);
   const nobody = { count: 0, names: [] };

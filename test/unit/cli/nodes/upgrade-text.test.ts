@@ -17,7 +17,7 @@ test('an upgrade is over when all nodes run the same version', () => {
   assert.match(upgradeText(nodes('0.9.0', '0.10.0')), /install 0\.10\.0 on the other nodes one at a time/);
 });
 
-test('the status tells how far an upgrade is, and why it was undone; nothing once all is well', () => {
+test("the status shows an upgrade's progress and why it was rolled back; nothing once it has succeeded", () => {
   const report = (more: Partial<UpgradeReport>): UpgradeReport => ({
     ...{ version: '2', to: 'new', isPaused: false, running: ['b'], left: ['a', 'c'] },
     ...more,

@@ -35,7 +35,7 @@ const plan = (more: Partial<RecoveryPlan>): RecoveryPlan => ({
   ...more,
 });
 
-test('without a quorum of logs it says that acknowledged writes may be missing', () => {
+test('without a quorum of logs it warns that acknowledged writes may be missing', () => {
   const text = planText(plan({ uncertain: [entry(8), entry(9, { kind: 'membership', keys: [] })] }), 'one');
   assert.match(text, /Logs of 1 of the 3 voters are available/);
   assert.match(text, /acknowledged after entry 9, if any, are lost/);
@@ -50,7 +50,7 @@ test('with a quorum of logs nothing acknowledged can be missing, and recovery ma
   assert.match(text, /Entries 1 to 9 are known to be committed/);
 });
 
-test('it says whose state is taken when that of the best log is damaged, and warns when there is no sound one', () => {
+test("it shows whose state is used when the best log's state is corrupt, and warns when none is intact", () => {
   assert.not.match(planText(plan({}), 'one'), /state in this directory/);
   const other = { ...best, folder: '/other', nodeName: 'two' };
   assert.match(
@@ -64,12 +64,12 @@ test('it says whose state is taken when that of the best log is damaged, and war
   );
 });
 
-test('a long list is cut, and its length told', () => {
+test('a long list is truncated, and its length shown', () => {
   const uncertain = Array.from({ length: 30 }, (_, n) => entry(n + 8));
   assert.match(planText(plan({ uncertain }), 'one'), /27 of term 3: write of \/k27\n +… and 10 more/);
 });
 
-test('folders that cannot be used are listed with the reason, and members that answer with their address', () => {
+test('unusable directories are listed with the reason, and responding members with their address', () => {
   const bad: Inspected = { ...best, folder: '/other', found: undefined, problem: 'its log is empty' };
   assert.match(
     inspectionText([best, bad]),

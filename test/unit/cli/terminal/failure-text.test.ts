@@ -30,7 +30,7 @@ function failureOf(run: () => unknown): string {
   throw new Error('it did not fail');
 }
 
-test('a missing file, a missing folder and a folder in place of a file are told apart', ({ dir }) => {
+test('a missing file, a missing directory and a directory in place of a file are distinguished', ({ dir }) => {
   assert.is(
     failureOf(() => readFileSync(`${dir}/a`)),
     `no such file: ${dir}/a`,
@@ -85,7 +85,7 @@ test('credentials that have ended are called that, with the command that makes n
   assert.match(message, /^these credentials have expired or were revoked: to get new ones, run kontiki kubeconfig /);
 });
 
-test('a word of other programs leads to the command that is meant', async () => {
+test('a subcommand known from other tools suggests the intended command', async () => {
   const said = async (...words: string[]) => {
     const program = kontikiProgram();
     const parts: string[] = [];
@@ -102,7 +102,7 @@ test('a word of other programs leads to the command that is meant', async () => 
   assert.match(await said('member', 'promot', 'a'), /Did you mean promote\?/);
 });
 
-test('a machine that never reported was not silent for decades', () => {
+test('a node that never reported is not shown as silent for decades', () => {
   const decision = { type: 'failed-over', node: 'a', silentSeconds: 1_797_900_000, fenced: false } as const;
   assert.is(decisionText(decision), 'failed over from a, which never reported');
 });

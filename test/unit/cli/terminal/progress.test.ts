@@ -4,7 +4,7 @@ import { withProgress } from '../../../../src/cli/terminal/progress.ts';
 import { deferred } from '../../../../src/lib/deferred.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-test('a terminal is told how long a command takes, and nothing of it stays', async () => {
+test("a terminal shows a command's elapsed time, and the line is cleared afterwards", async () => {
   for (const isTTY of [true, false]) {
     const clock = new ManualClock();
     const said: string[] = [];

@@ -26,7 +26,7 @@ test('an agent of an earlier release has no list of left volumes, whatever its w
   assert.equal(await askedOf(failure(404, 'NotFound', 'there is no such volume')), []);
 });
 
-test('another error is told, also when something was not found', async () => {
+test('other errors are reported, even if they are NotFound', async () => {
   const broken = askedOf(failure(500, 'InternalError', 'the program losetup was not found'));
   assert.match(String(await broken.catch((error: Error) => error.message)), /losetup/);
 });

@@ -36,7 +36,7 @@ const record = (more: Partial<ReplicaRecord>): ReplicaRecord => ({
   ...more,
 });
 
-test('the list tells where the copies are, and how far those are that lack something', () => {
+test('the list shows where the replicas are, and the progress of those out of sync', () => {
   const copies = record({ behind: { b: { since, mixed: true }, c: { since }, d: { since, mixed: true } } });
   const listed = listedReplicas(
     volume({ [replicaRecordAnnotation]: replicaRecordText(copies), [resyncProgressAnnotation]: '{"b":0.625}' }),
@@ -50,7 +50,7 @@ test('the list tells where the copies are, and how far those are that lack somet
   assert.is(listedReplicas(volume({})), undefined);
 });
 
-test('the latest complete copy is offered when no machine with all writes is ready', () => {
+test('the latest complete replica is offered when no node with all writes is ready', () => {
   const copies = record({ behind: { b: { since: earlier }, c: { since }, d: { since, mixed: true } } });
   const offer = lossOffer(copies, (name) => name !== 'a');
   assert.equal(offer, { machine: 'c', since, holders: ['a'] });
@@ -97,7 +97,7 @@ test('pods that have the volume open from before are named', () => {
   );
 });
 
-test('a volume of one machine gets the record of its first copy, and a mirrored one another number', () => {
+test('a single-node volume gets a record of its first replica, and a mirrored one a new replica count', () => {
   assert.equal(withWanted(volume({}), 2), initialReplicaRecord('a', 2));
   assert.is(withWanted(volume({}), 1), undefined);
   const mirrored = volume({ [replicaRecordAnnotation]: replicaRecordText(record({})) });

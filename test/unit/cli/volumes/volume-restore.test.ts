@@ -6,7 +6,7 @@ import { conflict, notFound } from '../../../../src/machinery/status.ts';
 import { localSize, localSource } from '../../../../src/machinery/volumes/local.ts';
 import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
 
-test('a file is sent again until the machine knows that the volume is lost', async () => {
+test('a file is resent until the node knows that the volume is lost', async () => {
   const claim = { metadata: { name: 'db', namespace: 'shop-space' }, spec: { volumeName: 'pv' } };
   const volume = { metadata: { name: 'pv', annotations: { [localSize]: '1' } }, spec: { csi: localSource('pv', 'gone') } };
   const behind = [notFound(persistentVolumes, 'pv').status, conflict(persistentVolumes, 'pv', 'it has content').status];

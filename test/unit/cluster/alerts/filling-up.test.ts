@@ -13,7 +13,7 @@ import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
 const hour = 3_600_000;
 
-test('disks and volumes fill up as their machines have measured lately, and not as an event of anybody says', async () => {
+test("disks and volumes fill up according to their nodes' recent measurements, not according to Events", async () => {
   const clock = new ManualClock();
   const client = new MemoryClient({ clock, random: seededRandom(1) });
   await client.create(events, {

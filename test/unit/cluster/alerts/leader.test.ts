@@ -58,7 +58,7 @@ async function cluster() {
   return { store, clock, now, got, stop };
 }
 
-test('a trouble that lasts is told once, and once more when it is over, also by the next leader', async () => {
+test('a lasting problem is sent once when firing and once when resolved, also by the next leader', async () => {
   const { store, clock, now, got, stop } = await cluster();
   now.check = { machines: [problem] };
   await clock.advance(1.5 * minute);
@@ -83,7 +83,7 @@ test('a trouble that lasts is told once, and once more when it is over, also by 
   await stop();
 });
 
-test('what could not be sent is tried again, and shown meanwhile; a short trouble is no news', async () => {
+test('a failed notification is retried, and shown meanwhile; a brief problem sends none', async () => {
   const { store, clock, now, got, stop } = await cluster();
   now.check = { machines: [problem] };
   await clock.advance(minute);
@@ -100,7 +100,7 @@ test('what could not be sent is tried again, and shown meanwhile; a short troubl
   await stop();
 });
 
-test("a leader that lacks a receiver's file says so before the first alert", async () => {
+test("a leader that lacks a receiver's file reports it before the first alert", async () => {
   const { store, clock, now, got, stop } = await cluster();
   now.lacksFile = 'b';
   await clock.advance(minute);
@@ -117,7 +117,7 @@ test("a leader that lacks a receiver's file says so before the first alert", asy
   await stop();
 });
 
-test('leaders that come and go neither delay an alert nor its end, and all know since when it is', async () => {
+test('leader changes delay neither an alert nor its resolution, and preserve its start time', async () => {
   const { store, clock, now, got, stop } = await cluster();
   /** Each node is leader for three minutes. */
   const change = async (times: number) => {
@@ -146,7 +146,7 @@ test('leaders that come and go neither delay an alert nor its end, and all know 
   await stop();
 });
 
-test('alerts that are over, or of another kind, keep no new one away', () => {
+test('resolved alerts and alerts of another kind do not suppress a new one', () => {
   const ledger = new AlertTracker();
   const problems = (area: string, count: number) =>
     Array.from({ length: count }, (_, n) => ({ ...problem, id: `${area}/${n}`, afterMs: 0 }));
@@ -163,7 +163,7 @@ test('alerts that are over, or of another kind, keep no new one away', () => {
   assert.ok(alerts.length <= 201, 'those that are over do not pile up');
 });
 
-test('a clock that is set while a trouble waits makes no alert of it, and the state gets the right time', () => {
+test('a clock step does not fire a pending alert, and the state gets the right time', () => {
   const ledger = new AlertTracker();
   const looks = (wallMs: number, monotonicMs: number) =>
     ledger.after([], { machines: [problem] }, { wallMs, monotonicMs }).length;
@@ -237,7 +237,7 @@ test('each alert is a group of its own for a webhook: the end of one ends no oth
   assert.is.not(end?.groupKey, b?.groupKey);
 });
 
-test('a receiver gets the credentials in its URL, may have moved, and says why it refuses', async () => {
+test('a receiver gets the credentials in its URL, may redirect, and its rejection reason is reported', async () => {
   const asked: string[] = [];
   const answers: Record<string, [number, string, string?]> = {
     '/moved': [308, '', '/topic'],
@@ -276,7 +276,7 @@ test('a receiver gets the credentials in its URL, may have moved, and says why i
   server.closeAllConnections();
 });
 
-test('people get text: what is wrong, what mends it, and that it is over', () => {
+test('human-readable notifications give the problem, the fix, and the resolution', () => {
   const over = { ...alert, endedMs: alert.sinceMs + minute };
   const url = 'https://example.com/x';
   const bodyOf = (...[receiver, news]: Parameters<typeof messageOf>) => messageOf(receiver, news).body;
@@ -296,7 +296,7 @@ test('people get text: what is wrong, what mends it, and that it is over', () =>
   assert.equal([telegram.url, JSON.parse(telegram.body).chat_id], [`${url}/bot1:a/sendMessage`, '-5']);
 });
 
-test('a receiver that lacks something is refused, with its place', () => {
+test('an incomplete receiver is rejected, with its location', () => {
   const problems = receiverProblems([
     { type: 'slack' },
     { type: 'ntfy', url: 'https://a/b', urlFile: '/c' },

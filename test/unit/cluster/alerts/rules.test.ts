@@ -19,7 +19,7 @@ const member = (name: string, verdict: MemberView['verdict'], role: MemberView['
   ...{ lag: 0, incarnation: 1, version: null },
 });
 
-test('a dead machine is lost; one that is being removed is not', () => {
+test('a dead node is lost; one that is being removed is not', () => {
   const leaving: MemberView = { ...member('c', 'dead'), wanted: 'gone' };
   const found = rules.lostNodes([member('a', 'alive'), member('b', 'dead'), leaving, member('d', 'suspect')]);
   assert.equal(
@@ -61,7 +61,7 @@ test('a workload fails with fewer ready pods than wanted, or with one that crash
   );
 });
 
-test('manifests that are refused or cannot be read; what somebody has set aside is fine', () => {
+test('rejected or unreadable manifests alert; those deliberately set aside do not', () => {
   const of = (name: string, more: Partial<ManifestStatus>): ManifestStatus => ({
     ...{ name, kind: 'file', isDone: true, objects: 1, problems: [], changed: [] },
     ...more,
@@ -80,7 +80,7 @@ test('manifests that are refused or cannot be read; what somebody has set aside 
   ]);
 });
 
-test('a mirrored volume with a single copy that can be used', () => {
+test('a mirrored volume with a single usable replica', () => {
   const volume = (name: string, wanted: number, ...current: string[]) => ({
     claim: `shop/${name}`,
     copies: { wanted, step: 1, term: 1, current, behind: {}, line: 1 },
@@ -106,7 +106,7 @@ test('a disk that is full within a day', () => {
   ]);
 });
 
-test('a certificate is overdue when whoever renews it should long have done so', () => {
+test('a certificate is overdue when it should have been renewed long ago', () => {
   const certificate = (secret: string, lifeMs: number, leftMs: number) => ({ secret, fromMs: leftMs - lifeMs, toMs: leftMs });
   const found = rules.oldCertificates(
     [
@@ -123,7 +123,7 @@ test('a certificate is overdue when whoever renews it should long have done so',
   );
 });
 
-test('who still uses a certificate that ends within a month is told of; machines and programs renew theirs', () => {
+test('users of a certificate that expires within a month are reported; nodes and components renew their own', () => {
   const one = (name: string, life: number, left: number, more: Partial<KnownCertificate> = {}): KnownCertificate => ({
     ...{ id: name.padEnd(64, '0'), name, groups: [], purpose: 'access', knownMs: (left - life) * day, untilMs: left * day },
     ...{ usedMs: -hour, ...more },
@@ -145,7 +145,7 @@ test('who still uses a certificate that ends within a month is told of; machines
   );
 });
 
-test('the clock that differs from most is wrong, also that of the leader', () => {
+test("the clock that differs from the majority is wrong, even the leader's", () => {
   const off = (...seconds: number[]) =>
     causes(rules.wrongClocks(new Map(seconds.map((ahead, n) => [`m${n}`, ahead * 1_000])))).map((cause) => cause.slice(13));
   assert.equal(off(0, 1, -3), []);
@@ -153,7 +153,7 @@ test('the clock that differs from most is wrong, also that of the leader', () =>
   assert.equal(off(0, 90, 90), ['m0 is 90 s behind']);
 });
 
-test('an overdue backup tells why the last attempt failed', () => {
+test('an overdue backup reports why the last attempt failed', () => {
   const maker = { nodeName: 'a', to: '/nas', everyMs: hour, sinceMs: 0, problem: { message: '/nas is full', atMs: 5 } };
   const claim = { claim: 'shop/data', nodeName: 'b', isUnconfigured: true };
   const found = rules.lateBackups({ makers: [maker], isOverdue: true, overdueVolumes: [claim] });

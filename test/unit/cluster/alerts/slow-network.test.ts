@@ -15,7 +15,7 @@ function told(nodes: string, links: string[], bad = loss): string[] {
   return slowNetwork(views, new Set([...nodes].filter((name) => name !== 'w'))).map(({ cause }) => cause);
 }
 
-test('the machine is named whose connections are bad, or else the connection', () => {
+test('the alert names the node whose links are bad, or else the link', () => {
   const lost = (between: string) => `the network between ${between} has 5 % packet loss`;
   assert.equal(told('abc', []), []);
   assert.equal(told('abc', ['ab']), [lost('a and b')]);
@@ -25,7 +25,7 @@ test('the machine is named whose connections are bad, or else the connection', (
   assert.equal(told('abc', ['ab', 'bc', 'ca']), [lost('the nodes')]);
 });
 
-test('a long way matters between machines that vote', () => {
+test('high latency matters between voters', () => {
   const far: Bad = { trouble: 'delay', amount: 200 };
   assert.match(told('abc', ['ab'], far).join(), /round-trip time between .* is 200 ms/);
   assert.equal(told('abw', ['aw', 'wb'], far), []);
@@ -39,7 +39,7 @@ test('the disk is named that takes long for writes', () => {
   );
 });
 
-test('machines know the present alerts that are about them', () => {
+test('nodes know the active alerts about them', () => {
   const alert = (id: string, endedMs?: number) => ({
     ...{ id, name: 'X', about: '', cause: id, cure: 'mend it', sinceMs: 0, told: [], toldEnd: [] },
     ...(endedMs && { endedMs }),

@@ -87,7 +87,7 @@ async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number 
   return { clock, store, fails, cut, busy, overlaps, saved, decided, pruned, keepers, news, stop };
 }
 
-test('one machine at a time makes the backups, one in each period', async () => {
+test('one node at a time makes the backups, one per period', async () => {
   for (const takesMs of [5_000, 30_000]) {
     const { clock, overlaps, saved, pruned, stop } = await cluster({ everyMs: 2 * minute, takesMs });
     await clock.advance(hour);
@@ -98,7 +98,7 @@ test('one machine at a time makes the backups, one in each period', async () => 
   }
 });
 
-test('a machine that is cut off gives up before another takes over, and removes nothing', async () => {
+test('a partitioned node gives up before another takes over, and removes nothing', async () => {
   const { clock, cut, busy, overlaps, saved, pruned, stop } = await cluster({ everyMs: hour, takesMs: 10 * minute });
   await clock.until(() => busy.size > 0, 'the first backup is begun');
   const [first = ''] = busy;
@@ -110,7 +110,7 @@ test('a machine that is cut off gives up before another takes over, and removes 
   await stop();
 });
 
-test('where one fails the next tries at once; status tells why, and what is overdue', async () => {
+test('when one node fails the next tries at once; the status shows why, and what is overdue', async () => {
   const { clock, fails, saved, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
   fails.set('one', 'not mounted').set('two', 'not mounted');
   await clock.until(() => saved.length > 0, 'the third machine has made one');
@@ -128,7 +128,7 @@ test('where one fails the next tries at once; status tells why, and what is over
   await stop();
 });
 
-test('backups that others can read are told of until somebody has decided about them', async () => {
+test('unencrypted backups are reported until an explicit choice is made', async () => {
   const { store, put } = await storeOfOne();
   const signal = new AbortController().signal;
   const makers = [{ nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 }];
@@ -156,7 +156,7 @@ test('backups that others can read are told of until somebody has decided about 
   assert.equal(told(), [1, 0, 0]);
 });
 
-test('a backup tells its place whether somebody has decided who may read it', async () => {
+test('a backup passes to its target whether an encryption choice was made', async () => {
   const { clock, store, saved, decided, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
   await clock.until(() => saved.length > 0, 'the first is made');
   await setBackupKey(store, { recipient: '', revision: 0 }, 5, new AbortController().signal);
@@ -183,7 +183,7 @@ test('a person can have one made at any time, through a worker as well', async (
   await stop();
 });
 
-test('other settings count at once: another place, none, and one again', async () => {
+test('changed settings apply at once: another target, none, and one again', async () => {
   const { clock, saved, keepers, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
   await clock.until(() => saved.length > 0, 'the first is made');
   const makers = async () => (await news()).makers.map(({ to, everyMs }) => `${to} ${everyMs / minute}`);
@@ -205,14 +205,14 @@ test('other settings count at once: another place, none, and one again', async (
   await stop();
 });
 
-test('the machine that made the last backup makes the next, since the place may be missing on the others', async () => {
+test('the node that made the last backup makes the next, since the others may lack the target', async () => {
   const { clock, saved, stop } = await cluster({ everyMs: 10 * minute, takesMs: 1_000 });
   await clock.advance(2 * hour);
   assert.equal([new Set(saved).size, saved.length > 10], [1, true]);
   await stop();
 });
 
-test('one that a person asks for waits until the same machine has made the one that was due', async () => {
+test('a manual backup waits until the same node has finished the scheduled one', async () => {
   const { clock, saved, overlaps, keepers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
   await clock.until(() => busy.size > 0, 'the first is begun');
   const [name = ''] = busy;
@@ -232,7 +232,7 @@ test('a time in the future, which only a wrong clock writes, holds up no backup'
   assert.is(backupStatus({ makers: [], last }, 500 * hour).isOverdue, false);
 });
 
-test('volumes whose backup is missing are told, with the reason where their machine makes none', () => {
+test('volumes without a backup are reported, with the reason if their node makes none', () => {
   const volume = (name: string, node: string, savedMs?: number) => ({
     metadata: {
       name,

@@ -132,7 +132,7 @@ queue: ${queue}
   });
 });
 
-test('changes by hand are shown, and put back if somebody wants it', async () => {
+test('manual changes are shown, and reverted on request', async () => {
   await withGitOps(async (world) => {
     const { machines, settle, lines, client, settings, clock } = world;
     machines.a.write('web.yaml', deployment(2) + map('a') + map('b'));
@@ -174,7 +174,7 @@ test('changes by hand are shown, and put back if somebody wants it', async () =>
   });
 });
 
-test('nothing is removed because a disk is not mounted, or a machine is away', async () => {
+test('nothing is pruned because a disk is unmounted or a node is unreachable', async () => {
   await withGitOps(async (world) => {
     const { machines, settle, lines, store } = world;
     machines.a.write('apps/a.yaml', map('a'));
@@ -208,7 +208,7 @@ test('nothing is removed because a disk is not mounted, or a machine is away', a
   });
 });
 
-test('the same file on several machines is one; of others the latest counts', async () => {
+test('identical files on several nodes count once; of differing ones the latest wins', async () => {
   await withGitOps(async (world) => {
     const { machines, settle, lines } = world;
     const valueOfA = async () => (await world.find(r.configMaps, 'a'))?.data?.value;

@@ -31,7 +31,7 @@ async function node(id: string, open: (peer: string) => RemoteHistory) {
 
 const noOther = (): RemoteHistory => ({ files: async () => [], read: async () => assert.unreachable() as never });
 
-test('a machine that joined later gets the history from before', async () => {
+test('a node that joined later gets the earlier history', async () => {
   const a = await node('a', noOther);
   for (let n = 1; n <= 20; n++) write(a.store, [put(`k${n % 3}`, `${n}`)]);
   const other: RemoteHistory = {
@@ -55,7 +55,7 @@ test('a machine that joined later gets the history from before', async () => {
   }
 });
 
-test('what is damaged here comes from another machine while somebody reads', async () => {
+test('locally corrupt history is fetched from another node during a read', async () => {
   const a = await node('a', noOther);
   const other: RemoteHistory = {
     files: async () => a.archive.files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []),
@@ -110,7 +110,7 @@ test('a clock that is ahead for some seconds drops nothing; what is old goes', a
   assert.ok((await look(day / 24)) < count);
 });
 
-test('a full disk drops the history, which begins anew when there is room', async () => {
+test('a full disk drops the history, which restarts when there is free space', async () => {
   const { store, dir, clock, disk, keeper } = await node('a', noOther);
   write(store, [put('a', '1')]);
   keeper.start();

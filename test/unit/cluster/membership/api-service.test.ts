@@ -37,7 +37,7 @@ async function served(...ips: string[]) {
   return { client, slice, addresses };
 }
 
-test('a machine that stops is taken out of the service of the API, and comes back', async () => {
+test('a stopping node is removed from the API Service, and added again', async () => {
   const { client, slice, addresses } = await served('10.0.0.1', '10.0.0.2', '10.0.0.3');
   const left = await leaveService(client, '10.0.0.2', signal);
   assert.equal(await addresses(), ['10.0.0.1', '10.0.0.3']);
@@ -50,13 +50,13 @@ test('a machine that stops is taken out of the service of the API, and comes bac
   assert.equal(await addresses(), ['10.0.0.1', '10.0.0.2', '10.0.0.3']);
 });
 
-test('the only machine stays in the service, and nobody has to be asked', async () => {
+test('the only node stays in the Service, without querying any other', async () => {
   const { client, addresses } = await served('10.0.0.1');
   assert.is(await leaveService(client, '10.0.0.1', signal), undefined);
   assert.equal(await addresses(), ['10.0.0.1']);
 });
 
-test('two machines that stop at once both leave', async () => {
+test('two nodes that stop at once both leave', async () => {
   const { client, addresses } = await served('10.0.0.1', '10.0.0.2', '10.0.0.3');
   let refused = 0;
   const update: typeof client.update = (resource, object, options) => {
@@ -99,7 +99,7 @@ async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<v
   }
 }
 
-test('clients have left when this machine and all others lead them elsewhere', () =>
+test('clients are drained once this node and all others route them elsewhere', () =>
   withSockets(async (paths, asked) => {
     await allNodesSynced(paths, linuxHost(), 17);
     assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);

@@ -25,7 +25,7 @@ test('only a second family is added, never anything changed', () => {
   assert.is(withSecondFamily(wide, narrow), undefined, 'a machine with the old configuration');
 });
 
-test('the ranges of a cluster are one of each family at most, and what they overlap is told with the numbers', () => {
+test('a cluster has at most one CIDR per family, and overlaps are reported with the numbers', () => {
   const problem = (podCidr: string) => {
     try {
       parseConfig(JSON.stringify({ cluster: { podCidr } }), 'x');

@@ -77,7 +77,7 @@ test('tokens are listed, revoked, and cleaned up well after they have expired', 
   );
 });
 
-test('how long a machine is dead counts from the first verdict that the leader has seen, and ends with it', async () => {
+test("a node's time as dead counts from the first verdict that the leader saw, and ends with the verdict", async () => {
   const { store, put } = await storeOfOne();
   const member = { addresses: [], apiAddress: '', apiPort: 1 };
   await put(memberKey('b'), encodeRecord({ ...member, id: 'b', nodeName: 'two', wanted: 'voter' }));
@@ -129,13 +129,13 @@ function watched(answers: Record<string, { from?: string; member: unknown } | un
   };
 }
 
-test('a machine that is refused asks, and believes a member that says it was removed, once', async () => {
+test('a rejected node queries the members, and believes one that reports its removal, once', async () => {
   const watch = watched({ b: undefined, c: { member: false } });
   await watch.rounds(4);
   assert.equal(watch.removedBy, ['node-c']);
 });
 
-test('it asks nobody while nobody refuses it, and not in the first moment', async () => {
+test('it queries no member while it is not rejected, nor right at the start', async () => {
   const watch = watched({ b: { member: false } });
   watch.setRefused(false);
   await watch.rounds(3);
@@ -153,7 +153,7 @@ test('only the answer of the member itself counts, and only a clear one', async 
   }
 });
 
-test('nothing is kept of a removed machine', async () => {
+test('nothing is kept of a removed node', async () => {
   const { store, put } = await storeOfOne();
   const record = { id: 'b', nodeName: 'two', addresses: [], apiAddress: '10.0.0.2', apiPort: 6443, wanted: 'gone' as const };
   await put(memberKey('b'), encodeRecord(record));

@@ -18,7 +18,7 @@ const view = (verdict: NodeHealthView['verdict']): NodeHealthView => ({
   lastHeartbeatMs: 0,
 });
 
-test('a machine that said it would be away is not called dead, and is once its time is over', () => {
+test('a node that announced a restart is not declared dead until its deadline has passed', () => {
   let away: PlannedRestart | undefined = { untilMs: 30_000, incarnation: 4 };
   const table = new HealthTable(() => away);
   const heard: string[] = [];
@@ -32,7 +32,7 @@ test('a machine that said it would be away is not called dead, and is once its t
   assert.equal(heard, ['alive', 'suspect', 'dead']);
 });
 
-test('a machine that starts again is expected until its new daemon is heard, and dies like any other from then on', async () => {
+test("a restarting node is expected until its new daemon's first heartbeat, and can die like any other from then on", async () => {
   const clock = new ManualClock();
   const store = (await storeOfOne()).store;
   const table = new HealthTable((nodeName) => plannedRestartOf(store, nodeName, clock));
@@ -49,7 +49,7 @@ test('a machine that starts again is expected until its new daemon is heard, and
   assert.is(verdictOn(4), 'dead');
 });
 
-test('a machine whose clock is an hour ahead is not expected for longer than others', async () => {
+test('a node whose clock is an hour ahead is not expected for longer than others', async () => {
   const clock = new ManualClock();
   const ahead = new ManualClock(clock.startMs + 3_600_000);
   const { store } = await storeOfOne();
@@ -59,7 +59,7 @@ test('a machine whose clock is an hour ahead is not expected for longer than oth
   assert.is(plannedRestartOf(store, 'a', clock), undefined);
 });
 
-test('a machine whose clock is an hour behind is expected as others are, but not because of an earlier restart', async () => {
+test('a node whose clock is an hour behind is expected like others, but not because of an earlier restart', async () => {
   const clock = new ManualClock();
   const behind = new ManualClock(clock.startMs - 3_600_000);
   const { store } = await storeOfOne();
@@ -78,7 +78,7 @@ test('a machine whose clock is an hour behind is expected as others are, but not
   assert.is(after('dead', 4), 'dead');
 });
 
-test('a machine that restarts says itself when its API answers, and one that dies is lost to the API', () => {
+test('a restarting node itself reports when its API is up, and a dead one is lost to the API', () => {
   let away: PlannedRestart | undefined;
   const table = new HealthTable(() => away);
   const after = (verdict: NodeHealthView['verdict'], incarnation: number, agentReady = true) => {
@@ -93,7 +93,7 @@ test('a machine that restarts says itself when its API answers, and one that die
   assert.is(after('dead', 5), 'lost');
 });
 
-test('while a machine restarts it does not count as fenced, and its agent not as silent', () => {
+test('a restarting node does not count as fenced, nor its agent as silent', () => {
   const table = new HealthTable(() => ({ untilMs: 30_000, incarnation: 4 }));
   table.update([{ ...view('dead'), incarnation: 4, agentReady: false, fenced: true, fencedAtMs: 5 }]);
   assert.equal(table.get('a'), { ...view('suspect'), incarnation: 4 }, 'its containers run on');

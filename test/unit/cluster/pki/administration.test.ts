@@ -71,7 +71,7 @@ const refusal = (attempt: Promise<unknown>) =>
     (error: Error) => error.message,
   );
 
-test('while a machine cannot follow, nothing is replaced nor removed; the stolen one need not', async () => {
+test('while a node cannot take part, nothing is rotated or removed; the stolen node need not take part', async () => {
   const { store, orders, removed } = await cluster({ followsKeys: true }, {}, {});
   assert.match(await refusal(orders.replaceAll(signal)), /while m1, m2 run an older release/);
   assert.match(await refusal(orders.removeStolen('m1', undefined, signal)), /while m2 runs an older .*kontiki member remove m1;/);
@@ -80,7 +80,7 @@ test('while a machine cannot follow, nothing is replaced nor removed; the stolen
   assert.match((await others.removeStolen('m1', undefined, signal)).message, 'm1 is gone');
 });
 
-test('a worker knew the Secrets of its pods and of Ingresses, a machine that held the state all but those that are made anew', async () => {
+test('a worker knew the Secrets of its pods and of Ingresses, a control-plane node all but those that are regenerated', async () => {
   const { store, orders } = await cluster({ followsKeys: true }, { followsKeys: true, log: 'none' });
   const worker = await orders.removeStolen('m1', undefined, signal);
   assert.equal([worker.heldState, worker.secrets], [false, ['shop/db', 'shop/site']]);
@@ -91,7 +91,7 @@ test('a worker knew the Secrets of its pods and of Ingresses, a machine that hel
   assert.is(rotationRecord.get(store)?.lost?.sinceMs, 1_000, 'the same keys were lost before');
 });
 
-test('a machine that was already removed needs the time at which it was lost', async () => {
+test('a node that was already removed needs the time at which it was lost', async () => {
   const { store, orders } = await cluster({ followsKeys: true });
   assert.match(
     await refusal(orders.removeStolen('old', undefined, signal)),

@@ -79,7 +79,7 @@ test('a thief who signs certificates is refused, whatever comes with them; those
   registry.close();
 });
 
-test('after a replacement without a theft all certificates count, and a later theft doubts those of every former authority', async () => {
+test('after a rotation without theft all certificates are valid, and a later theft distrusts those of every former CA', async () => {
   const first = await createCa(linuxHost(), 'ca');
   const second = await replaceCa(first, linuxHost());
   const idOf = ({ cert }: { cert: string }) => caId(cert);
@@ -93,7 +93,7 @@ test('after a replacement without a theft all certificates count, and a later th
   assert.is.not(new X509Certificate(first.cert).subject, new X509Certificate(second.cert).subject);
 });
 
-test('a pod knows only the former authority if it has read the certificate before, and its containers still run', async () => {
+test('a pod trusts only the former CA if it read the certificate earlier and its containers still run', async () => {
   const old = await createCa(linuxHost(), 'ca');
   const { former } = await replaceCa(old, linuxHost());
   const { replacedMs } = former![0]!;
@@ -116,7 +116,7 @@ test('a pod knows only the former authority if it has read the certificate befor
   assert.equal(usersOf(former![0]!, { live: [], pods, nowMs: replacedMs }).pods, ['shop/old']);
 });
 
-test('the fingerprint is that of the certificate itself, though others follow it', async () => {
+test('the fingerprint is that of the first certificate, even if others follow it', async () => {
   const old = await createCa(linuxHost(), 'ca');
   const present = await replaceCa(old, linuxHost());
   const client = await clientOf(present, 'ann');

@@ -149,7 +149,7 @@ async function withDir(run: (dir: string) => Promise<void>): Promise<void> {
   }
 }
 
-test('whenever leaders and machines die, the state never needs a key that a majority of disks lacks, and all ends well', () =>
+test('whenever leaders and nodes crash, the state never needs a key that a majority of disks lacks, and the rotation completes', () =>
   withDir(async (dir) => {
     for (let seed = 1; seed <= 25; seed++) {
       const random = seededRandom(seed);
@@ -192,7 +192,7 @@ test('whenever leaders and machines die, the state never needs a key that a majo
     }
   }));
 
-test('nothing new is made while the machine that was lost is still a member, and pods keep their tokens until all have new ones', () =>
+test('no new key is generated while the lost node is still a member, and pods keep their tokens until all have new ones', () =>
   withDir(async (dir) => {
     const { clock, store, running, ids, told, stop, revoked } = await cluster(dir, 3);
     const { task, encryption } = running.get('m0')!;

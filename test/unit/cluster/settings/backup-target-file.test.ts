@@ -11,7 +11,7 @@ import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { linuxFiles, linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 
-test("the cluster's place is known without it, also after a reset, unless the file has been changed since", async () => {
+test('the backup target is known without the cluster, even after a reset, unless the file has changed since', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-place-'));
   try {
     const configOf = (backup: string) =>

@@ -38,7 +38,7 @@ const follow = (
   saveBackupTarget: (note?: BackupTargetFile) => void = () => undefined,
 ) => new SettingsWatcher({ file: fileOf(text), store, saveBackupTarget, logger });
 
-test('the leader takes over what its file says, once; the next leader adds only what is missing', async () => {
+test("the leader adopts its file's settings once; the next leader adds only what is missing", async () => {
   const { lead, spec, told } = await cluster();
   await lead('a', '');
   assert.equal(await spec(), {}, 'it is there for kubectl edit');
@@ -53,7 +53,7 @@ test('the leader takes over what its file says, once; the next leader adds only 
   assert.equal(await told(), [from('a', 'scheduler'), from('b', 'loadBalancer')]);
 });
 
-test('a small history of one machine does not delete that of others: each file counts until somebody decides for all', async () => {
+test("one node's small history does not truncate that of others: each file applies until a cluster-wide value is set", async () => {
   const { store, client, lead, spec } = await cluster();
   await lead('a', 'history: {maxSizeMiB: 0}');
   assert.equal(await spec(), {});
@@ -64,7 +64,7 @@ test('a small history of one machine does not delete that of others: each file c
   b.close();
 });
 
-test('backups follow the cluster where files say what it has taken over, and elsewhere the file', async () => {
+test("backups use the cluster's settings where a file matches what was adopted, and the file elsewhere", async () => {
   const { store, client, lead, spec } = await cluster();
   await lead('a', 'backup: {s3: {endpoint: "https://s3.example.com"}}');
   assert.equal(await spec(), {}, 'without a place the file only helps commands');
@@ -97,7 +97,7 @@ test('backups follow the cluster where files say what it has taken over, and els
   for (const each of [a, repeats, own, none]) each!.close();
 });
 
-test('workers are not told the keys of a bucket', async () => {
+test("workers do not receive a bucket's keys", async () => {
   const { store, client, lead } = await cluster();
   await lead('a', '');
   const a = follow(store, '');
@@ -113,7 +113,7 @@ test('workers are not told the keys of a bucket', async () => {
   a.close();
 });
 
-test('a section that somebody takes away has its defaults, and no file brings it back', async () => {
+test('a removed section reverts to its defaults, and no file restores it', async () => {
   const { store, client, lead, spec } = await cluster();
   const text = 'loadBalancer: {addresses: [192.0.2.1]}';
   await lead('a', text);
@@ -125,7 +125,7 @@ test('a section that somebody takes away has its defaults, and no file brings it
   a.close();
 });
 
-test('an address for the API that the network refuses is left out and told, and does not keep the rest from being taken over', async () => {
+test('an API address that is invalid for the network is skipped and reported, and the rest is still adopted', async () => {
   const { store, client, spec, told } = await cluster();
   const refusal = invalid('kontiki.io', 'ClusterSettings', 'cluster', [
     { type: 'Invalid', field: 'spec.api.sharedAddress', value: omitted, detail: '192.0.2.9 is in use' },
@@ -157,7 +157,7 @@ test('an address for the API that the network refuses is left out and told, and 
   a.close();
 });
 
-test('a change counts at once, and a machine says which keys of its file have no effect', async () => {
+test('a change applies at once, and a node reports which keys of its file have no effect', async () => {
   const { store, client, lead } = await cluster();
   const logged: unknown[][] = [];
   const logger = { ...silentLogger, warn: (...line: unknown[]) => void logged.push(line) };
@@ -176,7 +176,7 @@ test('a change counts at once, and a machine says which keys of its file have no
   b.close();
 });
 
-test('the object comes back from the file of the leader when somebody deletes it', async () => {
+test("a deleted object is recreated from the leader's file", async () => {
   const { store, client, clock } = await testRegistry();
   const file = fileOf('loadBalancer: {addresses: [192.0.2.1]}');
   const a = new SettingsWatcher({ file, store, saveBackupTarget: () => undefined, logger: silentLogger });

@@ -14,7 +14,7 @@ scheduler: {rebalancing: {enabled: true}}`;
 const file = parseConfig(text, 'x');
 const ofFile = settingsOf(file, schema, parse(text), '/etc/kontiki/config.yaml');
 
-test('each value comes with its origin, and with what the file says in vain', () => {
+test("each value comes with its source, and with the file's overridden value", () => {
   const spec = { alerts: { receivers: [{ type: 'ntfy', url: 'https://a/c', token: 'of-cluster' }] }, loadBalancer: {} };
   const { now } = effectiveSettings(file, spec);
   const shown = withCluster(ofFile, { now, held: heldSections(spec), unheeded: overriddenKeys(file, now) });

@@ -88,7 +88,7 @@ test('a write whose answer was lost succeeds once and is not reported as a confl
   assert.is(clusterStore.revision, 1);
 });
 
-test('a machine without others confirms its first read, and the next ones only after something was sent', async () => {
+test('a single node confirms its first read, and later ones only after something was sent', async () => {
   let period = 1;
   const { clusterStore, reads } = await replicated(
     () => 'commit',
@@ -131,7 +131,7 @@ test('a read does not count for a period that began while it was confirmed', asy
   assert.is(reads(), 2);
 });
 
-test('a write of unknown fate is told as such, although this peer stops serving before it is sent again', async () => {
+test('a write with unknown outcome is reported as such, even if this peer stops serving before the retry', async () => {
   const { clusterStore } = await replicated(() => {
     clusterStore.suspend('its state is odd');
     throw new KontikiError('ProposalUnknown', 'the leader was lost');
@@ -351,7 +351,7 @@ test('while it is suspended everything is refused with the reason, and entries a
   assert.ok(clusterStore.get('/a'));
 });
 
-test('while this peer does not serve, it refuses what is asked; what follows the store goes on through a restore', async () => {
+test('while this peer is not serving it rejects requests; store watchers survive a restore', async () => {
   const { clusterStore, store } = await replicated(() => 'commit');
   const index = new RoleIndex(clusterStore.local);
   const other = await replicated(() => 'commit');

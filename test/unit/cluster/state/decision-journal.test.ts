@@ -31,7 +31,7 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
   }
 }
 
-test('a second of decisions is one write; what is decided again is counted, and told by another peer', async () => {
+test('a second of decisions is one write; a repeated decision is counted, and readable on another peer', async () => {
   const { store, clock, one, other } = await journals();
   let sent = 0;
   const send = (lines: string[]) => {
@@ -56,7 +56,7 @@ test('a second of decisions is one write; what is decided again is counted, and 
   assert.is((await found(other, 'pods/default/a')).at(-1)?.times, 6);
 });
 
-test('what is decided on another pod of the same name is told again, and not counted with the one before', async () => {
+test('a decision on another pod of the same name is recorded separately, not counted with the earlier one', async () => {
   const clock = new ManualClock();
   const lines: string[] = [];
   const record = decisionRecorder({ clock, send: (more) => void lines.push(...more) });

@@ -108,7 +108,7 @@ class Network {
   }
 }
 
-test('each write takes effect once, whatever becomes of leaders and peers, and nobody conflicts with himself', async () => {
+test('each write takes effect once, whatever happens to leaders and peers, and no writer conflicts with itself', async () => {
   const network = new Network();
   const peers = ids.map((id) => new Peer(id, network));
   for (const peer of peers) await peer.start();

@@ -98,7 +98,7 @@ test('an attempt during which too much comes is given up, and consensus goes on'
   await repair.stop();
 });
 
-test('a snapshot that the leader sends by itself goes first and counts as the repair', async () => {
+test('an unsolicited snapshot from the leader takes precedence and counts as the repair', async () => {
   const { store, healthy, repair, reasons } = await odd(100, {
     fetch: (signal) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
   });

@@ -104,7 +104,7 @@ test('it goes on where the connection broke, puts the program on trial and resta
   rmSync(`${place}.starts`, { force: true });
 });
 
-test('a cluster that cannot tell for a while is no fault of the program, which is not fetched again', async () => {
+test('a temporarily unavailable cluster is not blamed on the binary, which is not fetched again', async () => {
   const { part, seen, place } = await node(programOf('2'), undefined, undefined, 1);
   await part.reconcile(signal).then(
     () => assert.unreachable(),

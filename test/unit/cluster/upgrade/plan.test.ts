@@ -55,7 +55,7 @@ const obey = (one: UpgradeNode, to: 'new' | 'old') => {
   one.program = program(to);
 };
 
-test('machines with the state come first, the leader last of these; what belongs to apt is left alone', () => {
+test('control-plane nodes come first, the leader last among them; nodes managed by apt are skipped', () => {
   const { turns, record, builds } = play(cluster(), order(), obey);
   assert.equal(
     [turns, builds],
@@ -77,7 +77,7 @@ test('machines with the state come first, the leader last of these; what belongs
   assert.throws(() => changed(back.record, { undo: true }), /already rolled back/);
 });
 
-test('when a machine went back by itself, those before it go back, too, and nobody else changes', () => {
+test('when a node rolled back by itself, those before it roll back too, and no other node changes', () => {
   const { turns, record, builds } = play(cluster(), order(), (one, to) => {
     if (one.id === 'c' && to === 'new') one.program = { ...program('old'), failed: { order: 'o', what: 'returned' } };
     else obey(one, to);
@@ -88,7 +88,7 @@ test('when a machine went back by itself, those before it go back, too, and nobo
   assert.ok(record.endedMs);
 });
 
-test('a machine that is not ready with the new version goes back first', () => {
+test('a node that is not ready with the new version rolls back first', () => {
   const { record, builds } = play(cluster(), order(), (one, to) => {
     obey(one, to);
     one.isReady = one.id !== 'c' || to === 'old';
@@ -104,7 +104,7 @@ test('pods decide, too, after a while', () => {
   assert.equal(step(['shop/web'], 180_000), { do: 'go back', trouble: { machine: 'b', what: 'pods', detail: 'shop/web' } });
 });
 
-test('nobody gets a turn while it is paused, or a machine with the state is missing', () => {
+test('no node is upgraded while the upgrade is paused, or a control-plane node is missing', () => {
   const next = (nodes: UpgradeNode[], record = order()) => nextStep(record, nodes, [], () => 0).do;
   assert.is(next(cluster()), 'begin');
   assert.is(next(cluster(), order({ paused: true })), 'wait');

@@ -77,7 +77,7 @@ class Network {
   end = () => Promise.all([this.clock.advance(3_000), this.a.stop(), this.b.stop()]);
 }
 
-test('a leader that is cut off loses the address before the next one has it, within three seconds', async () => {
+test('a partitioned leader loses the VIP before the next one has it, within three seconds', async () => {
   for (const electedMs of [0, 400, 800]) {
     const network = new Network();
     network.elect('a');
@@ -95,7 +95,7 @@ test('a leader that is cut off loses the address before the next one has it, wit
   }
 });
 
-test('a leader that steps down gives it up at once, and what it served there ends', async () => {
+test('a leader that steps down releases it at once, and stops serving on it', async () => {
   const network = new Network();
   network.elect('a');
   await network.clock.until(() => network.until.a > 0, 'a has it');
@@ -107,7 +107,7 @@ test('a leader that steps down gives it up at once, and what it served there end
   await network.end();
 });
 
-test('a machine that is too busy keeps it only while a quorum still confirms that it leads', async () => {
+test('an overloaded node keeps it only while a quorum still confirms its leadership', async () => {
   const network = new Network();
   network.busyMs = 400;
   network.elect('a');
@@ -117,7 +117,7 @@ test('a machine that is too busy keeps it only while a quorum still confirms tha
   await network.end();
 });
 
-test('who leads on does not ask again who answers, after late confirmations and when the address has run out', async () => {
+test('a continuing leader does not probe again, after late confirmations or when the address has expired', async () => {
   const network = new Network();
   network.confirmsMs = 400;
   network.elect('a');
@@ -134,7 +134,7 @@ test('who leads on does not ask again who answers, after late confirmations and 
   await network.end();
 });
 
-test('an address that somebody else has is left to them, and is taken when they are gone', async () => {
+test('an address in use by another host is left alone, and taken when that host is gone', async () => {
   const network = new Network();
   network.until.stranger = 20_000;
   network.elect('a');
@@ -145,7 +145,7 @@ test('an address that somebody else has is left to them, and is taken when they 
   await network.end();
 });
 
-test('a leader in another network hands over to a living voter in that of the address', () => {
+test("a leader in another subnet transfers leadership to a live voter in the VIP's subnet", () => {
   const members = [
     { id: 'far', apiAddress: '198.51.100.1' },
     ...['a', 'b', 'worker'].map((id, index) => ({ id, apiAddress: `192.0.2.${index + 1}` })),

@@ -24,7 +24,7 @@ test('variables have defaults, and .env counts less than what the person has set
   assert.equal(notesOf(converted(text('a$NONE'), given)), ['1 NONE']);
 });
 
-test('a later file changes what an earlier one says', () => {
+test('a later file overrides an earlier one', () => {
   const found = converted(
     `services:
   web:
@@ -100,7 +100,7 @@ test('anchors may be used often, and a merged value has the line where it is use
   assert.is(notesOf(found)[1], '5 services.s1.ulimits');
 });
 
-test('a mistake is one sentence with its place', () => {
+test('an error is one sentence with its location', () => {
   assert.throws(() => converted('services:\n  web: nginx\n'), /^compose.yaml:2: /);
   assert.throws(() => converted('services:\n  web:\n    image: a\n    image: b\n'), /line 4: key "image" already set/);
   assert.throws(() => converted('services: ['), /^compose.yaml: yaml: /);

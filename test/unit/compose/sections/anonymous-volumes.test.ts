@@ -42,7 +42,7 @@ test('each replica has a PVC of its own, under the same name in every kind of wo
   assert.not.equal(serviceOf('', ['/db'], { name: 'other' }).claims, one.claims);
 });
 
-test('a global service keeps them only as long as its pods, and says so', () => {
+test('a global service keeps them only as long as its pods, and reports that', () => {
   const { pod, claims, notes } = serviceOf('deploy: {mode: global}', ['/db']);
   assert.equal([pod.volumes?.[0]?.emptyDir, claims, notes.length], [{}, [], 1]);
 });

@@ -26,7 +26,7 @@ import { acmeCa } from './acme-authority.ts';
 
 const dayMs = 86_400_000;
 
-test('an Ingress that asks for it gets its certificate, and is told why it gets none', async () => {
+test('an Ingress that requests a certificate gets one, or a reason why not', async () => {
   const { client, make, nodeHealth } = await admissionWorld();
   const classOf = () => client.get(r.ingressClasses, 'kontiki');
   // Answers as the nodes do: with the account thumbprint from the class.
@@ -110,7 +110,7 @@ test('an Ingress that asks for it gets its certificate, and is told why it gets 
   ca.close();
 });
 
-test('an authority that demands a customer gets one, or people are told what is missing', async () => {
+test('a CA that requires an external account binding gets one, or users learn what is missing', async () => {
   const ca = await acmeCa(() => 0, dayMs, { keyId: 'a', hmacKey: 'b2s' });
   const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const { signal } = new AbortController();
@@ -166,7 +166,7 @@ test('Secrets of others are left alone, and failures are not repeated soon', asy
   assert.equal([1, 2, 3, 9].map(pauseAfterMs), [60_000, 240_000, 960_000, dayMs / 4]);
 });
 
-test('machines answer for the hosts of those that ask, by the class that an administrator has set up', () => {
+test('nodes answer challenges for the hosts of requesting Ingresses, using the class that an administrator has set up', () => {
   const ownClass = (annotations: object) =>
     ({ metadata: { name: 'kontiki', annotations }, spec: { controller: 'kontiki.io/ingress' } }) as never;
   const ingress = {
@@ -184,7 +184,7 @@ test('machines answer for the hosts of those that ask, by the class that an admi
   assert.equal(told(known), ['80 a.test/.well-known/acme-challenge false', 1]);
 });
 
-test("a company's own authority is reached by a certificate that the machine trusts", async () => {
+test('a private CA is reached through a certificate that the host trusts', async () => {
   const company = await testCa();
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-acme-'));
   const file = join(dir, 'company.crt');

@@ -68,7 +68,7 @@ test('each signer signs what is its own, and nothing else', () => {
   for (const [one, wish, why] of wrong) assert.match(refusalOf(one, wish, ['front-proxy-client']) ?? '', why);
 });
 
-test('only requests of machines for themselves are approved without a person, by a permission', () => {
+test('only a node’s requests for itself are auto-approved, given the permission', () => {
   const usages = ['client auth', 'digital signature'];
   assert.is(approvalNeeds(spec(nodeClientSigner, usages, 'system:node:n1'), asked(node)), 'selfnodeclient');
   assert.is(approvalNeeds(spec(nodeClientSigner, usages, 'system:bootstrap:abcdef'), asked(node)), 'nodeclient');

@@ -74,7 +74,7 @@ test('of many missed times the last is found, however many there were', () => {
   assert.is(dueBetween(schedule, now - 20_000, now), undefined);
 });
 
-test('makes a job each time, keeps a few of those that ended, and says what runs', () =>
+test('creates a job on each schedule, keeps a few finished ones, and reports the active ones', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
@@ -114,7 +114,7 @@ test('a job that still runs is joined, waited for or replaced', () =>
     assert.equal(running('replace'), [`${minute + 15}`]);
   }));
 
-test('what was missed while nobody led is made up for once, and only within its deadline', () =>
+test('runs missed without a leader are made up once, and only within the deadline', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
@@ -134,7 +134,7 @@ test('what was missed while nobody led is made up for once, and only within its 
     assert.equal(cluster.events('MissSchedule'), ['Missed scheduled time to start a job: Tue, 01 Jan 2030 00:20:00 +0000']);
   }));
 
-test('after more than a hundred missed times it says so, and makes one job', () =>
+test('after more than a hundred missed runs it reports that, and creates one job', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
@@ -146,7 +146,7 @@ test('after more than a hundred missed times it says so, and makes one job', () 
     assert.equal([client.all(r.jobs).length, cluster.events('TooManyMissedTimes')], [1, [message]]);
   }));
 
-test('of jobs that failed as many are kept as the limit says', () =>
+test('failed jobs are kept up to the limit', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 1;
@@ -159,7 +159,7 @@ test('of jobs that failed as many are kept as the limit says', () =>
     );
   }));
 
-test('a leader that dies at any write leaves one job for each time', async () => {
+test('a leader that dies at any write leaves one job per scheduled time', async () => {
   for (let writes = 1; writes <= 5; writes++) {
     await withCluster(async (cluster) => {
       const { client, clock } = cluster;
@@ -182,7 +182,7 @@ test('a leader that dies at any write leaves one job for each time', async () =>
   }
 });
 
-test('@every counts from the last time, whoever leads and whatever the deadline is', () =>
+test('@every counts from the last run, regardless of leader and deadline', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
@@ -197,7 +197,7 @@ test('@every counts from the last time, whoever leads and whatever the deadline 
     );
   }));
 
-test('a job that somebody has started by hand does not stand in the way of the schedule', () =>
+test('a manually started job does not block the schedule', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const made = await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }));
@@ -212,7 +212,7 @@ test('a job that somebody has started by hand does not stand in the way of the s
     assert.equal(cluster.events('UnexpectedJob'), ['Saw a job that the controller did not create or forgot: by-hand']);
   }));
 
-test('a job that the copy does not show yet is not missing', () =>
+test('a job that the cache does not show yet is not missing', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await client.create(r.cronJobs, cronJobNamed('c'));
@@ -252,7 +252,7 @@ for (const successfulJobsHistoryLimit of [0, 3]) {
     }));
 }
 
-test('no job starts beside one that must run alone, though the copies show neither it nor its time', () =>
+test('no job starts beside one that must run alone, though the caches show neither it nor its time', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }));
@@ -281,7 +281,7 @@ test('nor beside one that is being deleted and still has its pods', () =>
     await clock.until(() => client.all(r.jobs).some(({ metadata }) => metadata.uid !== job?.metadata.uid), 'the next one');
   }));
 
-test('the success of a job that somebody has started by hand counts', () =>
+test('the success of a manually started job counts', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
@@ -297,7 +297,7 @@ test('the success of a job that somebody has started by hand counts', () =>
     assert.is(client.find(r.cronJobs, 'c', 'default')?.status?.lastSuccessfulTime, completionTime);
   }));
 
-test('a job does not replace itself while the copy does not show yet that its time has passed', () =>
+test('a job does not replace itself while the cache does not yet show that its time has passed', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Replace' }));

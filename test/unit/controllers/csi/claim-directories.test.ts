@@ -12,7 +12,7 @@ const parameters = { subDir: '${pvc.metadata.namespace}-${pvc.metadata.name}' };
 const isBound = (storage: Storage, claim: string) => () => storage.found(claim)?.status?.phase === 'Bound';
 const volumeOf = (storage: Storage, claim: string) => storage.found(claim)!.spec!.volumeName!;
 
-test('claims get folders of their own: one that is deleted leaves the data of the others', () =>
+test('PVCs get their own directories: deleting one leaves the data of the others', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');
     await storage.storageClass({ parameters });
@@ -28,7 +28,7 @@ test('claims get folders of their own: one that is deleted leaves the data of th
     assert.ok(existsSync(join(storage.store, 'default-second', 'data')));
   }));
 
-test('a folder that two claims came to share stays until neither of them is left', () =>
+test('a directory that two PVCs came to share stays until both are gone', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');
     await storage.storageClass({ parameters });
@@ -51,7 +51,7 @@ test('a folder that two claims came to share stays until neither of them is left
     assert.equal(readdirSync(storage.store), []);
   }));
 
-test('a driver that refuses to be told of the claim is asked without, but not if its folders are named after claims', () =>
+test('a driver that rejects PVC metadata is retried without it, unless its directories are named after PVCs', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one', undefined, undefined, undefined, { parameters: ['kind', 'subDir'] });
     await storage.storageClass({ parameters: { kind: 'fast' } });

@@ -131,7 +131,7 @@ test('a volume is deleted although the secret of its class has gone with the nam
     assert.is(storage.books.volumes.size, 0);
   }));
 
-test('a volume grows to its end for a pod whose init container fails until there is more room', () =>
+test('a volume is fully expanded for a pod whose init container fails until there is more space', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');
     storage.silent.add('one');
@@ -153,7 +153,7 @@ test('a volume grows to its end for a pod whose init container fails until there
     await storage.until(() => storage.found('db')?.status?.capacity?.storage === '2Gi', 'it has grown');
   }));
 
-test('a volume that is smaller than was asked for is given back, and its claim is told why', () =>
+test('a volume that is smaller than requested is released, and its PVC shows why', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');
     await storage.storageClass();
@@ -196,7 +196,7 @@ test('volumes that are too small are not made again and again for a claim that i
     assert.is(storage.log('CreateVolume'), calls);
   }));
 
-test('a claim says that its volume has grown, even if that could not be written at first', () =>
+test('a PVC reports that its volume was expanded, even if the first write of that failed', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');
     await storage.storageClass();
@@ -219,7 +219,7 @@ test('a claim says that its volume has grown, even if that could not be written 
     assert.equal([refusals < 1, underWay(storage.found('db'))], [true, []]);
   }));
 
-test('a volume follows its pod, and is detached only when the machine has let it go', () =>
+test('a volume moves with its pod, and is detached only when the node has released it', () =>
   withStorage(async (storage) => {
     for (const node of ['one', 'two']) await storage.addDriver(node);
     await storage.storageClass();
@@ -246,7 +246,7 @@ test('a volume follows its pod, and is detached only when the machine has let it
     assert.equal(storage.attached(), []);
   }));
 
-test('of two machines whose pods want a volume at the same moment only one gets it', () =>
+test('of two nodes whose pods want a volume at the same moment, only one gets it', () =>
   withStorage(async (storage) => {
     // The driver itself would not refuse the second.
     for (const node of ['one', 'two']) await storage.addDriver(node, undefined, undefined, [controllerCapabilities.createDelete]);
@@ -262,7 +262,7 @@ test('of two machines whose pods want a volume at the same moment only one gets 
     await storage.until(isMoved, 'it follows');
   }));
 
-test('a machine that is cut off keeps its volumes until it has surely let them go', () =>
+test('a partitioned node keeps its volumes until it has certainly released them', () =>
   withStorage(async (storage) => {
     for (const node of ['one', 'two']) await storage.addDriver(node);
     await storage.storageClass();
@@ -388,7 +388,7 @@ test('a change of attributes that was never confirmed is made again', () =>
     await storage.until(() => storage.found('db')?.status?.currentVolumeAttributesClassName === 'gold', 'it is gold');
   }));
 
-test('a driver that cannot modify volumes says so', () =>
+test('a driver that cannot modify volumes is reported as such', () =>
   withStorage(async (storage) => {
     const { modify: _modify, ...others } = controllerCapabilities;
     await storage.addDriver('one', undefined, undefined, Object.values(others));
@@ -443,7 +443,7 @@ test('a volume whose making was never confirmed is deleted, even if its claim is
     await storage.until(() => storage.books.volumes.size === 0, 'it is deleted');
   }));
 
-test('a claim that follows another of its name gets a volume of its own, although that of the other was never confirmed', () =>
+test('a PVC that reuses a name gets its own volume, although its predecessor’s was never confirmed', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');
     await storage.storageClass();
@@ -496,7 +496,7 @@ test('a driver can keep pods from nodes on which it does not run', () =>
     await storage.until(() => storage.client.find(r.pods, 'db', namespace)?.spec?.nodeName === 'with', 'it is placed');
   }, true));
 
-test('volumes of a StatefulSet that are made before their pods are asked for in one place after the other', () =>
+test('volumes of a StatefulSet that are created before their pods are spread round-robin over the topology', () =>
   withStorage(async (storage) => {
     for (const node of ['one', 'two', 'three']) await storage.addDriver(node, 5);
     await storage.storageClass();
@@ -509,7 +509,7 @@ test('volumes of a StatefulSet that are made before their pods are asked for in 
     assert.equal(first.sort(), ['one', 'three', 'two']);
   }));
 
-test('a driver that tells its room gets no claims that it cannot hold', () =>
+test('a driver that reports its capacity gets no PVCs that it cannot hold', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one', 5, 2 ** 30);
     await storage.addDriver('two', 5, 8 * 2 ** 30);

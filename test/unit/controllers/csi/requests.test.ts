@@ -18,7 +18,7 @@ const volumeOf = (storage: Storage, claim = 'db') =>
 const without = (...left: (keyof typeof controllerCapabilities)[]) =>
   Object.values(controllerCapabilities).filter((ability) => !left.some((each) => controllerCapabilities[each] === ability));
 
-test('a claim with a selector gets no new volume, and is told why', () =>
+test('a PVC with a selector gets no new volume, and shows why', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');
     await storage.storageClass();
@@ -48,7 +48,7 @@ for (const [what, controller, expected] of [
     }));
 }
 
-test('a volume grows on its machine when the driver has nothing to do elsewhere', () =>
+test('a volume is expanded on its node when the driver has no controller expansion', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one', undefined, undefined, without('expand'));
     await storage.storageClass();
@@ -63,7 +63,7 @@ test('a volume grows on its machine when the driver has nothing to do elsewhere'
     assert.equal([storage.log('ControllerExpandVolume'), storage.log('NodeExpandVolume')], [0, 1]);
   }));
 
-test('a volume that nobody can grow keeps its size', () =>
+test('a volume that cannot be expanded keeps its size', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one', undefined, undefined, without('expand'), { node: [nodeCapabilities.stage] });
     await storage.storageClass();
@@ -131,7 +131,7 @@ for (const [what, spec, expected] of [
     }));
 }
 
-test('a driver is told all places of the class, that of the pod first, but only that one when volumes stay on their node', () => {
+test('a driver gets all topologies of the class, the pod’s first, but only that one for node-local volumes', () => {
   const zoneOf = { a: 'x', b: 'y', c: 'y' } as const;
   const nodes = Object.entries(zoneOf).map(([node, zone]) => ({ metadata: { name: node, labels: { zone, host: node } } }));
   const options = (key: string) => ({

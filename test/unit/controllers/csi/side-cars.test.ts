@@ -53,7 +53,7 @@ const deploy = (storage: Storage, containers: object[], replicas: number) =>
   );
 const isBound = (storage: Storage) => () => storage.found('db')?.status?.phase === 'Bound';
 
-test('the work of a side-car that is scaled to 0 is not taken over, and the claim says so', () =>
+test('the work of a sidecar that is scaled to 0 is not taken over, and the PVC reports that', () =>
   withStorage(async (storage) => {
     await prepare(storage);
     await deploy(storage, [driver, { name: 'p', image: 'eks-distro/kubernetes-csi/external-provisioner:v5' }], 0);
@@ -67,7 +67,7 @@ test('the work of a side-car that is scaled to 0 is not taken over, and the clai
     await storage.until(isBound(storage), 'the cluster does it itself');
   }));
 
-test('what may be a side-car of the driver is left alone, until its CSIDriver says that there is none', () =>
+test('a possible sidecar of the driver is left alone, until its CSIDriver declares that there is none', () =>
   withStorage(async (storage) => {
     await prepare(storage);
     await deploy(
@@ -87,7 +87,7 @@ test('what may be a side-car of the driver is left alone, until its CSIDriver sa
     await storage.until(isBound(storage), 'the cluster does it itself');
   }));
 
-test('whoever renews the Lease of a side-car does its work', () =>
+test('the holder that renews a sidecar’s Lease does its work', () =>
   withStorage(async (storage) => {
     await prepare(storage);
     const renewTime = new Date(storage.clock.wallMs()).toISOString();

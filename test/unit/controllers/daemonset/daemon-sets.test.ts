@@ -103,7 +103,7 @@ test('a new template reaches one node after the other, and with a surge no node 
     );
   }));
 
-test('OnDelete gives the new template to those pods alone that somebody deletes', () =>
+test('OnDelete applies the new template only to pods that a user deletes', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await client.create(r.daemonSets, daemonSetNamed('d', { updateStrategy: { type: 'OnDelete' } }));
@@ -133,7 +133,7 @@ test('with two that may be unavailable, two are replaced at a time', () => {
   assert.is(planPods({ daemonSet, nodes, pods, hash: 'new', nowMs: 0 }).delete.length, 2);
 });
 
-test('pods tolerate what their machine suffers, on the network of the machine also that its own is not there yet', () => {
+test('pods tolerate node condition taints, and with the host network also an unavailable pod network', () => {
   const daemonSet = daemonSetNamed('d');
   const keys = () => podFor(daemonSet, 'a', 'x').spec?.tolerations?.map(({ key, effect }) => `${key?.split('/')[1]}:${effect}`);
   const pressures = ['disk-pressure', 'memory-pressure', 'pid-pressure', 'unschedulable'].map((key) => `${key}:NoSchedule`);
@@ -178,7 +178,7 @@ test('a pod that fails is replaced, each time later', () =>
     );
   }));
 
-test('from any start, repeated planning ends with one pod on each node, and never has more away than it may', () => {
+test('from any start, repeated planning ends with one pod on each node, and never has more unavailable than allowed', () => {
   const start = fc.array(
     fc.record({ node: fc.nat(5), hash: fc.constantFrom('a', 'b'), ready: fc.boolean(), failed: fc.boolean() }),
     { maxLength: 8 },

@@ -9,7 +9,7 @@ import * as r from '../../../../src/machinery/resources.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import { Cluster, deploymentNamed, nodeNamed } from '../cluster.ts';
 
-test('a rollout is recorded step by step, a pod with the machines that it could have had', async () => {
+test('a rollout is recorded step by step, and a pod with its candidate nodes', async () => {
   const cluster = new Cluster();
   try {
     for (const name of ['a', 'b']) await cluster.addNode(name);
@@ -48,7 +48,7 @@ test('a rollout is recorded step by step, a pod with the machines that it could 
   }
 });
 
-test('rollouts of DaemonSets and StatefulSets have the numbers of kubectl rollout history; new machines and other changes begin none', async () => {
+test('rollouts of DaemonSets and StatefulSets have the numbers of kubectl rollout history; new nodes and other changes start none', async () => {
   const cluster = new Cluster();
   const { client, clock, decisions } = cluster;
   const rollouts = (of: string) =>
@@ -150,7 +150,7 @@ const around = {
 };
 const evicted = (reason: string) => pod({ conditions: [{ type: 'DisruptionTarget', status: 'True', reason, message: 'words' }] });
 
-test('restarts with exit code and length of the run, evictions with their cause, a dead machine with its silence', () => {
+test('restarts with exit code and run time, evictions with their cause, a dead node with how long it was silent', () => {
   const ran = { exitCode: 137, reason: 'OOMKilled', startedAt: '2026-01-01T00:00:00Z', finishedAt: '2026-01-01T00:00:07Z' };
   const containers = (restartCount: number) => [
     { name: 'c', restartCount, ready: true, image: '', imageID: '', lastState: { terminated: ran } },
@@ -172,7 +172,7 @@ test('restarts with exit code and length of the run, evictions with their cause,
   ]);
 });
 
-test('the end of a job is told once, not also when it is announced', () => {
+test('the end of a job is recorded once, not also when it is announced', () => {
   const jobWith = (...types: string[]) =>
     ({ status: { conditions: types.map((type) => ({ type, status: 'True', reason: 'Why', message: 'words' })) } }) as Job;
   const announced = jobWith('FailureTarget');

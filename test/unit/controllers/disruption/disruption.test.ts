@@ -70,7 +70,7 @@ test('a new pod with the name of an evicted one counts', () => {
   assert.equal([status.disruptedPods, status.disruptionsAllowed], [undefined, 1]);
 });
 
-test('a budget follows the pods of a deployment, and says so when their number is unknown', () =>
+test('a budget tracks the pods of a deployment, and reports when their number is unknown', () =>
   withControllers(async ({ client, make, check, run }) => {
     const labels = { app: 'web' };
     const template = { metadata: { labels }, spec: podOf('x').spec };
@@ -122,7 +122,7 @@ for (const [kind, spec, expected, message] of owners) {
     }));
 }
 
-test('draining machines never takes a workload below its budget', () =>
+test('draining nodes never takes a workload below its budget', () =>
   withWholeCluster(async ({ clock, client, pods, addNode }) => {
     await addNode('four');
     const spec = { replicas: 6, selector, serviceName: 'web', podManagementPolicy: 'Parallel', template };

@@ -7,7 +7,7 @@ import { withControllers } from '../real-controllers.ts';
 const test = suite('mirrored endpoints');
 const inDefault = { namespace: 'default' };
 
-test('slices follow the endpoints of a service without a selector, and go with them', () =>
+test('slices mirror the endpoints of a service without a selector, and are deleted with them', () =>
   withControllers(async ({ client, make, check }) => {
     const slices = async () =>
       (await client.list(r.endpointSlices, { ...inDefault, labelSelector: 'kubernetes.io/service-name=db' })).items;

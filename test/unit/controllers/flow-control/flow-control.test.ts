@@ -51,7 +51,7 @@ test('a new cluster has the levels and schemas of Kubernetes 1.33, and every sch
     ]);
   }));
 
-test('what was changed or deleted comes back, unless its annotation says that it is an own', () =>
+test('a changed or deleted default is restored, unless its annotation marks it as user-managed', () =>
   withControllers(async ({ client, check }) => {
     const schema = (name: string) => client.get(r.flowSchemas, name);
     const has = async (name: string) => (await client.list(r.flowSchemas)).items.some(({ metadata }) => metadata.name === name);
@@ -94,7 +94,7 @@ test('the mandatory ones cannot be changed, apart from what others may borrow fr
     assert.is((await client.get(r.priorityLevels, 'exempt')).spec?.exempt?.lendablePercent, 50);
   }));
 
-test('a schema tells that its level is missing, and that it has come', () =>
+test('a schema reports that its level is missing, and when it appears', () =>
   withControllers(async ({ client, check }) => {
     const rules = [
       { subjects: [{ kind: 'User', user: { name: 'me' } }], nonResourceRules: [{ verbs: ['*'], nonResourceURLs: ['*'] }] },

@@ -61,7 +61,7 @@ function deploymentFollowing(interval: string) {
   return deployment as Workload;
 }
 
-test('a tag that moves replaces the pods once, and the next look comes after the interval', async () => {
+test('a moved tag replaces the pods once, and the next poll comes after the interval', async () => {
   /** Where the registry's tag points, and what the pods run, by name. */
   let tag = first;
   const runs = new Map<string, string>();

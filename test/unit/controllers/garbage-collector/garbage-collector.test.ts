@@ -144,7 +144,7 @@ test('an owner that waits goes when its dependent no longer names it, or no long
     }
   }));
 
-test('a new leader knows the objects of user-defined kinds before it releases or deletes an owner', () =>
+test('a new leader knows all custom resources before it releases or deletes an owner', () =>
   withWholeCluster(async (world) => {
     const { client, clock } = world;
     await define(world, rings);

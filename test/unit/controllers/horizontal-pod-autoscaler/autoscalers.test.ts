@@ -260,7 +260,7 @@ test('a deployment under load grows within 30 s, and shrinks after five minutes 
     assert.ok(lastScaleTime);
   }));
 
-test('a new leader takes nothing away before it has seen five minutes of calm', () =>
+test('a new leader does not scale down before it has seen five minutes of low load', () =>
   withAutoscaler({}, async (cluster) => {
     let each = 90;
     cluster.usageOf = () => ({ cpu: `${each}m`, memory: '1Mi' });

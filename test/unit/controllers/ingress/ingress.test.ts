@@ -16,7 +16,7 @@ const nodeOf = (name: string, ready: string, addresses: Record<string, string>) 
   },
 });
 
-test('the addresses are those of machines that are ready, for clients from outside where there are such', () => {
+test('the addresses are those of ready nodes, external ones where they exist', () => {
   const nodes = [
     nodeOf('a', 'True', { InternalIP: '10.0.0.2', Hostname: 'a' }),
     nodeOf('b', 'True', { InternalIP: '10.0.0.1', ExternalIP: '192.0.2.1' }),
@@ -76,7 +76,7 @@ test('an Ingress gets the addresses, and events for what cannot be served; those
     await check(async () => (await events()).some(({ reason }) => reason === 'ClassNotServed'), 'people are told');
   }));
 
-test('an Ingress is told when the endpoints of its service belong to a port of another name', () =>
+test('an Ingress reports when the endpoints of its service belong to a port of another name', () =>
   withControllers(async ({ client, make, check }) => {
     await make('Service', { metadata: { name: 'nas' }, spec: { ports: [{ port: 8080 }] } });
     const backend = { service: { name: 'nas', port: { number: 8080 } } };

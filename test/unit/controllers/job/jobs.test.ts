@@ -83,7 +83,7 @@ test('failures are tried again later each time, until the limit ends the job', (
     assert.equal(cluster.events('BackoffLimitExceeded'), ['Job has reached the specified backoff limit']);
   }));
 
-test('an indexed job has one pod for each index, tells it its number, and may fail some of them', () =>
+test('an indexed job has one pod for each index, passes it the index, and may fail some of them', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = (pod) => (indexOf(pod) === 2 ? 1 : 0);
@@ -174,7 +174,7 @@ test('a pod on its way out is replaced at once, or with podReplacementPolicy Fai
   assert.equal(created('Failed', 'Failed'), [1, 0]);
 });
 
-test('a pod that was let go and never deleted, because the leader died, is replaced: nobody would count its end', () =>
+test('a pod that was released but never deleted, because the leader died, is replaced: its end would not be counted', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     await client.create(r.jobs, jobNamed('j'));
@@ -315,7 +315,7 @@ test('the next pod of an index does not wait for the grace period of a deleted o
   assert.is(planAt('2030-01-01T01:00:10Z').create.length, 1);
 });
 
-test('the API takes what is said of a job that fails while it is suspended', () => {
+test('the API accepts the status of a job that fails while it is suspended', () => {
   const failed = Array.from({ length: 3 }, (_, index) => ({
     metadata: { name: `p${index}`, uid: `u${index}`, finalizers: ['batch.kubernetes.io/job-tracking'] },
     status: { phase: 'Failed' },

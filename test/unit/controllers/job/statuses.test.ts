@@ -48,7 +48,7 @@ function live(pod: Pod, random: Random, now: string): void {
   } else if (chance < 0.45) pod.metadata.deletionTimestamp ??= now;
 }
 
-test('whatever happens to its pods, the API takes what is said of a job', () => {
+test('whatever happens to its pods, the API accepts the status of a job', () => {
   for (let seed = 1; seed <= runs; seed++) {
     const random = seededRandom(seed);
     const spec = randomSpec(random);

@@ -67,7 +67,7 @@ for (const [how, tell] of [
   });
 }
 
-test('the pod network is left to machines of the cluster', async ({ cluster }) => {
+test('the pod network is left to cluster members', async ({ cluster }) => {
   const { client, clock } = cluster;
   for (let index = 0; index < 300; index++) await client.create(r.nodes, nodeNamed(`virtual-${index}`));
   await clock.advance(1_000);

@@ -120,7 +120,7 @@ test('class, mode, access and labels must fit; a claim waits until one does', ()
     assert.is(status?.currentVolumeAttributesClassName, 'fast');
   }));
 
-test('a claim that names a volume gets that one or is told why not', () =>
+test('a PVC that names a volume gets that one, or shows why not', () =>
   withStorage(async (storage) => {
     await storage.volume('a');
     await storage.volume('b', '1Gi');
@@ -133,7 +133,7 @@ test('a claim that names a volume gets that one or is told why not', () =>
     await storage.shows(() => storage.events('VolumeMismatch').includes(why), 'its attributes differ');
   }));
 
-test('a volume that is kept for a claim goes to nobody else', () =>
+test('a volume that is reserved for a PVC is bound to no other', () =>
   withStorage(async (storage) => {
     await storage.volume('kept', '1Gi', { claimRef: { namespace, name: 'mine' } });
     await storage.claim('other');
@@ -205,7 +205,7 @@ test('claims that are deleted together share a list of pods, and none goes whose
     assert.is(storage.claims(), 'db-30= Pending, later= Pending');
   }));
 
-test('files of a machine that are no business of ours are never deleted', () =>
+test('host files that the cluster does not manage are never deleted', () =>
   withStorage(async (storage) => {
     await storage.volume('disk', '1Gi', { persistentVolumeReclaimPolicy: 'Delete' });
     await storage.claim('db');
@@ -251,7 +251,7 @@ test('a volume on a disk is made where the pod goes, grows with its claim, and l
     await storage.shows(() => storage.volumes() === '', 'gone');
   }));
 
-test('a claim whose pod goes to one machine does not get a free volume of another', () =>
+test('a PVC whose pod goes to one node does not get a free volume of another', () =>
   withStorage(async (storage) => {
     await storage.storageClass('local');
     await storage.volume('free', '1Gi', { storageClassName: 'local', nodeAffinity: onNode('two') });
@@ -261,7 +261,7 @@ test('a claim whose pod goes to one machine does not get a free volume of anothe
     assert.is(storage.claims(), `db=pvc-${metadata.uid} Bound`);
   }));
 
-test('a raw device is made as one, and is no copy of a file system', () =>
+test('a raw block volume is created as one, and is not cloned from a file system', () =>
   withStorage(async (storage) => {
     await storage.storageClass('local');
     const wanted = { storageClassName: 'local', volumeMode: 'Block' };
@@ -276,7 +276,7 @@ test('a raw device is made as one, and is no copy of a file system', () =>
     await storage.shows(() => storage.events('ProvisioningFailed').includes(why), 'told why not');
   }));
 
-test('a machine without room is given up, so that another can be chosen', () =>
+test('a node without free space is deselected, so that another can be chosen', () =>
   withStorage(async (storage) => {
     await storage.storageClass('local');
     storage.full.add('one');
@@ -290,7 +290,7 @@ test('a machine without room is given up, so that another can be chosen', () =>
     await storage.shows(() => storage.claims().endsWith(' Bound'), 'made on the other');
   }));
 
-test('two new volumes of a pod are made on one machine that has room for both', () =>
+test('two new volumes of a pod are created on one node that has space for both', () =>
   withStorage(
     async (storage) => {
       await storage.storageClass('local');
@@ -342,7 +342,7 @@ test('a class that is missing, foreign or unfit is named', () =>
     assert.is(foreign?.['volume.kubernetes.io/storage-provisioner'], 'example.com/nfs');
   }));
 
-test('pods of a StatefulSet come back to their volumes, and go where there is room for new ones', () =>
+test('pods of a StatefulSet return to their volumes, and go where there is space for new ones', () =>
   withStorage(
     async (storage) => {
       await storage.storageClass('local');
@@ -468,7 +468,7 @@ test('pods that come together each take another free volume, and none has to try
     { scheduler: true },
   ));
 
-test('a volume goes to another machine: its pods stop when it is copied, and start where it is then', () =>
+test('a volume moves to another node: its pods stop when it is copied, and then start on that node', () =>
   withStorage(
     async (storage) => {
       await storage.storageClass('local');
@@ -530,7 +530,7 @@ test('a volume goes to another machine: its pods stop when it is copied, and sta
     { scheduler: true },
   ));
 
-test('a snapshot holds a volume of its own, and claims can be copies of it or of each other', () =>
+test('a snapshot holds its own volume, and PVCs can be cloned from it or from each other', () =>
   withStorage(
     async (storage) => {
       const { client } = storage;
@@ -594,7 +594,7 @@ test('a snapshot holds a volume of its own, and claims can be copies of it or of
     { scheduler: true },
   ));
 
-test('a new leader keeps what a deleted snapshot is to leave behind, however late it reads that', () =>
+test('a new leader keeps what a deleted snapshot is to retain, however late it reads that', () =>
   withStorage(
     async (storage) => {
       const { client } = storage;

@@ -49,14 +49,14 @@ const names = (annotations: Record<string, string>, hasReloader = false) =>
 const configMaps = ['ConfigMap/files', 'ConfigMap/part', 'ConfigMap/all', 'ConfigMap/env'];
 const secrets = ['Secret/files', 'Secret/part', 'Secret/env', 'Secret/init'];
 
-test('our annotation follows all that containers see, in whatever way, and decides alone', () => {
+test('our annotation covers everything that containers see, however it is referenced, and decides alone', () => {
   assert.equal(names({ 'kontiki.io/restart-on-change': 'true' }), [...configMaps, ...secrets]);
   assert.equal(names({ 'kontiki.io/restart-on-change': 'true' }, true), [...configMaps, ...secrets]);
   assert.equal(names({ 'kontiki.io/restart-on-change': 'false', 'reloader.stakater.com/auto': 'true' }), []);
   assert.equal(names({}), []);
 });
 
-test("Reloader's annotations mean what its documentation says, unless it runs itself", () => {
+test("Reloader's annotations work as documented, unless Reloader itself runs", () => {
   assert.equal(names({ 'reloader.stakater.com/auto': 'true' }), [...configMaps, ...secrets]);
   assert.equal(names({ 'reloader.stakater.com/auto': 'true' }, true), []);
   assert.equal(names({ 'reloader.stakater.com/auto': 'false' }), []);
@@ -160,7 +160,7 @@ test('the workload keeps what it has seen; only a restart changes its template, 
   for (const text of ['no JSON', '7', 'null', '{"key":"k"}']) assert.is(seenBy(workload({ [seenAnnotation]: text })), undefined);
 });
 
-test('digests tell content apart, and nothing without their key', () => {
+test('digests distinguish content, and reveal nothing without their key', () => {
   const secret = (name: string, password: string): Secret => {
     return { apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace: 'default' }, data: { password } };
   };

@@ -56,7 +56,7 @@ test('a change of the content replaces the pods once, and is named', () =>
     assert.equal(told(cluster), ['its pods are being replaced because ConfigMap web has changed']);
   }));
 
-test('a pattern of Reloader follows every matching ConfigMap of the namespace, also later and unused ones', () =>
+test('a Reloader pattern watches every matching ConfigMap of the namespace, also later and unused ones', () =>
   withFollower(
     async (cluster) => {
       const { client } = cluster;
@@ -119,7 +119,7 @@ test('a new template after the new configuration is the only rollout', () =>
     assert.is(rollouts(cluster), 3);
   }));
 
-test('labels, another leader, a new key and objects that go and come back as they were replace nothing', () =>
+test('labels, a leader change, a new key and objects that are recreated unchanged replace nothing', () =>
   withFollower(async (cluster) => {
     const { client, clock } = cluster;
     await client.patch(r.configMaps, 'web', 'merge', { metadata: { labels: { a: 'b' } } }, { namespace });
@@ -139,7 +139,7 @@ test('labels, another leader, a new key and objects that go and come back as the
     assert.is(rollouts(cluster), 2);
   }));
 
-test('a change while nobody leads is noticed by the next leader', () =>
+test('a change while there is no leader is noticed by the next one', () =>
   withFollower(async (cluster) => {
     const change = recolour(cluster, 'blue');
     cluster.changeLeader();
@@ -148,7 +148,7 @@ test('a change while nobody leads is noticed by the next leader', () =>
     assert.is(rollouts(cluster), 2);
   }));
 
-test('who does not follow keeps the pods, and who begins to is looked at first', () =>
+test('a workload that has not opted in keeps its pods, and opting in first records a baseline', () =>
   withFollower(
     async (cluster) => {
       await recolour(cluster, 'blue');
@@ -184,7 +184,7 @@ test('an undone rollout does not come again', () =>
     assert.is(cluster.client.find(r.replicaSets, first!.metadata.name, namespace)?.spec?.replicas, 2);
   }));
 
-test('StatefulSets and DaemonSets follow, too', async () => {
+test('StatefulSets and DaemonSets restart on changes, too', async () => {
   const cluster = new Cluster();
   const { client, clock } = cluster;
   try {

@@ -8,7 +8,7 @@ import { withControllers } from '../real-controllers.ts';
 const test = suite('addresses of services');
 const serviceOf = (name: string, spec: object = {}) => ({ metadata: { name }, spec: { ports: [{ port: 80 }], ...spec } });
 
-test('what somebody deleted comes back, and what belongs to no service goes', () =>
+test('a deleted IPAddress is recreated, and one without a service is deleted', () =>
   withControllers(async ({ client, make, check }) => {
     const clusterIP = '10.43.0.9';
     await make('Service', serviceOf('web', { clusterIP }));
@@ -31,7 +31,7 @@ test('what somebody deleted comes back, and what belongs to no service goes', ()
     assert.equal((await all()).sort(), ['10.43.0.1', '10.43.0.10', '10.43.0.7', clusterIP]);
   }));
 
-test('an address that somebody keeps is given to no service', () =>
+test('a reserved address is given to no service', () =>
   withControllers(async ({ make }) => {
     const parentRef = { resource: 'machines', name: 'printer' };
     await make('IPAddress', { metadata: { name: '10.43.0.7' }, spec: { parentRef } });

@@ -15,7 +15,7 @@ const node = (name: string, address: string) => ({
   status: { addresses: [{ type: 'InternalIP', address }], conditions: [{ type: 'Ready', status: 'True' }] },
 });
 
-test('services get the addresses of the machines, one service for each port; classes of others are left to them', () =>
+test('services get the nodes’ addresses, one service per port; other load balancer classes are left alone', () =>
   withControllers(async ({ client, make, check }) => {
     await make('Node', node('one', '192.0.2.1'));
     await make('Node', node('two', '192.0.2.2'));
@@ -49,7 +49,7 @@ test('services get the addresses of the machines, one service for each port; cla
     await check(async () => (await addresses('rival')) === '192.0.2.1', 'a machine that is gone serves nothing');
   }));
 
-test('machines that serve Ingresses at its port are none of its addresses; with no other it is told so', () =>
+test('nodes that serve Ingresses on its port are not among its addresses; if none is left, that is reported', () =>
   withControllers(async ({ client, make, check }) => {
     const serve = (name: string, ports: string | null) =>
       client.patch(r.nodes, name, 'merge', { metadata: { annotations: { 'kontiki.io/served-ports': ports } } } as never);
@@ -71,7 +71,7 @@ test('machines that serve Ingresses at its port are none of its addresses; with 
     await check(async () => (await addresses()) === '192.0.2.1 192.0.2.2', 'the port is free');
   }));
 
-test('ports that programs and pods of machines have stay theirs, and the service says where', () =>
+test('ports held by host processes and pods stay theirs, and the service reports where', () =>
   withControllers(async ({ client, make, check }) => {
     const programs = (name: string, ports: string | null) =>
       client.patch(r.nodes, name, 'merge', { metadata: { annotations: { 'kontiki.io/taken-ports': ports } } } as never);

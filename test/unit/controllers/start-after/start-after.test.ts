@@ -29,7 +29,7 @@ test('what is written in the annotation', () => {
   assert.equal(of(''), []);
 });
 
-test('a pod is placed when others are ready, and a job has done its work', async () => {
+test('a pod is scheduled once others are ready and a job has completed', async () => {
   await withWholeCluster(async ({ client, clock, pods }) => {
     const placed = (app: string) =>
       pods.list(namespace).filter(({ metadata, spec }) => metadata.labels?.app === app && spec?.nodeName).length;

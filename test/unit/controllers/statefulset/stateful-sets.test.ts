@@ -94,7 +94,7 @@ test('pods come one after the other, each with its name, host name, labels and c
     assert.ok(cluster.events('SuccessfulCreate').includes('create Claim data-db-0 Pod db-0 in StatefulSet db success'));
   }));
 
-test('a pod that is taken in gets the labels of its place', () =>
+test('an adopted pod gets the labels of its ordinal', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const { template } = setNamed('db', 1).spec as Spec;
@@ -239,7 +239,7 @@ test('a rollout waits a minute for a pod of the old template that runs and may b
     await clock.until(() => allReady(cluster, 3)() && set(cluster).status?.updatedReplicas === 3, 'it never recovers');
   }));
 
-test('the pod of a machine that is gone is replaced once the machine is surely cut off, not before', () =>
+test('the pod of a lost node is replaced once the node is certainly fenced, not before', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     await client.create(r.statefulSets, setNamed('db', 3));
@@ -259,7 +259,7 @@ test('the pod of a machine that is gone is replaced once the machine is surely c
     assert.is.not(client.find(r.pods, 'db-1', 'default')?.spec?.nodeName, node);
   }));
 
-test('nor when somebody deletes the Node of a machine whose agent alone is away', () =>
+test('nor when a user deletes a Node of which only the agent is down', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     await client.create(r.statefulSets, setNamed('db', 1));
@@ -281,7 +281,7 @@ interface Step {
   revision: string;
 }
 
-test('from any start, repeated planning ends in the wanted pods, and never has more away than it may', () => {
+test('from any start, repeated planning ends with the desired pods, and never has more unavailable than allowed', () => {
   const pod = fc.record({
     ordinal: fc.nat(7),
     revision: fc.constantFrom('db-a', 'db-b', 'db-c'),
@@ -501,7 +501,7 @@ test('a pod does not get the claim that goes with the pod before it', () =>
     assert.is.not(client.find(r.persistentVolumeClaims, 'data-db-1', 'default')?.metadata.uid, former);
   }));
 
-test('nor when the set has grown again before the copy shows that the claim goes', () =>
+test('nor when the set has scaled up again before the cache shows that the PVC is being deleted', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: 'Retain', whenScaled: 'Delete' };
@@ -535,7 +535,7 @@ test('a surplus pod takes its claim with it, however new that is', () =>
     await clock.until(() => client.find(r.persistentVolumeClaims, 'data-db-1', 'default') === undefined, 'and its claim');
   }));
 
-test('a pod that waits for a claim which somebody deleted gets another', () =>
+test('a pod that waits for a deleted PVC gets a new one', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     for (const name of ['one', 'two', 'three']) cluster.silent.add(name);

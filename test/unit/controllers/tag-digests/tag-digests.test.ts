@@ -22,7 +22,7 @@ const running = (name: string, images: Record<string, string>): Pod => ({
   },
 });
 
-test('each image that runs by a tag is asked about once, with the pull secrets, and again while its registry is away', async () => {
+test('each image that runs by tag is resolved once, with the pull secrets, and retried while its registry is unreachable', async () => {
   const asked: TaggedImage[] = [];
   let isAway = false;
   const keepTag = async (image: TaggedImage) => {

@@ -47,7 +47,7 @@ test('a token is deleted when its time has come; others stay', async () => {
   }
 });
 
-test('what machines find the cluster by is signed with each token that may, and with no others', async () => {
+test('the cluster discovery info is signed with each token that may sign, and with no others', async () => {
   const { client, clock, nodeHealth } = await testRegistry({ store: await settledCluster(new ManualClock().startMs) });
   const token = (id: string, fields: Record<string, string>) => {
     const all = { 'token-id': id, 'token-secret': `secret-of-${id}`, 'usage-bootstrap-signing': 'true', ...fields };

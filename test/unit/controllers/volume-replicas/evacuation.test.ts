@@ -56,7 +56,7 @@ test('the pod is evicted only when the new replica is in sync', () =>
     assert.equal(cluster.copies()?.current.toSorted(), names.filter((name) => name !== writer).sort());
   }));
 
-test('the command says what cannot move, and nothing is dropped', async () => {
+test('the command reports what cannot move, and nothing is dropped', async () => {
   await withNodes(['one', 'two'], async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     assert.match(await start(cluster, other)(), 'default/data: no other node can host a replica');

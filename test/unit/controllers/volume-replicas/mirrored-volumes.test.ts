@@ -10,7 +10,7 @@ import { copied, mirrored, withNodes } from './mirrored-cluster.ts';
 
 const test = suite('mirrored volumes in a cluster');
 
-test('a claim of the class gets a volume on two machines', () =>
+test('a PVC of the class gets a volume on two nodes', () =>
   withNodes(['one', 'two', 'three'], async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     assert.is.not(writer, other);
@@ -18,7 +18,7 @@ test('a claim of the class gets a volume on two machines', () =>
     assert.match(cluster.events('CopyRestored')[0] ?? '', new RegExp(`^The replica on ${other} is in sync: 2 of 2`));
   }));
 
-test('a volume alone in its cluster says so, and gets its copy when a machine joins', () =>
+test('a volume in a single-node cluster reports that, and gets its replica when a node joins', () =>
   withNodes(['one'], async (cluster) => {
     await cluster.claim();
     await cluster.pod('db');
@@ -28,7 +28,7 @@ test('a volume alone in its cluster says so, and gets its copy when a machine jo
     await cluster.clock.until(() => cluster.copies()?.behind.two !== undefined, 'a copy on the new machine');
   }));
 
-test('a volume moves with its pod, and the machine that it has left gives up its copy', () =>
+test('a volume moves with its pod, and the old node gives up its replica', () =>
   withNodes(['one', 'two', 'three'], async (cluster) => {
     await cluster.claim();
     await cluster.workload('Deployment');
@@ -54,7 +54,7 @@ test('a volume moves with its pod, and the machine that it has left gives up its
     assert.equal(left, []);
   }));
 
-test('a move to a machine that is not there ends with the reason', () =>
+test('a move to a missing node ends with the reason', () =>
   withNodes(['one', 'two'], async (cluster) => {
     await mirrored(cluster);
     await cluster.annotate({ [moveTarget]: 'nowhere' });
@@ -101,7 +101,7 @@ test('a raw device is mirrored too, and a pod that is bound to its claim alone i
     await cluster.clock.until(() => nodes()[0] === other, `a pod on ${other}`);
   }));
 
-test('a copy goes only where the class allows volumes, and where the pod could run', () =>
+test('a replica goes only where the class allows volumes, and where the pod could run', () =>
   withNodes([], async (cluster) => {
     const label = (name: string, labels: Record<string, string>) =>
       cluster.addNode(name, ({ metadata }) => Object.assign(metadata.labels ?? {}, labels));
@@ -118,7 +118,7 @@ test('a copy goes only where the class allows volumes, and where the pod could r
     await cluster.clock.until(() => cluster.copies()?.behind.second !== undefined, 'a copy');
   }));
 
-test('a machine that gives up its copy by itself gets no other one of the volume soon', () =>
+test('a node that drops its replica by itself gets no new one of that volume soon', () =>
   withNodes(['one', 'two'], async (cluster) => {
     const [, other] = await mirrored(cluster);
     await cluster.write({ type: 'drop', machine: other });
@@ -129,7 +129,7 @@ test('a machine that gives up its copy by itself gets no other one of the volume
     assert.equal(Object.keys(cluster.copies()?.behind ?? {}), [other]);
   }));
 
-test('a copy that people take away can come back at once', () =>
+test('a replica that a user removes can come back at once', () =>
   withNodes(['one', 'two'], async (cluster) => {
     const [writer, other] = await mirrored(cluster);
     await cluster.write({ type: 'want', count: 1 });
@@ -138,7 +138,7 @@ test('a copy that people take away can come back at once', () =>
     await cluster.clock.until(() => cluster.copies()?.behind[other] !== undefined, 'two copies');
   }));
 
-test('the volumes of one pod are on the same machines', () =>
+test('the volumes of one pod are on the same nodes', () =>
   withNodes(['one', 'two', 'three', 'four', 'five'], async (cluster) => {
     const names = ['data', 'log', 'cache'];
     await Promise.all(names.map((name) => cluster.claim(name)));
@@ -149,7 +149,7 @@ test('the volumes of one pod are on the same machines', () =>
     assert.is(new Set(names.map(copyOf)).size, 1);
   }));
 
-test('many new volumes do not all go to one machine', () =>
+test('many new volumes do not all go to one node', () =>
   withNodes(['one', 'two', 'three', 'four'], async (cluster) => {
     const names = Array.from({ length: 12 }, (_, index) => `data-${index}`);
     await Promise.all(names.map((name) => cluster.claim(name)));

@@ -17,7 +17,7 @@ function next(copies: ReplicaRecord, { to = 'c', from = 'a', isSwitching = false
   return [writer, current.join(''), Object.keys(behind).join('')].join(' ');
 }
 
-test('the machine gets a copy first, while the pods run on', () => {
+test('the target node gets a replica first, while the pods keep running', () => {
   assert.is(next(used), 'a ab c');
   assert.equal(planMove(used, { to: 'c', from: undefined, isSwitching: false }, true, at), {
     step: 'record',
@@ -27,25 +27,25 @@ test('the machine gets a copy first, while the pods run on', () => {
   assert.is(next({ ...used, behind: { c: { since: at } } }), 'moving');
 });
 
-test('then pods may start only there, and leave the old machine', () => {
+test('then pods may start only there, and leave the old node', () => {
   const copied = { ...used, current: ['a', 'b', 'c'] };
   assert.is(next(copied), 'switch');
   assert.is(next(copied, { isSwitching: true }), 'evict');
   assert.is(next({ ...unused, current: ['a', 'b', 'c'] }, { isSwitching: true }), 'moving');
 });
 
-test('the copy that was replaced is dropped when the pods have come, and no other one', () => {
+test('the replaced replica, and no other, is dropped when the pods have arrived', () => {
   const come = { ...used, writer: 'c', current: ['c', 'a', 'b'] };
   assert.is(next(come, { isSwitching: true }), 'c cb ');
   assert.is(next({ ...come, current: ['c', 'b'] }, { isSwitching: true }), 'arrived');
 });
 
-test('to a machine with a copy only the pods move', () => {
+test('to a node with a replica only the pods move', () => {
   assert.is(next(used, { to: 'b' }), 'switch');
   assert.is(next({ ...used, writer: 'b', current: ['b', 'a'] }, { to: 'b', isSwitching: true }), 'arrived');
 });
 
-test('a volume that nobody needs is given over by the record', () => {
+test('an unused volume is handed over through the record', () => {
   const copied = { ...unused, current: ['a', 'b', 'c'] };
   assert.is(next(copied, { isSwitching: true, isNeeded: false }), '- cab ');
 });

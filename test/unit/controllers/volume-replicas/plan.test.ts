@@ -63,7 +63,7 @@ function plan(current: string, behind: Record<string, { since: string; mixed?: b
 const old = { since: '2026-12-23T10:00:00Z' };
 const late = { since: '2026-12-23T11:00:00Z' };
 
-test('a volume with too few copies gets another machine, and one with enough is left alone', () => {
+test('a volume with too few replicas gets another node, and one with enough is left alone', () => {
   assert.match(plan('a'), /^place [bcd]$/);
   assert.is(plan('a', {}, { machines: 'a' }), 'lack');
   assert.is(plan('ab'), 'none');
@@ -71,19 +71,19 @@ test('a volume with too few copies gets another machine, and one with enough is 
   assert.match(plan('ab', {}, { wanted: 3 }), /^place [cd]$/);
 });
 
-test('the term of a writer ends when its machine has certainly stopped, not when it is silent', () => {
+test('a writer’s term ends when its node has certainly stopped, not when it is silent', () => {
   assert.is(plan('ab', {}, { away: { a: 1 } }), 'wait 9');
   assert.is(plan('ab', {}, { away: { a: 1 }, stopped: ['a'] }), 'end {"term":3,"equal":false}');
   assert.is(plan('.ba', {}, { away: { a: 1 }, stopped: ['a'] }), 'wait 9');
 });
 
-test('a machine that is there answers for a volume that nobody writes to', () => {
+test('a live node becomes responsible for a volume without a writer', () => {
   assert.is(plan('.abc', {}, { wanted: 3, away: { a: 1 } }), 'lead b');
   assert.is(plan('abc', {}, { wanted: 3, away: { a: 1 } }), 'wait 9');
   assert.is(plan('.ab', {}, { away: { a: 1, b: 1 } }), 'no-source');
 });
 
-test('a copy is made anew when its machine stays away, and at once when it was removed', () => {
+test('a replica is rebuilt when its node stays unreachable, and at once when the node was removed', () => {
   assert.is(plan('a', { b: late }, { away: { b: 4 } }), 'wait 6');
   assert.match(plan('a', { b: late }, { away: { b: 10 } }), /^place [cd]$/);
   assert.is(plan('a', { b: late }, { gone: ['b'] }), 'drop b');
@@ -119,7 +119,7 @@ test('the only live replica is no surplus while the writer is unreachable', () =
   assert.is(plan('ab', {}, { wanted: 1, away: { a: 1 } }), 'wait 9');
 });
 
-test('of too many copies the worst goes first, but only when enough others are current', () => {
+test('of too many replicas the worst is dropped first, but only when enough others are in sync', () => {
   assert.is(plan('a', { b: old, c: late }), 'none');
   assert.is(plan('ab', { c: late, d: old }), 'drop d');
   assert.is(plan('ab', { c: { ...late, mixed: true }, d: old }), 'drop c');
@@ -171,7 +171,7 @@ test('the volumes of a pending pod go together to a node that can take them all'
   assert.is(siteFor(['c'], [volume('a'), volume('a')]), undefined);
 });
 
-test('a copy goes to other volumes of its pods, to another zone, to the emptier disk, and only where it fits', () => {
+test('a replica prefers its pods’ other volumes, another zone and the emptier disk, and goes only where it fits', () => {
   const volume = { group: 'v', size: 50, used: 20 };
   const here = place('a', { zone: 'x' });
   const to = (...others: ReplicaCandidate[]) => nodeForReplica(volume, ['a'], [here, ...others]);
@@ -181,7 +181,7 @@ test('a copy goes to other volumes of its pods, to another zone, to the emptier 
   assert.is(to(place('b', { diskBytes: 49 }), place('c', { usedBytes: 81 }), place('d', { isOpen: false })), undefined);
 });
 
-test('equal machines share the volumes', () => {
+test('equal nodes share the volumes', () => {
   const chosen = Array.from({ length: 40 }, (_, index) =>
     nodeForReplica({ group: `v${index}`, size: 1, used: 0 }, ['a'], [place('b'), place('c')]),
   );
@@ -189,7 +189,7 @@ test('equal machines share the volumes', () => {
   assert.ok(count > 8 && count < 32, `${count} of 40`);
 });
 
-test('people hear of copies that fall behind and come back', () => {
+test('replicas that fall out of sync and recover are reported', () => {
   const before: ReplicaRecord = { wanted: 2, step: 1, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
   const now: ReplicaRecord = { ...before, current: ['a'], behind: { b: late } };
   const told = (one: ReplicaRecord, other: ReplicaRecord) =>

@@ -80,7 +80,7 @@ test('nothing is built for a pod that fits nowhere', () =>
     assert.equal(holders(cluster), ['a,b', 'a,b']);
   }));
 
-test('nothing is built while a terminating pod is about to make room', () =>
+test('nothing is built while a terminating pod is about to free resources', () =>
   withIdleVolumes(async (cluster) => {
     await occupy(cluster, 'b', memory('6Gi'));
     cluster.silent.add('b');

@@ -13,7 +13,7 @@ import { FakeHealth } from '../cluster.ts';
 const { group, resource, kind } = volumeSnapshots;
 const name = `${resource}.${group}`;
 
-test('the kind is followed as long as it is defined, and nothing looks at it again and again meanwhile', async () => {
+test('the kind is watched as long as it is defined, and is not polled meanwhile', async () => {
   const clock = new ManualClock();
   const random = seededRandom(1);
   const client = new MemoryClient({ clock, random });

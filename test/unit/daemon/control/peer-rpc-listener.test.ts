@@ -46,7 +46,7 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
   }
 }
 
-test('who is told of members is known, so that one that becomes a worker hears of its links only', async () => {
+test('the member feed identifies its caller, so a demoted node receives only its own peers', async () => {
   const { signal } = new AbortController();
   const asker = async (record: Partial<MemberRecord>) =>
     (await callsOf(record))('GET /cluster/members')?.handle(undefined, signal);
@@ -55,7 +55,7 @@ test('who is told of members is known, so that one that becomes a worker hears o
   assert.equal(await asker({ log: 'none' }), {}, 'a worker of an earlier release has links to all');
 });
 
-test('only a machine with the state may make tokens', async () => {
+test('only a control-plane node may create tokens', async () => {
   assert.ok((await callsOf({ log: 'held', ownKeysOnly: true }))('POST /tokens'));
   assert.not.ok((await callsOf({ log: 'none', ownKeysOnly: true }))('POST /tokens'));
 });

@@ -118,7 +118,7 @@ test('loops act, also on kinds that are defined later, until the term ends', asy
   }
 });
 
-test('a thread that ends by itself is an error of whoever runs it', async () => {
+test('a thread that exits by itself is an error for its caller', async () => {
   const it = await started();
   try {
     await seen(it, r.endpointSlices, (_, name) => name === 'kubernetes');
@@ -240,7 +240,7 @@ test('a loop that never comes back is found with its key and its stack; the key 
   }
 });
 
-test('loops that hang outside the work on any key are ended; the second time another machine leads', async () => {
+test("controllers that hang outside any key's reconcile are terminated; the second time leadership moves", async () => {
   const world = await withDefects();
   const { it, clock } = world;
   try {

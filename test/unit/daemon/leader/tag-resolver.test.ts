@@ -9,7 +9,7 @@ import { MemoryCluster } from '../../api/memory-cluster.ts';
 
 const digest = (digit: string) => `docker.io/library/web@sha256:${digit.repeat(64)}`;
 
-test('what a registry has said is kept, and is asked for only when a pod runs another image', async () => {
+test("a registry's answer is cached, and requested only when a pod runs another image", async () => {
   const store = await MemoryCluster.open();
   const asked: string[] = [];
   let answer: string | undefined = digest('1');

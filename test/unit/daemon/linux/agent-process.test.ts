@@ -11,7 +11,7 @@ import { AgentProcess } from '../../../../src/daemon/linux/agent-process.ts';
 import { delay, systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 
-test('an agent that hangs is told of with its stack, killed, and started anew', async () => {
+test('a hung agent is reported with its stack, killed, and restarted', async () => {
   const place = mkdtempSync(join(tmpdir(), 'kontiki-hang-'));
   try {
     const program = fileURLToPath(new URL('./hanging-agent.ts', import.meta.url));
@@ -32,7 +32,7 @@ test('an agent that hangs is told of with its stack, killed, and started anew', 
   }
 });
 
-test('an agent that dies while the machine is switched off has a successor that ends the pods', async () => {
+test('an agent that dies during host shutdown has a successor that stops the pods', async () => {
   const place = mkdtempSync(join(tmpdir(), 'kontiki-end-'));
   const agent = new AgentProcess({
     agent: { dataDir: place, switchOffGrace: { totalMs: 600_000, criticalMs: 0 } } as AgentOptions,

@@ -71,7 +71,7 @@ test('a newer snapshot is fetched when the log has grown, and counts once the lo
   assert.equal([snapshot.durable(), await contentOf(snapshot)], [{ index: 20, term: 2 }, 'newer']);
 });
 
-test('a witness that comes late begins with a snapshot of the leader', async () => {
+test('a witness that joins late starts with a snapshot from the leader', async () => {
   const cluster = new Cluster({ logEntriesMax: 20 });
   try {
     const a = await cluster.start('a', true);
@@ -90,7 +90,7 @@ test('a witness that comes late begins with a snapshot of the leader', async () 
   }
 });
 
-test('a machine that lacks what the log no longer has gets it from the witness, and then leads', async () => {
+test('a node that is behind the compacted log gets the snapshot from the witness, and then becomes leader', async () => {
   const cluster = new Cluster({ electionTicks: 20, logEntriesMax: 20 });
   try {
     const a = await cluster.start('a', true);

@@ -95,7 +95,7 @@ async function other() {
   };
 }
 
-test('a call brings what the other machine answers, bytes as they are, or its complaint', async () => {
+test("a call returns the other node's reply, raw bytes, or its error", async () => {
   const node = await other();
   const { signal } = new AbortController();
   const client = node.remote();
@@ -118,7 +118,7 @@ test('a call brings what the other machine answers, bytes as they are, or its co
     );
 });
 
-test('it tells what it runs, and takes the new program when it is its turn', async () => {
+test('it reports its version, and installs the new binary in its turn', async () => {
   const node = await other();
   const place = join(mkdtempSync(join(dir, 'place-')), 'kontiki');
   writeFileSync(place, programOf('1'), { mode: 0o755 });
@@ -163,7 +163,7 @@ test('it tells what it runs, and takes the new program when it is its turn', asy
   assert.equal([node.record().program?.build, readFileSync(place, 'utf8')], ['2-b', String(content)]);
 });
 
-test('where apt owns the program, it says so and asks no more', async () => {
+test('where apt manages the binary, it reports that and stops polling', async () => {
   const node = await other();
   const program = new InstalledBinary({}, 'file:///usr/lib/kontiki/dist/witness.js');
   const restart = () => assert.unreachable();

@@ -17,12 +17,12 @@ test.after.each(() => rmSync(dataDir, { recursive: true }));
 
 const modeOf = (...names: string[]) => (statSync(join(dataDir, ...names)).mode & 0o777).toString(8);
 
-test('a data folder that exists already is closed to other users', () => {
+test('an existing data directory is closed to other users', () => {
   assert.equal(makePrivate(dataDir), []);
   assert.equal([modeOf(), modeOf('run'), modeOf('agent')], ['700', '700', '700']);
 });
 
-test('a folder that others use, too, stays open, but not ours in it', () => {
+test("a shared directory stays open, but Kontiki's own entries in it do not", () => {
   mkdirSync(join(dataDir, 'music'), { mode: 0o755 });
   assert.equal(makePrivate(dataDir), ['music']);
   assert.equal([modeOf(), modeOf('music'), modeOf('run'), modeOf('agent')], ['755', '755', '700', '700']);

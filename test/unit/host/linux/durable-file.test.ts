@@ -87,7 +87,7 @@ test('a recovery replaces everything or nothing, whatever its step at which the 
   });
 });
 
-test('a damaged machine never speaks for its old identity with an empty log, killed at any step of its change', async () => {
+test('a damaged node never uses its old identity with an empty log, at whichever step of the replacement it is killed', async () => {
   await withDir(async (dir) => {
     const paths = pathsOf(dir);
     const next = { id: 'next', privateKey: 'other', folder: 'damaged-1', reason: 'rot' };

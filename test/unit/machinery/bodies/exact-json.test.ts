@@ -18,7 +18,7 @@ test('beyond 64 bits there are only doubles, and what a double has made of the b
   assert.is(jsonInteger(5n), 5);
 });
 
-test('a text without long numbers is known by a quick look', () => {
+test('a text without long numbers is recognized by a quick scan', () => {
   const digits = '1234567890123456';
   for (let before = 0; before < 40; before++) {
     const space = ' '.repeat(before);

@@ -41,7 +41,7 @@ test('what a text holds once is no duplicate', () => {
   );
 });
 
-test('keys that occur twice are told with their paths, each once', () => {
+test('duplicate keys are reported with their paths, each once', () => {
   const cases: [string, string[]][] = [
     ['{"a":1,"a":2,"a":3}', ['a']],
     ['{"a":{"b":1,"b":2},"c":[{"d":1},{"d":1,"d":2}]}', ['a.b', 'c[1].d']],
@@ -55,7 +55,7 @@ test('keys that occur twice are told with their paths, each once', () => {
   assert.is(duplicateKeys(many, JSON.parse(many)).length, duplicatesMax);
 });
 
-test('YAML has the words of version 1.1, and what looks like a time stays text', () => {
+test('YAML has the literals of version 1.1, and what looks like a time stays a string', () => {
   const { value } = readYaml(
     'a: yes\nb: Off\nc: n\nd: 0644\ne: 1_000\nf: 0x1f\ng: 1:30\nh: 2001-01-01\ni: "yes"\nj: ~\nk: .5\nl: 1e3\n12: x\non: y\n',
   );
@@ -109,11 +109,11 @@ test('YAML has the numbers and tags that Go reads', () => {
   );
 });
 
-test('a point alone is text in YAML, such as the folder of a build', () => {
+test('a lone dot is a string in YAML, such as a build directory', () => {
   assert.equal(readYaml('a: .\nb: [., x]').value, { a: '.', b: ['.', 'x'] });
 });
 
-test('YAML tells on request where its parts are written', () => {
+test('YAML reports source positions on request', () => {
   const { place } = readYaml('a: &x\n  b: 1\nc: *x\nd:\n  - !reset []\n  - <<: *x\n', { places: true });
   assert.is(place?.at('a').at('b').line, 2);
   assert.is(place?.at('c').line, 3);
@@ -122,7 +122,7 @@ test('YAML tells on request where its parts are written', () => {
   assert.is(place?.at('d').at(1).at('b').line, 6);
 });
 
-test('YAML tells on request how plain values were written', () => {
+test('YAML reports on request how plain values were written', () => {
   const { value } = readYaml('a: yes\noff: [1.10, x, "2"]\n<<: {b: 0x10}\n', { unquoted: true });
   assert.equal(value, {
     a: new Unquoted(true, 'yes'),

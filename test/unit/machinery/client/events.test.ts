@@ -19,7 +19,7 @@ function setUp() {
   return { clock, client, recorder };
 }
 
-test('an event says about what, why, from whom and when', async () => {
+test('an event has its object, reason, source and time', async () => {
   const { client, recorder } = setUp();
   recorder.record(pod, 'Warning', 'BackOff', 'restarting', 'spec.containers{web}');
   await recorder.flush();
@@ -53,7 +53,7 @@ test('a finding travels beside the message, and is always that of the latest', a
   assert.is(client.all(events, 'n').length, 1);
 });
 
-test('what several tell in the same moment of objects with the same name is all kept', async () => {
+test('simultaneous events of several sources about objects with the same name are all kept', async () => {
   const { clock, client, recorder } = setUp();
   const other = new EventRecorder({ client, component: 'other', clock, logger: silentLogger });
   const alike = new EventRecorder({ client, component: 'test', clock, logger: silentLogger });
@@ -85,7 +85,7 @@ test('the same again is counted up, something else is an event of its own', asyn
   assert.is(stored[0]?.firstTimestamp, '2030-01-01T00:00:00Z');
 });
 
-test('many that differ in their words alone become one, which says the last; after a quiet time they are told apart again', async () => {
+test('many events that differ only in message are aggregated, with the last message; after a quiet time they are separate again', async () => {
   const { clock, client, recorder } = setUp();
   for (let number = 1; number <= 12; number++) {
     recorder.record(pod, 'Warning', 'Unhealthy', `answer ${number}`);
@@ -102,7 +102,7 @@ test('many that differ in their words alone become one, which says the last; aft
   assert.is(told().at(-1), 'answer 13 x1');
 });
 
-test('without end about one object is told now and then, and others are heard all the same', async () => {
+test('endless events about one object are rate-limited, and others still get through', async () => {
   const { clock, client, recorder } = setUp();
   const tell = async (about: typeof pod, times: number) => {
     for (let time = 0; time < times; time++) recorder.record(about, 'Warning', 'Unhealthy', 'no answer');
@@ -117,7 +117,7 @@ test('without end about one object is told now and then, and others are heard al
   assert.equal(counts(), [26, 1]);
 });
 
-test('what finds no place is dropped; two lines in the log say so, however many it was', async () => {
+test('events that overflow the queue are dropped; two log lines report that, however many they were', async () => {
   const said: unknown[] = [];
   const logger = { ...silentLogger, warn: (fields: Record<string, unknown>) => said.push(fields) };
   const { client, clock } = setUp();
@@ -155,7 +155,7 @@ test('the slower the server, the longer the next event waits', async () => {
   assert.is(client.all(events).length, 2);
 });
 
-test('a server that is away is asked again; a refusal is final and hurts nobody', async () => {
+test('an unreachable server is retried; a rejection is final and harmless', async () => {
   const { clock, client, recorder } = setUp();
   let refusals = 2;
   client.intercept = ({ verb }) => {

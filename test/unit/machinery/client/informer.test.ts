@@ -67,7 +67,7 @@ test('after a watch that fell behind it lists again and finds what it missed', a
   await stop();
 });
 
-test('an object that was replaced under its name while nobody watched is deleted and added', async () => {
+test('an object that was replaced under its name during a watch gap is deleted and added', async () => {
   const { clock, client, informer, changes, create, start, stop } = setUp();
   await create('a');
   start();
@@ -83,7 +83,7 @@ test('an object that was replaced under its name while nobody watched is deleted
   await stop();
 });
 
-test('of new ones that are bound to nothing it tells only the end, or that it may have missed one', async () => {
+test('for new unowned objects it reports only the deletion, or that it may have missed one', async () => {
   const { clock, client, informer, changes, create, start, stop } = setUp({ ownershipOnly: true, ownedOnly: true });
   let missed = 0;
   informer.onMissed(() => missed++);
@@ -105,7 +105,7 @@ test('of new ones that are bound to nothing it tells only the end, or that it ma
   await stop();
 });
 
-test('it keeps trying while the server is away', async () => {
+test('it keeps retrying while the server is unreachable', async () => {
   const { clock, client, informer, create, start, stop } = setUp();
   await create('a');
   let refused = 0;
@@ -139,7 +139,7 @@ test('renewed, it has what the server had at that moment, however far the watch 
   await stop();
 });
 
-test('an index follows changes of its values', async () => {
+test('an index tracks changes of its values', async () => {
   const { client, informer, create, start, stop } = setUp();
   informer.addIndex('color', ({ data }) => (data?.color ? [data.color] : []));
   const a = await create('a', { color: 'red' });
@@ -156,7 +156,7 @@ test('an index follows changes of its values', async () => {
   await stop();
 });
 
-test('informers that share a copy list and watch once, and each is told everything, the later one too', async () => {
+test('informers that share a cache list and watch once, and each gets every event, the later one too', async () => {
   const { clock, client, create, stop } = setUp();
   const copies = new SharedInformerCaches();
   const options = { client, resource: configMaps, clock, random: seededRandom(1), logger: silentLogger, copies };
@@ -199,7 +199,7 @@ test('informers that share a copy list and watch once, and each is told everythi
   await stop();
 });
 
-test('an index costs nothing until somebody reads it', async () => {
+test('an index costs nothing until it is read', async () => {
   const { informer, create, start, stop } = setUp();
   let looks = 0;
   informer.addIndex('color', ({ data }) => {

@@ -54,7 +54,7 @@ test('each pod of a selector is found once, and each selector of a pod', async (
   }
 });
 
-test('other applications of the namespace are not looked at', async () => {
+test('other applications of the namespace are not scanned', async () => {
   const apps = Array.from({ length: 20 }, (_, app): [string, Labels] => ['a', { stage: 'live', app: `app-${app}` }]);
   const pods = await informerOf(r.pods, apps.map(pod));
   const withoutSelector = { metadata: { name: 'outside', namespace: 'a' }, spec: {} } as Service;

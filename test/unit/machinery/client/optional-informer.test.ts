@@ -8,7 +8,7 @@ import { notFound } from '../../../../src/machinery/status.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryClient } from './memory-client.ts';
 
-test('a kind that stays undefined is told of once, and again when it is there', async () => {
+test('a kind that stays undefined is reported once, and again when it appears', async () => {
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
   const client = new MemoryClient({ clock, random });
   await client.create(configMaps, { metadata: { name: 'a', namespace: 'n' } });

@@ -206,7 +206,7 @@ test('between keys the event loop goes round, however many there are', async () 
   await ended;
 });
 
-test('new keys without end leave room for others', async () => {
+test('an endless stream of new keys does not starve others', async () => {
   const { queue, abort } = setUp();
   let handled = 0;
   queue.add('first');

@@ -48,7 +48,7 @@ items:
   assert.equal(seen(''), []);
 });
 
-test('a field leads to its line, a missing one to what would contain it', () => {
+test('a field maps to its line, and a missing one to that of its parent', () => {
   const [first, second] = read(`apiVersion: v1
 kind: Pod
 metadata: {name: a}

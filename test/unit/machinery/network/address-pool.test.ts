@@ -36,7 +36,7 @@ test('ranges, prefixes and single addresses of both families', () => {
   assert.is(pool.free('IPv6', new Set(['fd00::1'])), undefined);
 });
 
-test('each address is announced by one machine that is able to, and stays when another goes', () => {
+test('each address is announced by one eligible node, and stays when another node leaves', () => {
   const pool = new AddressPool(['10.0.0.0/24']);
   const node = (name: string, ready = true, labels = {}) => ({
     metadata: { name, labels },
@@ -66,7 +66,7 @@ test('each address is announced by one machine that is able to, and stays when a
   assert.is(after.b!.length + after.c!.length, 60);
 });
 
-test('a machine gives addresses up that leave the pool, and all when it loses its lease while it begins to announce', async () => {
+test('a node releases addresses that leave the pool, and all of them when it loses its lease while it starts to announce', async () => {
   const written: string[] = [];
   const slow = Promise.withResolvers<void>();
   const announcer = {
@@ -94,7 +94,7 @@ test('a machine gives addresses up that leave the pool, and all when it loses it
   assert.equal(written, ['10.0.0.1', '', '10.0.0.1', '']);
 });
 
-test('nobody announces the address of a machine, also not while that machine is away', () => {
+test('a node’s own address is never announced, even while that node is unreachable', () => {
   const ips = Array.from({ length: 8 }, (_, index) => `10.0.0.${index}`);
   const nodes = ips.map((address, index) => ({
     metadata: { name: `m${index}` },

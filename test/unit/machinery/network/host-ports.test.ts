@@ -62,14 +62,14 @@ for (const [why, port, spec, services, holder, on = served] of table) {
   });
 }
 
-test('pods hold their ports from when their machine has accepted them until they end', () => {
+test('pods hold their ports from when their node has accepted them until they end', () => {
   const status = { phase: 'Running', startTime: '2026-01-01T00:00:00Z' };
   assert.equal(heldPorts(podWith({ hostPort: 80 }, {}, status)), ['TCP 80']);
   assert.equal(heldPorts(podWith({ hostPort: 80 })), []);
   assert.equal(heldPorts(podWith({ hostPort: 80 }, {}, { ...status, phase: 'Failed' })), []);
 });
 
-test('it is told who has a port on which machines', () => {
+test('the report shows who holds a port on which nodes', () => {
   const port = { port: 22, protocol: 'TCP' };
   const nodes = [served, node('2', { 'kontiki.io/taken-ports': '22' }), node('3')];
   const { message, everywhere } = takenAt(port, nodes)!;
@@ -96,7 +96,7 @@ nothing of the kind
   );
 });
 
-test('the kernel tells who listens where, as ss does', () => {
+test('listening sockets are read from the kernel, as ss does', () => {
   const text = `6 22 00000000
 6 22 00000000000000000000000000000000
 17 53 7f000035

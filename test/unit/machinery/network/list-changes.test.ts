@@ -32,7 +32,7 @@ test('a change names only what is new', () => {
   assert.equal(status?.loadBalancer?.ingress, [[0, 2], { ip: '10.0.0.9' }, [3, 5]]);
 });
 
-test('an object without a long list is told whole', () => {
+test('an object without a long list is sent whole', () => {
   for (const other of [service('1', []), version('Service', '1', {})]) {
     assert.is(listChange(other, service('2', [1])), undefined);
     assert.is(listChange(service('0', [1]), other), undefined);

@@ -55,7 +55,7 @@ const kinds = [pods, nodes, deployments, widgets];
 type Json = { [key: string]: Json } & { $ref?: string };
 const document = (groupVersion: string) => openApiV3Document(groupVersion, kinds) as unknown as Json;
 
-test('the index names one document for each group and version, with a hash that follows its content', () => {
+test('the index lists one document for each group and version, with a hash of its content', () => {
   const { paths } = openApiV3Index(kinds);
   assert.equal(Object.keys(paths), ['api/v1', 'apis/apps/v1', 'apis/example.com/v2']);
   assert.match(paths['apis/apps/v1']!.serverRelativeURL, /^\/openapi\/v3\/apis\/apps\/v1\?hash=[0-9A-F]{64}$/);
@@ -117,7 +117,7 @@ test('schemas carry kinds, texts and what patches need', () => {
   });
 });
 
-test('in the form of v2 every document says the same in its words', () => {
+test('every document converts to an equivalent v2 form', () => {
   const { paths, definitions } = openApiV2Part(openApiV3Document('apps/v1', kinds) as Json) as unknown as Record<string, Json>;
   const one = paths!['/apis/apps/v1/namespaces/{namespace}/deployments/{name}']!;
   const deployment = { $ref: '#/definitions/io.k8s.api.apps.v1.Deployment' };
@@ -138,7 +138,7 @@ test('in the form of v2 every document says the same in its words', () => {
   for (const [, name] of text.matchAll(/"#\/definitions\/([^"]+)"/g)) assert.ok(name! in definitions!, name);
 });
 
-test('what v2 cannot say is left out, and fields may have any name', () => {
+test('what v2 cannot express is omitted, and fields may have any name', () => {
   const part = openApiV2Part({
     components: {
       schemas: {
@@ -159,7 +159,7 @@ test('what v2 cannot say is left out, and fields may have any name', () => {
   });
 });
 
-test('every reference leads somewhere, and every operation has an id of its own', () => {
+test('every reference resolves, and every operation has a unique id', () => {
   for (const groupVersion of ['v1', 'apps/v1', 'example.com/v2']) {
     const made = document(groupVersion);
     const text = JSON.stringify(made);
@@ -223,7 +223,7 @@ test('protobuf keeps the order of lists, and takes texts of any length', () => {
   assert.ok(written.subarray(-inside.length).equals(inside));
 });
 
-test('no field repeats what its type says of itself', () => {
+test('no field repeats its type’s own description', () => {
   const { components } = openApiV3Document('apps/v1', [deployments]) as unknown as {
     components: {
       schemas: Record<

@@ -14,7 +14,7 @@ function codeOf(apply: () => unknown): number {
   throw new Error('was accepted');
 }
 
-test('every operation does what the RFC says, and the input stays as it was', () => {
+test('every operation conforms to the RFC, and the input is not mutated', () => {
   const object = { a: { b: [1, 2, 3] }, 'x/y': { '~': 1 } };
   const before = structuredClone(object);
   const cases: [object[], object][] = [
@@ -93,7 +93,7 @@ test('what other servers refuse and the reference server does', () => {
   assert.equal(after({ op: 'add', path: '/c' }), { ...object, c: null }, 'no value is null');
 });
 
-test('an undecodable JSON patch is 400, one that is too long 413, copies of copies have an end', () => {
+test('an undecodable JSON patch is 400, one that is too long 413, and repeated copies are bounded', () => {
   for (const patch of [{}, 'x', null, [1], [[]], [{ op: 1 }], [{ op: 'copy', path: '/a', from: {} }]]) {
     assert.is(
       codeOf(() => applyJsonPatch({}, patch)),

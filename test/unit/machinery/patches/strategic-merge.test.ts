@@ -45,7 +45,7 @@ test('without an order a new element stands first, as users of kubectl patch see
   assert.equal(patchSpec(spec, { containers: [{ name: 'c' }] }), { containers: [{ name: 'c' }, { name: 'a' }, { name: 'b' }] });
 });
 
-test('with an order the list follows it, and what only the server has keeps its place', () => {
+test('a list obeys a given order, and items that only the server has keep their position', () => {
   const spec = { containers: [{ name: 'a' }, { name: 'injected' }, { name: 'b' }] };
   const patch = {
     $setElementOrder_: 0,

@@ -36,7 +36,7 @@ const onBoth: ReplicaRecordChange[] = [
 const placesOf = (volume: PersistentVolume) =>
   ['a', 'b', 'c'].filter((name) => isReachable(volume, { metadata: { name } } as never)).join('');
 
-test('pods can have the volume where it is written, and with any current copy when nobody writes', () => {
+test('pods can use the volume on the writer’s node, or at any in-sync replica when there is no writer', () => {
   const used = volumeAfter(...onBoth);
   assert.equal([placesOf(used), localVolumeOf(used)?.node], ['a', 'a']);
   const free = volumeAfter(...onBoth, { type: 'end', term: 1, equal: false });
@@ -45,7 +45,7 @@ test('pods can have the volume where it is written, and with any current copy wh
   assert.equal([placesOf(elsewhere), localVolumeOf(elsewhere)?.node], ['b', 'b']);
 });
 
-test('it is lost when no machine with a current copy is left', () => {
+test('it is lost when no node with an in-sync replica is left', () => {
   const volume = volumeAfter(...onBoth);
   assert.is(
     lossOf(volume, (name) => name === 'b'),
@@ -54,7 +54,7 @@ test('it is lost when no machine with a current copy is left', () => {
   assert.match(lossOf(volume, (name) => name === 'c') ?? '', /^was on the disk of a, which was removed/);
 });
 
-test('a class says how many copies there are, and when one is made anew', () => {
+test('a class sets the number of replicas, and when one is rebuilt', () => {
   assert.equal([desiredReplicaCount({}), desiredReplicaCount({ parameters: { copies: '3' } })], [1, 3]);
   const after = (replaceAfter: string) => replaceAfterOf({ parameters: { replaceAfter } });
   assert.equal([replaceAfterOf(undefined), after('90s'), after('2h')], [600_000, 90_000, 7_200_000]);

@@ -26,14 +26,14 @@ const running: ReplicaRecordChange[] = [
   { type: 'join', term: 1, machine: 'b' },
 ];
 
-test('the next machine writes when the writer has stopped, with its copy alone', () => {
+test('the next node writes when the writer has stopped, with only its replica in sync', () => {
   const copies = after(...running);
   assert.is(changedReplicaRecord(copies, { type: 'begin', machine: 'b', at }), undefined);
   const next = after(...running, { type: 'end', term: 1, equal: false }, { type: 'begin', machine: 'b', at });
   assert.equal([next.term, next.writer, next.current, next.behind], [2, 'b', ['b'], { a: { since: at } }]);
 });
 
-test('another machine answers for the volume only while nobody writes', () => {
+test('another node becomes responsible for the volume only while there is no writer', () => {
   const change: ReplicaRecordChange = { type: 'lead', machine: 'b' };
   assert.is(changedReplicaRecord(after(...running), change), undefined);
   const ended = after(...running, { type: 'end', term: 1, equal: false });
@@ -43,12 +43,12 @@ test('another machine answers for the volume only while nobody writes', () => {
   assert.is(changedReplicaRecord(ended, { type: 'lead', machine: 'c' }), undefined);
 });
 
-test('copies that were equal when the last writer ended stay current', () => {
+test('replicas that were equal when the last writer ended stay in sync', () => {
   const next = after(...running, { type: 'end', term: 1, equal: true }, { type: 'begin', machine: 'b', at });
   assert.equal([next.current, next.behind, next.equal], [['b', 'a'], {}, undefined]);
 });
 
-test('a machine that was struck off does not write', () => {
+test('a node that was removed from the in-sync set does not write', () => {
   const copies = after(...running, { type: 'strike', term: 1, machines: ['b'], at }, { type: 'end', term: 1, equal: false });
   assert.is(changedReplicaRecord(copies, { type: 'begin', machine: 'b', at }), undefined);
 });
@@ -67,7 +67,7 @@ test('a writer whose disk has failed leaves the volume to the others, and begins
   assert.equal([alone.writer, alone.current, alone.behind], [undefined, ['a'], { b: { since: at } }]);
 });
 
-test('a machine that has lost its copy gets another one, but for the last copy', () => {
+test('a node that has lost its replica gets a new one, unless it was the last', () => {
   const ended = after(...running, { type: 'end', term: 1, equal: true });
   const copies = changedReplicaRecord(ended, { type: 'lose', machine: 'a', at });
   assert.equal([copies?.current, copies?.behind], [['b'], { a: { since: at, mixed: true } }]);
@@ -75,7 +75,7 @@ test('a machine that has lost its copy gets another one, but for the last copy',
   assert.is(changedReplicaRecord(after(...running), { type: 'lose', machine: 'a', at }), undefined);
 });
 
-test('a loss is accepted only for a copy from which a file system can be read', () => {
+test('a loss is accepted only for a replica with a readable file system', () => {
   const alone = after(...running, { type: 'strike', term: 1, machines: ['b'], at }, { type: 'end', term: 1, equal: false });
   const accepted = changedReplicaRecord(alone, { type: 'accept-loss', machine: 'b', at });
   assert.equal([accepted?.current, accepted?.line, accepted?.behind], [['b'], 2, { a: { since: at } }]);
@@ -88,7 +88,7 @@ test('a loss is accepted only for a copy from which a file system can be read', 
   assert.is(changedReplicaRecord(mixed, { type: 'accept-loss', machine: 'b', at }), undefined);
 });
 
-test('the last current copy and that of the writer are never given up', () => {
+test('the last in-sync replica and the writer’s are never dropped', () => {
   assert.is(changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'drop', machine: 'a' }), undefined);
   assert.is(changedReplicaRecord(after(...running), { type: 'drop', machine: 'a' }), undefined);
   assert.equal(changedReplicaRecord(after(...running), { type: 'drop', machine: 'b' })?.current, ['a']);

@@ -112,7 +112,7 @@ test('a few are enough, however many have what is wanted', async () => {
   assert.is(sent.length, 1 + 1 + 3 * 4);
 });
 
-test('who has links to all asks nobody', async () => {
+test('a node with links to all others requests no introduction', async () => {
   const { all, sent, machine } = cluster(15);
   for (const { introductions } of all.values()) assert.equal(await introductions.guests(['node-w2']), []);
   const large = cluster(20);
@@ -121,7 +121,7 @@ test('who has links to all asks nobody', async () => {
   assert.is(machine('w1').admitted.size, 0);
 });
 
-test('nobody waits long for machines that are away, or of an earlier release', async () => {
+test('nodes that are unreachable or run an earlier release cause no long wait', async () => {
   const { clock, world, machine } = cluster(20);
   world.away.add('w2');
   assert.equal(await machine('w1').introductions.guests(['node-w2']), []);
@@ -154,7 +154,7 @@ test('an image that no Node lists is found, and all that want it ask the others 
   assert.is(sent.filter((type) => type === 'find').length, 20 * 200, 'not for any number of images at once');
 });
 
-test('in a small cluster nobody is searched for', async () => {
+test('a small cluster needs no search', async () => {
   const { clock, sent, machine } = cluster(15);
   assert.equal(await timed(clock, machine('w1').introductions.hosts('a:1')), [[], 0]);
   assert.equal(sent, ['search', 'asked']);
@@ -176,7 +176,7 @@ test('who was removed is let in no more, and a worker can neither introduce nor 
   assert.is(admitted.size, 0);
 });
 
-test('the holder asks for members only, and nobody reads what is malformed', () => {
+test('the control-plane node queries only for members, and malformed messages are ignored', () => {
   const { machine, sent } = cluster(20);
   const { introductions } = machine('holder');
   const frame = (message: unknown, kind = 7) => Buffer.concat([Uint8Array.of(kind), Buffer.from(JSON.stringify(message))]);

@@ -27,7 +27,7 @@ function leading() {
   return { clock, world, transfers, handover };
 }
 
-test('a leader without a link to a living machine hands over to the voter that reaches all, once in a while', async () => {
+test('a leader without a link to a live node transfers leadership to the voter that reaches all, at a limited rate', async () => {
   const { clock, world, transfers, handover } = leading();
   await clock.advance(60_000);
   assert.equal(transfers, []);
@@ -41,7 +41,7 @@ test('a leader without a link to a living machine hands over to the voter that r
   await handover.stop();
 });
 
-test('it does not wait while the machine without a link is about to lose its lease, and with it its pods', async () => {
+test('it does not wait while the unlinked node is about to lose its lease, and with it its pods', async () => {
   const { clock, world, transfers, handover } = leading();
   await clock.advance(60_000);
   Object.assign(world, { reaching: new Set('c'), endsLease: true });
@@ -51,7 +51,7 @@ test('it does not wait while the machine without a link is about to lose its lea
   await handover.stop();
 });
 
-test('it stays when nobody reaches all, when that one is dead, and when it does not lead', async () => {
+test('no transfer when no voter reaches all, when that voter is dead, or when this node is not the leader', async () => {
   const { clock, world, transfers, handover } = leading();
   world.reaching = new Set();
   await clock.advance(20_000);

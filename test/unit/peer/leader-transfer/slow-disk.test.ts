@@ -58,7 +58,7 @@ function slowLeader(health: (peer: string) => VoterHealth = () => fine) {
   return { clock, disk, storage, transfers, end };
 }
 
-test('a leader with a fast disk keeps its place', async () => {
+test('a leader with a fast disk keeps its leadership', async () => {
   const { clock, transfers, end } = slowLeader();
   await clock.advance(60_000);
   assert.equal(transfers, []);
@@ -105,7 +105,7 @@ test('a write that does not come to its end counts too', async () => {
   await end();
 });
 
-test('nobody takes over who is dead, behind, a learner, silent about its disk, or slow as well', () => {
+test('no transfer to a node that is dead, behind, a learner, without a disk report, or also slow', () => {
   const better = (health: Record<string, VoterHealth>) => betterLeader(leading(), (peer) => health[peer] ?? fine, 400);
   assert.is(better({}), 'c');
   assert.is(better({ c: { alive: false, syncMs: 2 } }), 'b');

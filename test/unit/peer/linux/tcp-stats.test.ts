@@ -28,7 +28,7 @@ test('a multiaddr names the same end', () => {
   assert.is(endOf('/ip6/fd00:0::3/tcp/52688'), '[fd00::3]:52688');
 });
 
-test('the kernel tells about the connections that the transport names', () =>
+test("the kernel reports statistics for the transport's connections", () =>
   withPeers(2, async ([a, b]) => {
     const ports = [a!, b!].map((peer) => Number(peer.addresses()[0]!.split('/').at(-1)));
     const found = await Promise.all(ports.map(tcpStats));

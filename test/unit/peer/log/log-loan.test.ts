@@ -142,7 +142,7 @@ test('the log is not lent while there is another member, and again when that has
   await stop();
 });
 
-test('consensus refuses to write while its log is lent, and still confirms that it leads', async () => {
+test('consensus refuses to write while its log is lent, and still confirms its leadership', async () => {
   const { node, isBorrowed, stop } = await loneNode(seededRandom(1));
   await isBorrowed('1');
   assert.is(await node.propose(Buffer.from('2')).catch(({ code }) => code), 'Busy');

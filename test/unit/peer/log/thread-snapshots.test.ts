@@ -48,7 +48,7 @@ test('after a snapshot that broke off another one can be restored', async () => 
   assert.is(text(follower.get('a')?.value), 'new');
 });
 
-test('a snapshot of which nobody has read the first chunk is let go when its transfer ends', async () => {
+test('a snapshot whose first chunk was never read is released when its transfer ends', async () => {
   const store = await Store.open();
   write(store, [put('a', 'new')]);
   const streams = new StateStreams();

@@ -59,7 +59,7 @@ test('errors arrive with their code and words', async () => {
   assert.ok(isGrpcError(await unknown.catch((error) => error), 'Unimplemented'));
 });
 
-test('a stream is told message by message, until its server ends it or its client goes', async () => {
+test('a stream is delivered message by message, until the server ends it or the client leaves', async () => {
   const numbers: unknown[] = [];
   const { signal } = new AbortController();
   await callServerStream(
@@ -82,7 +82,7 @@ test('a stream is told message by message, until its server ends it or its clien
   while (followers > 0) await new Promise((resolve) => setImmediate(resolve));
 });
 
-test('a client may name the path of the socket as its authority, as those of Go did', async () => {
+test("a client may send the socket's path as :authority, as Go clients did", async () => {
   const session = http2.connect('http://localhost', { createConnection: () => connect(socket) });
   // The second request refers to the header text of the first.
   for (let count = 0; count < 2; count++) {
@@ -98,7 +98,7 @@ test('a client may name the path of the socket as its authority, as those of Go 
   session.destroy();
 });
 
-test('a server that is silent, talks something else or nonsense is told as such', async () => {
+test('a server that is silent, speaks another protocol or sends garbage is reported as such', async () => {
   const cases: [server: Server | http2.Http2Server, expected: RegExp][] = [
     [createServer(), /DeadlineExceeded/],
     [createServer((client) => client.on('error', () => {}).end('HTTP/1.1 400 Bad Request\r\n\r\n')), /Unavailable desc = /],
@@ -125,7 +125,7 @@ test('a server that is silent, talks something else or nonsense is told as such'
   assert.match(String(await missing.catch(String)), /Unavailable.*ENOENT/);
 });
 
-test('a long time is told in fewer digits', () => {
+test('a long timeout is encoded in fewer digits', () => {
   assert.equal([1.5, 99_999_999, 2 ** 31 - 1].map(timeoutText), ['2m', '99999999m', '2147484S']);
 });
 

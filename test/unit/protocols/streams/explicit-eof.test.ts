@@ -29,7 +29,7 @@ test('each side ends for itself, and large pieces arrive whole', async () => {
   assert.is(await textOf(near), 'got it');
 });
 
-test('a carrier that ends before its bytes were said to end is an error', async () => {
+test('a carrier that closes before the explicit EOF is an error', async () => {
   const { carrier, near, far } = pair();
   near.write('half of it');
   assert.is(String((await once(far, 'data'))[0]), 'half of it');

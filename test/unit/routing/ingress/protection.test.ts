@@ -122,7 +122,7 @@ test('passwords are asked for in each controller’s words', () => {
   }
 });
 
-test('addresses are let in or turned away', () => {
+test('addresses are allowed or denied', () => {
   const table: [Record<string, string>, sources: string[] | undefined, denied: string[] | undefined][] = [
     [{ 'haproxy.org/allow-list': '10.0.0.0/8, 192.0.2.1' }, ['10.0.0.0/8', '192.0.2.1'], undefined],
     [{ 'haproxy.org/blacklist': '10.0.0.0/8' }, undefined, ['10.0.0.0/8']],

@@ -84,7 +84,7 @@ test('several Ingresses make one table: the older has a path that two want, and 
   assert.equal(problems, ['younger PathTaken']);
 });
 
-test('paths are written as clients send them; what cannot be served is told of', () => {
+test('paths are written as clients send them; what cannot be served is reported', () => {
   const rules: Rule[] = [
     ['a.test', '/café au lait/', 'Prefix', 'a'],
     ['a.test', '/100%25', 'Exact', 'a'],
@@ -99,7 +99,7 @@ test('paths are written as clients send them; what cannot be served is told of',
   assert.equal(problems, ['odd AnnotationIgnored', 'odd BackendNotSupported']);
 });
 
-test('what ingress-nginx is asked for by annotations is read with care, and told of where it is not understood', () => {
+test('ingress-nginx annotations are parsed carefully, and reported where they are not understood', () => {
   const table: [path: string, annotations: Record<string, string>, expected: object][] = [
     ['/app(/|$)(.*)', { 'rewrite-target': '/$2', 'use-regex': 'true' }, { path: '/app', rewrite: { from: '/app', to: '/' } }],
     ['/app/(.*)', { 'rewrite-target': '/new/$1' }, { path: '/app', rewrite: { from: '/app', to: '/new/' } }],
@@ -173,7 +173,7 @@ test('what ingress-nginx is asked for by annotations is read with care, and told
   }
 });
 
-test('clients are sent to TLS where a certificate is meant for the host, unless an annotation says otherwise', () => {
+test('clients are redirected to TLS where a certificate is meant for the host, unless an annotation overrides it', () => {
   const rules: Rule[] = [
     ['a.test', '/', 'Prefix', 'a'],
     ['b.test', '/', 'Prefix', 'b'],
@@ -188,7 +188,7 @@ test('clients are sent to TLS where a certificate is meant for the host, unless 
   assert.equal(toTls({}, annotated({ 'force-ssl-redirect': 'true' })), [true, true]);
 });
 
-test('a canary gets what its header, cookie or weight says of the requests for a path that another Ingress has', () => {
+test('a canary gets the requests for another Ingress’s path that its header, cookie or weight selects', () => {
   const main = ingressOf('main', [['a.test', '/', 'Prefix', 'main']], {}, annotated({ 'proxy-body-size': '1m' }));
   const told = (annotations: Record<string, string>, path = '/') => {
     const canary = ingressOf('c', [['a.test', path, 'Prefix', 'new']], {}, annotated({ canary: 'true', ...annotations }));
@@ -235,7 +235,7 @@ test('users are read from both forms of their Secret', () => {
   }
 });
 
-test('a certificate is shown for the hosts it is meant for; one that is missing or broken is told of', async () => {
+test('a certificate is served for the hosts it is meant for; a missing or broken one is reported', async () => {
   const authority = await testCa();
   const [one, two] = [await authority.issue('CN=one'), await authority.issue('CN=two')];
   const secretOf = (cert?: string, key?: string) => {

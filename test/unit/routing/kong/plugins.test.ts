@@ -74,7 +74,7 @@ for (const [why, one] of closed) {
   });
 }
 
-test('addresses, sizes, headers and origins are treated as plugins say', () => {
+test('addresses, sizes, headers and origins are handled as plugins specify', () => {
   const { treatment, told } = found('ips, size,request,response , cors,logs', {
     plugins: [
       plugin('ips', 'ip-restriction', { allow: ['10.0.0.0/8'], deny: ['10.1.0.1'] }),
@@ -178,7 +178,7 @@ test('the nearest plugin of a kind counts: of the Ingress, of its Service, of th
   assert.equal(unconcerned.treatment, {}, 'where Kong runs itself, its plugins for all are its own');
 });
 
-test('a Service whose plugin cannot be done is told of', () => {
+test('a Service with an unsupported plugin is reported', () => {
   const { treatment, told } = found('', { ofService: { 'konghq.com/plugins': 'sign-in' } });
   assert.equal(treatment.sources, []);
   assert.equal(told, ['AccessClosed: All requests to Service web are refused: KongPlugin sign-in does not exist']);

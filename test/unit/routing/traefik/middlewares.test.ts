@@ -81,7 +81,7 @@ for (const [why, spec] of closed) {
   });
 }
 
-test('a name that two middlewares can have lets nobody in', () => {
+test('a name that two middlewares can have denies all requests', () => {
   const both = [object('b-c', { compress: {} }, 'a'), object('c', { compress: {} }, 'a-b')];
   assert.equal(found({ middlewares: 'a-b-c@kubernetescrd' }, both).treatment.sources, []);
   const groups = [object('m', { compress: {} }), object('m', { buffering: {} })];
@@ -92,7 +92,7 @@ test('a name that two middlewares can have lets nobody in', () => {
   );
 });
 
-test('where certificates of clients are demanded, nobody gets in', () => {
+test('where client certificates are required, all requests are denied', () => {
   const options = [
     object('mtls', { clientAuth: { clientAuthType: 'RequireAndVerifyClientCert' } }),
     object('modern', { minVersion: 'x' }),
@@ -104,7 +104,7 @@ test('where certificates of clients are demanded, nobody gets in', () => {
   );
 });
 
-test('chains do all that their middlewares say', () => {
+test('chains apply all their middlewares', () => {
   const { treatment, toTls, told } = found({ middlewares: 'default-all@kubernetescrd' }, [
     object('all', {
       chain: { middlewares: [{ name: 'safe' }, { name: 'office' }, { name: 'home' }, { name: 'strip' }, { name: 'add' }] },

@@ -48,7 +48,7 @@ const classOf = (name: string, controller: string) =>
     spec: { controller },
   }) as unknown as IngressClass;
 
-test('routes without a class are left to Traefik where its class says that it runs', () => {
+test('routes without a class are left to Traefik where its class shows that it runs', () => {
   const [ours, theirs] = [classOf('kontiki', 'kontiki.io/ingress'), classOf('traefik', 'traefik.io/ingress-controller')];
   const route = (name?: string) => ({ metadata: { name: 'r' }, spec: name ? { ingressClassName: name } : {} }) as IngressRoute;
   const served = (name: string | undefined, classes: IngressClass[]) => ownClassOfRoute(route(name), classes) !== undefined;
@@ -77,7 +77,7 @@ function found(route: IngressRoute, more: Partial<TraefikView> = {}) {
   return { ...routing, reasons: problems.map(({ reason }) => reason), secrets: secretsOfRoutes(view) };
 }
 
-test('what belongs to others, or is demanded and not checked, lets nobody in', () => {
+test('what belongs to others, or is required but not checked, denies all requests', () => {
   const auth = { metadata: { name: 'auth', namespace: 'other' }, spec: { basicAuth: { secret: 'x' } } };
   const demanding = {
     metadata: { name: 'default', namespace: 'other' },
@@ -93,7 +93,7 @@ test('what belongs to others, or is demanded and not checked, lets nobody in', (
   }
 });
 
-test('services share requests by weight; what is missing is told of', () => {
+test('services share requests by weight; what is missing is reported', () => {
   const { routes, reasons } = found(
     routeOf({
       services: [

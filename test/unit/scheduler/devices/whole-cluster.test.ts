@@ -143,7 +143,7 @@ test('every class serves the resource that is named after it', () =>
     assert.is((await held(world)).length, 1);
   }));
 
-test('pods leave a device that gets a taint, and the rule tells it', () =>
+test('pods are evicted from a device that gets a taint, and the rule reports it', () =>
   withWholeCluster(async (world) => {
     const { client, clock, pods } = world;
     await offer(world, 1);
@@ -221,7 +221,7 @@ async function giveTwo({ client }: WholeCluster, claim: string, ...users: Pod[])
   await client.patch(r.resourceClaims, claim, 'merge', { status }, { ...within, subresource: 'status' });
 }
 
-test('a pod whose binding was answered by nobody keeps its device', () =>
+test('a pod whose binding got no response keeps its device', () =>
   withWholeCluster(async (world) => {
     const { client, clock, pods } = world;
     await offer(world, 1);
@@ -258,7 +258,7 @@ test('a pod gets the device that was meant for another, which has gone before an
     await clock.until(() => isReady(pods.get('default', waiting) as Pod), 'it runs', 15_000);
   }));
 
-test('a pod whose claim has devices on a closed machine gets others, also if they could not be given back at first', () =>
+test('a pod whose claim has devices on a cordoned node gets others, even if releasing them failed at first', () =>
   withWholeCluster(async (world) => {
     const { client, clock, pods } = world;
     await offer(world, 1);
@@ -272,7 +272,7 @@ test('a pod whose claim has devices on a closed machine gets others, also if the
     await clock.until(() => isReady(pods.get('default', 'a') as Pod), 'it runs', 15_000);
   }));
 
-test('a claim that had its device before the pod was placed is free after it', () =>
+test('a claim that had its device before the pod was scheduled is free after it', () =>
   withWholeCluster(async (world) => {
     const { client, clock, pods } = world;
     await offer(world, 2);

@@ -14,7 +14,7 @@ const described = (document: object) => {
 const types = (definitions: object) => described({ swagger: '2.0', definitions, paths: {} });
 const ports = { type: 'array', items: { type: 'integer', format: 'int32' } };
 
-test('differences of fields are told by type, with what the field is on both sides', () => {
+test('field differences are reported by type, with the field’s definition on both sides', () => {
   const theirs = types({
     'io.k8s.api.core.v1.Box': {
       required: ['name'],
@@ -68,7 +68,7 @@ test('paths become resources with their verbs; old watch paths do not count', ()
   assert.equal(Object.fromEntries(resources.get('v1') ?? []), { namespaces: { verbs: 'delete' } });
 });
 
-test('discovery tells short names, and the kind of a subresource if it is another', () => {
+test('discovery reports short names, and the kind of a subresource if it differs', () => {
   const scale = { subresource: 'scale', responseKind: { group: 'autoscaling', version: 'v1', kind: 'Scale' }, verbs: ['get'] };
   const boxes = {
     resource: 'boxes',

@@ -184,7 +184,7 @@ test('history under a forgotten key is compacted for who did not know the key; o
   assert.equal(none, []);
 });
 
-test('the leader rewrites at its start and after each rotation, and ends by its signal', async () => {
+test('the leader re-encrypts at its start and after each rotation, and stops on its signal', async () => {
   const { cluster, encrypted, idOf, rotate } = await encryptedCluster();
   await putTo(cluster, key('early'), 'in the clear');
   const stop = new AbortController();

@@ -9,7 +9,7 @@ const pod = (name: string, owner?: string, more: object = {}) => ({
   ...more,
 });
 
-test('a drained machine keeps pods of DaemonSets, and the question names what ends for good', () => {
+test('a drained node keeps pods of DaemonSets, and the prompt names what ends for good', () => {
   const pods = [
     pod('web', 'ReplicaSet', { spec: { volumes: [{ name: 'x', emptyDir: {} }] } }),
     pod('alone'),
@@ -31,7 +31,7 @@ test('a drained machine keeps pods of DaemonSets, and the question names what en
   assert.match(drainText('m1', [], new Set()), /no pods to evict/);
 });
 
-test('a drain waits for the placeholder of a last replica, which the question does not name', () => {
+test('a drain waits for the placeholder of a last replica, which the prompt does not name', () => {
   const guard = { metadata: guardPodOf('m1'), status: { phase: 'Succeeded' } };
   assert.equal(podsToEvict([guard]), [guard]);
   assert.is(drainText('m1', [guard], new Set()), drainText('m1', [], new Set()));

@@ -6,7 +6,7 @@ import { moveOf, moveStep, moveTarget, nodeOfVolume } from '../../../../src/ui/c
 
 const test = suite('local volumes');
 
-test('the page reads volumes and moves as the machines write them', () => {
+test('the dashboard reads volumes and moves as the nodes write them', () => {
   assert.equal([moveTarget, moveStep], [moving.moveTarget, moving.moveStep]);
   const csi = localSource('v', 'm1');
   assert.is(nodeOfVolume({ metadata: {}, spec: { csi } }), 'm1');

@@ -27,7 +27,7 @@ test('a Deployment is done when all pods are new and ready, and the old ones hav
   assert.is(of('deployments', { replicas: 0 }, { replicas: 0 }).text, 'Scaled to 0.');
 });
 
-test('a StatefulSet counts the pods that it is told to leave, a DaemonSet those of the machines', () => {
+test('a StatefulSet counts the pods that it is configured to leave, and a DaemonSet those of the nodes', () => {
   const status = { replicas: 3, readyReplicas: 3, updatedReplicas: 1, currentRevision: 'a', updateRevision: 'b' };
   assert.is(of('statefulsets', { replicas: 3 }, status).isOver, false);
   assert.is(of('statefulsets', { replicas: 3, updateStrategy: { rollingUpdate: { partition: 2 } } }, status).isOver, true);

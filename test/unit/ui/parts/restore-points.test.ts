@@ -9,7 +9,7 @@ const change = (revision: number, type: string, ...paths: string[]) => ({
   fields: paths.map((path) => ({ path })),
 });
 
-test('a change leads to the revision before it, a deletion to before its beginning', () => {
+test('a change points to the revision before it, and a deletion to the one before it began', () => {
   const changes = [
     change(90, 'deleted'),
     change(80, 'changed', 'metadata.finalizers'),

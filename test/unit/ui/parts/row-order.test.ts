@@ -11,7 +11,7 @@ test('names sort as people count, numbers before texts', () => {
   assert.equal(['x', 10, 9].toSorted(compareKeys), [9, 10, 'x']);
 });
 
-test('the view follows the rows that it shows', () => {
+test('the view tracks the rows that it shows', () => {
   const names = Array.from({ length: 100 }, (_, index) => `p${index}`);
   const inView = names.slice(50, 60);
   const shift = (now: string[]) => shiftOf(inView, 50, now.length, (index) => now[index] as string);

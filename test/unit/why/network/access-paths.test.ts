@@ -53,7 +53,7 @@ const ingressTo = (name: string, host: string, port: object, tls?: object): [r.R
 ];
 const ownClass: [r.Resource, object] = [r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } }];
 
-test('an Ingress leads over its service to ready pods; a wrong port and a missing certificate are told', async () => {
+test('an Ingress routes through its service to ready pods; a wrong port and a missing certificate are reported', async () => {
   const { entrances, text } = await waysAmong(
     ownClass,
     ...web,

@@ -60,7 +60,7 @@ test('a caller who may not exec in the client gets only the probes', async () =>
   assert.equal([state, asked], ['passes', [['a', { nodes: ['b'] }]]]);
 });
 
-test('an agent of an earlier release sends nothing, and the answer says so', async () => {
+test('an agent of an earlier release sends nothing, and the answer reports that', async () => {
   const { state, why } = await explain('pb:80', failure(404, 'NotFound', 'unknown agent endpoint'));
   assert.equal([state, why.at(-1)], ['passes', 'not tested with real packets: a runs an earlier release']);
 });

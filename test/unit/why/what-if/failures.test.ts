@@ -59,7 +59,7 @@ function pod(
   ];
 }
 
-test('where there is room, only workloads without a copy elsewhere are missed for a moment', async () => {
+test('with spare capacity, only workloads without a replica elsewhere are briefly down', async () => {
   const found = await lookAt(
     ['a', 'b', 'c'],
     [pod('web', 'a'), pod('web', 'b'), pod('api', 'a'), pod('log', 'c', {}, 'DaemonSet')],
@@ -79,7 +79,7 @@ test('where there is room, only workloads without a copy elsewhere are missed fo
   );
 });
 
-test('pods that fit only together nowhere, those with volumes there, and those that nobody starts again', async () => {
+test('pods that do not all fit together, those with volumes there, and those that no controller recreates', async () => {
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
   const claimRef = { namespace: 'shop', name: 'data' };
   const [worst, ...others] = await lookAt(
@@ -125,7 +125,7 @@ test('pods that fit only together nowhere, those with volumes there, and those t
   );
 });
 
-test('a pod with a mirrored volume goes on with the other copy', async () => {
+test('a pod with a replicated volume continues with the other replica', async () => {
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
   const copies = { wanted: 2, step: 3, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
   const spec = { csi: localSource('pv', 'a'), nodeAffinity: onNode('a', 'b'), claimRef: { namespace: 'shop', name: 'data' } };
@@ -151,12 +151,12 @@ test('a pod with a mirrored volume goes on with the other copy', async () => {
   assert.match(alone?.effects.join() ?? '', /shop\/db would be down until the node recovers.*1 volume would be unavailable/);
 });
 
-test('an important pod takes the place of others, which are then without one', async () => {
+test('a high-priority pod preempts others, which then have no node', async () => {
   const [a] = await lookAt(['a', 'b'], [pod('urgent', 'a', { cpu: '3', priority: 10 }), pod('idle', 'b', { cpu: '3' })]);
   assert.match(a?.effects.join() ?? '', 'shop/idle could not be scheduled on another node');
 });
 
-test('a cluster without its majority, and the last machine', async () => {
+test('a cluster without quorum, and the last node', async () => {
   const [a, ...none] = await lookAt(['a', 'b', 'c'], [], ['c']);
   assert.is(a?.harm, 'all');
   assert.match(

@@ -143,7 +143,7 @@ for (const change of ['fails', 'drain'] as const) {
   });
 }
 
-test('scale: the same pods find a machine, wait, and are refused by the quota', async () => {
+test('scale: the same pods get a node, stay pending, and are refused by the quota', async () => {
   let [waited, refused] = [0, 0];
   for (const seed of seeds) {
     await withWholeCluster(async (world) => {

@@ -57,7 +57,7 @@ async function ask(change: string, of: string, { allowed = true, more = async (_
   return answer({ query, client: asker, signal: new AbortController().signal });
 }
 
-test('a machine fails: the majority, who waits and why, and where the others start after how long', async () => {
+test('a node fails: quorum, which pods wait and why, and where and when the others start', async () => {
   const { text, pods, harm, cures } = await ask('fails', 'a');
   assert.is(harm, 'all');
   const [about, majority, crowded, gone, down, ...rest] = text.split('\n');
@@ -77,7 +77,7 @@ test('a machine fails: the majority, who waits and why, and where the others sta
   assert.equal(pods.map(({ fate, from }) => `${fate} ${from}`).sort(), ['ends a', 'moves a', 'moves a', 'waits a']);
 });
 
-test('a machine is drained: budgets hold pods back, and the majority stays', async () => {
+test('a node is drained: budgets hold pods back, and quorum is kept', async () => {
   const { text, harm, pods } = await ask('drain', 'a');
   assert.is(harm, 'some');
   assert.match(text, /^If a were drained now:\n {2}shop\/big could not be scheduled on another node/);
@@ -85,7 +85,7 @@ test('a machine is drained: budgets hold pods back, and the majority stays', asy
   assert.is(pods.find(({ fate }) => fate === 'stays')?.why, 'PodDisruptionBudget db');
 });
 
-test('a drain waits for the last in-sync replica, and a pod without room beside the other one gets a new replica', async () => {
+test('a drain waits for the last in-sync replica, and a pod that does not fit beside the other one gets a new replica', async () => {
   const withVolume = (current: string[], cpu: string) => async (client: MemoryClient) => {
     const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'writer', uid: 'writer', controller: true }];
     const containers = [{ name: 'c', image: 'c:1', resources: { requests: { cpu } } }];
@@ -109,7 +109,7 @@ test('a drain waits for the last in-sync replica, and a pod without room beside 
   assert.is(moved.pods.find(({ pod }) => pod === 'shop/writer')?.to, 'c');
 });
 
-test('only those who may read it all are told; a machine that does not exist', async () => {
+test('only users who may read it all get an answer; a node that does not exist', async () => {
   const refused = (reason: Parameters<typeof isReason>[1]) => (error: unknown) => isReason(error, reason);
   const outcome = (asked: Promise<unknown>) => asked.then(() => undefined).catch((error: unknown) => error);
   assert.ok(refused('Forbidden')(await outcome(ask('fails', 'a', { allowed: false }))));

@@ -22,7 +22,7 @@ function cause(...decisions: Decision[]): Promise<string[]> {
   return rolloutCause(r.deployments as r.Resource, web, { nowMs, decisions: async () => records });
 }
 
-test('the cause is told while its rollout is the latest', async () => {
+test('the cause is shown while its rollout is the latest', async () => {
   const text = 'its pods were last replaced because ConfigMap a and ConfigMap b have changed, 8 min ago';
   assert.equal(await cause(rollout('1'), changed('a', 'b'), rollout('2'), step, step, step, step, step, rollout('2', 'done')), [
     text,

@@ -80,7 +80,7 @@ test('of two versions of a driver the later one is asked, and the other when tha
   drivers.stop();
 });
 
-test('a driver tells of the health of its devices in the newest version that it speaks', async () => {
+test('a driver reports device health in the newest version it supports', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'health-'));
   const socket = join(dir, 'dra.sock');
   const devices = [{ device: { poolName: 'p', deviceName: 'a' }, health: 2, message: `too hot${'!'.repeat(1_024)}` }];

@@ -91,7 +91,7 @@ test('a container gets the devices of the requests that it names', async () => {
   await driver.stop();
 });
 
-test('a pod hears which driver is missing, or what it says, and may go then', async () => {
+test('a pod reports the missing driver or its error, and can still be deleted', async () => {
   const { driver, agent } = await node([claimOf('c', { one: 'a' }, ['p'])]);
   const { devices, register } = await agent({ knows: false });
   const pod = podOf('p', 'c');

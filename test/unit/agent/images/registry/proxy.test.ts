@@ -70,7 +70,7 @@ test('NO_PROXY: hosts with what is below them, ports, addresses and ranges; loop
   );
 });
 
-test('what is asked of a registry goes through the proxy, by the trust of this machine; what it leads to, where it belongs', async () => {
+test("registry requests use the proxy and the host's CAs; a redirect is routed by its own URL", async () => {
   const ca = await testCa();
   const asked: string[] = [];
   const plain = http.createServer((_request, response) => response.end('from the own network'));

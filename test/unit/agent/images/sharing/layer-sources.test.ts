@@ -27,7 +27,7 @@ async function* pieces(content: Buffer, signal?: AbortSignal): AsyncGenerator<Bu
   if (signal) await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 }
 
-test('a machine that becomes slow is left, and the next one is asked for the rest only', async () => {
+test('a node that becomes slow is dropped, and the next one is asked only for the remainder', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-layer-'));
   try {
     const clock = new ManualClock();

@@ -29,7 +29,7 @@ test('a private image needs the proof of a secret that its registry has accepted
   }
 });
 
-test('what one machine was shown opens nothing at another one, for another asker or another image', () => {
+test('a proof shown to one node is invalid for another node, requester or image', () => {
   const marks = holdersOf(ann);
   const shown = proofOf(ann);
   assert.is(accessOf(marks, { ...worker, to: 'another' }, { image, proof: shown }), undefined);

@@ -24,7 +24,7 @@ const held = (config: string, ...documents: string[]): HeldImage => ({
 });
 const digest = (text: string) => digestOf(Buffer.from(text));
 
-test('a digest is proved by documents that lead from it to the config', async () => {
+test('a digest is proved by the chain of documents from it to the config', async () => {
   const [good, other] = [configFor('good'), configFor('other')];
   const manifest = manifestFor(good);
   const index = indexFor(manifest);
@@ -51,7 +51,7 @@ test('while no registry can be asked, the control plane is believed, or two othe
   assert.equal(ids(thief, offer(node('voter', true), 'older', 1), offer(node('voter-2', true), 'newer', 2)), ['newer', 'older']);
 });
 
-test('of many machines those that list the image are asked, and some others', () => {
+test('among many nodes, those that list the image are queried, plus a few others', () => {
   const all = Array.from({ length: 100 }, (_, at) => node(`m${at}`));
   const asked = selectPeers(all, new Set(['m3', 'm98']), seededRandom(1)).map(({ nodeName }) => nodeName);
   assert.equal(asked.slice(0, 2).sort(), ['m3', 'm98']);

@@ -39,7 +39,7 @@ test('required node affinity counts here too, not only in the scheduler', () => 
   assert.is(wants({ matchExpressions: [{ key: 'size', operator: 'Gt', values: ['4'] }] }), undefined);
 });
 
-test('a port of the machine is held by one pod at a time', async () => {
+test('a host port is held by one pod at a time', async () => {
   const { take, hostPorts } = host();
   const port = { containerPort: 80, hostPort: 8080 };
   assert.is(take(portsOf('a', port)), undefined);
@@ -57,7 +57,7 @@ test('a port of the machine is held by one pod at a time', async () => {
   assert.is(take(portsOf('b', port)), undefined);
 });
 
-test('no pod gets the port at which packets of other machines come', () => {
+test('no pod gets the port that receives traffic from other nodes', () => {
   const { take } = host();
   const port = { containerPort: 53, hostPort: 8472, protocol: 'UDP' };
   assert.equal(take(portsOf('a', port)), {
@@ -67,7 +67,7 @@ test('no pod gets the port at which packets of other machines come', () => {
   assert.is(take(portsOf('a', { ...port, protocol: 'TCP' })), undefined);
 });
 
-test('a pod waits for the place of one that was deleted by force and has not ended yet', async () => {
+test('a pod waits for the resources of a force-deleted pod that is still running', async () => {
   const { ledger, hostPorts } = host();
   const wants = (uid: string) =>
     podOf(uid, {
@@ -99,7 +99,7 @@ test('a pod waits for the place of one that was deleted by force and has not end
   assert.is((await take('late'))?.reason, 'OutOfcpu');
 });
 
-test('huge pages and extended resources are counted on the machine, whoever placed the pod', () => {
+test('huge pages and extended resources are counted on the node, whichever scheduler bound the pod', () => {
   const { take, ledger } = host();
   const asks = (uid: string, requests: object) => podOf(uid, { containers: [{ name: 'c', resources: { requests } }] });
   const scalars = { 'hugepages-2Mi': 8 * 2 ** 20, 'example.com/dongle': 3 };
@@ -118,7 +118,7 @@ test('huge pages and extended resources are counted on the machine, whoever plac
   assert.is(take(asks('c', two), { scalars }), undefined);
 });
 
-test('kernel settings: the safe ones of its own namespaces, and what the machine allows', () => {
+test("sysctls: the safe ones of the pod's own namespaces, and those that the node allows", () => {
   const { take } = host();
   const sets = (name: string, more: object = {}) => podOf('p', { securityContext: { sysctls: [{ name, value: '1' }] }, ...more });
   assert.is(take(sets('net.ipv4.tcp_syncookies')), undefined);
@@ -134,7 +134,7 @@ test('kernel settings: the safe ones of its own namespaces, and what the machine
   assert.is(take(sets('net.core.somaxconn', { hostNetwork: true }), { sysctls })?.message, shared);
 });
 
-test('a machine whose taint would make the pod go does not take it up; one that only warns the scheduler does', () => {
+test('a node rejects a pod that its taint would evict; a taint for the scheduler only does not reject it', () => {
   const { take } = host();
   const tainted = (effect: string) => ({ node: { ...node, spec: { taints: [{ key: 'broken', effect }] } } });
   assert.is(take(podOf('p', {}), tainted('NoSchedule')), undefined);
@@ -146,7 +146,7 @@ test('a machine whose taint would make the pod go does not take it up; one that 
   assert.is(take(podOf('static', {}), { ...tainted('NoExecute'), isStatic: true }), undefined);
 });
 
-test('ports lead to a pod from when it has its address until it is gone', async () => {
+test('host ports forward to a pod from when it has an IP address until it is gone', async () => {
   let seen: readonly HostPortForward[] | undefined;
   const { take, hostPorts } = host((forwards) => {
     seen = forwards;

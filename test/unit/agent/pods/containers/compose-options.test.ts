@@ -64,7 +64,7 @@ test('only the files of Secret and ConfigMap volumes change their owner', async 
   await chownFiles(pod, { owners }, (volume) => assert.unreachable(volume) as never);
 });
 
-test('a node creates a missing file and follows the Secret, but never overwrites what others wrote', async () => {
+test('a node creates a missing file and syncs it with the Secret, but never overwrites what others wrote', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'kontiki-host-file-'));
   const { uid, gid } = userInfo();
   const provide = async (name: string, content: string, readOnly = false) => {

@@ -8,7 +8,7 @@ import { ImagePuller } from '../../../../../src/agent/pods/containers/image-pull
 import type { Pod, Secret } from '../../../../../src/machinery/types.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 
-test('the progress of a long pull is told', async () => {
+test('the progress of a long pull is reported', async () => {
   const clock = new ManualClock();
   const told: string[] = [];
   const pulling = Promise.withResolvers<Image>();
@@ -38,7 +38,7 @@ test('the progress of a long pull is told', async () => {
   assert.equal(told, [], 'nothing more when it is there');
 });
 
-test('it is told from where an image came, unless from its registry alone', async () => {
+test("an image's source is reported, unless it came from its registry alone", async () => {
   const told = async (origin: PulledImage['origin']) => {
     const messages: string[] = [];
     const images = { pull: async () => ({ id: 'i', sizeBytes: 5, origin }), receivedBytes: () => 0 } as unknown as ImageStore;
@@ -98,7 +98,7 @@ test('only those who could pull an image may run it', async () => {
   ]);
 });
 
-test('a registry that asks for patience has it, with the reason that it gave', async () => {
+test("a registry's request to back off is honored, and its reason reported", async () => {
   const clock = new ManualClock();
   let asked = 0;
   const pull = async () => {

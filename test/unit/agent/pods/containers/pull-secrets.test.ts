@@ -29,7 +29,7 @@ test('an asterisk stands for any part of one name between dots', () => {
   }
 });
 
-test('a pattern of thousands of asterisks is looked at once, not in every way that it could fit', () => {
+test('a pattern with thousands of asterisks is matched without backtracking', () => {
   const pattern = `${'a*'.repeat(5_000)}b.test`;
   // Backtracking would never finish.
   assert.not(fits(pattern, `${'a'.repeat(10_000)}.test`));

@@ -25,7 +25,7 @@ function hook(script: string, signal = new AbortController().signal): Promise<st
   return runPreStop(parts, container, { target: { id: 'i', bundle }, address: undefined, signal });
 }
 
-test('the command of a hook takes no place of the executor', async () => {
+test('an exec hook occupies no executor slot', async () => {
   assert.is(await hook('exit 0'), undefined);
   assert.match((await hook('echo said; echo why >&2; exit 3')) ?? '', /command 'drain' exited with 3: said\nwhy$/);
 });

@@ -54,7 +54,7 @@ test('whatever alone has changed is written, and removed when it is no more', as
   stop.abort();
 });
 
-test('statuses that say only that containers are being made are not written when the next follows at once', async () => {
+test('a status that only reports container creation is skipped when the next follows at once', async () => {
   const { api, writer, stop } = await setting();
   const waiting = { name: 'c', ready: false, restartCount: 0, image: '', imageID: '' };
   const making = (reason: string) => ({ containerStatuses: [{ ...waiting, state: { waiting: { reason } } }] });
@@ -69,7 +69,7 @@ test('statuses that say only that containers are being made are not written when
   stop.abort();
 });
 
-test('a status that containers are being made is written when nothing follows; another kind of waiting at once', async () => {
+test('a container creation status is written when nothing follows; any other waiting reason at once', async () => {
   const { writer, stored, stop } = await setting();
   const making = (reason: string) => ({
     containerStatuses: [{ name: 'c', ready: false, restartCount: 0, image: '', imageID: '', state: { waiting: { reason } } }],
@@ -118,7 +118,7 @@ test('a passing status waits also when it comes while another is being written',
   stop.abort();
 });
 
-test('where many pods are being made, each waits longer before it says so', async () => {
+test('when many pods are being created, each delays that status longer', async () => {
   const clock = new ManualClock();
   const waiting = new Set<StatusWriter>();
   const creating = {
@@ -142,7 +142,7 @@ test('where many pods are being made, each waits longer before it says so', asyn
   for (const { stop } of settings) stop.abort();
 });
 
-test('what became old while the API was away is never sent', async () => {
+test('a status that became stale while the API was unreachable is never sent', async () => {
   const { api, writer, stored, stop } = await setting();
   api.setAway(true);
   for (const phase of ['Running', 'Failed', 'Succeeded']) writer.set(status(phase));
@@ -153,7 +153,7 @@ test('what became old while the API was away is never sent', async () => {
   stop.abort();
 });
 
-test('fields and addresses that went are taken away', async () => {
+test('fields and addresses that disappeared are removed', async () => {
   const { writer, stored, stop } = await setting();
   writer.set(status('Running', { reason: 'x', podIP: '10.0.0.2', podIPs: [{ ip: '10.0.0.2' }] }));
   await writer.flushed(soon());
@@ -164,7 +164,7 @@ test('fields and addresses that went are taken away', async () => {
   stop.abort();
 });
 
-test('a change by somebody else is written over', async () => {
+test('an external change is overwritten', async () => {
   const { api, writer, stored, stop } = await setting();
   writer.set(status('Running'));
   await writer.flushed(soon());
@@ -175,7 +175,7 @@ test('a change by somebody else is written over', async () => {
   stop.abort();
 });
 
-test('the condition DisruptionTarget is written by whoever makes the pod go, and never fought over', async () => {
+test('the DisruptionTarget condition belongs to the component that disrupts the pod, and is never fought over', async () => {
   const { api, writer, stored, stop } = await setting();
   const ready = { type: 'Ready', status: 'False' };
   const target = (reason: string) => ({ type: 'DisruptionTarget', status: 'True', reason, message: 'why' });

@@ -108,7 +108,7 @@ async function told(failing: Promise<unknown>): Promise<string> {
   return (outcome as PromiseRejectedResult).reason.message.replaceAll(place, '');
 }
 
-test('generated files hide written ones, and two of a folder must not define the same device', async () => {
+test('generated files override static ones, and two in one directory must not define the same device', async () => {
   write(dirs[1]!, 'a.json', plain('etc'));
   write(dirs[0]!, 'a.json', plain('run'));
   write(dirs[0]!, 'ignored.txt', 'nonsense');
@@ -117,7 +117,7 @@ test('generated files hide written ones, and two of a folder must not define the
   assert.is(await told(cdiEdits(['a.com/b=0'], dirs)), 'CDI device a.com/b=0: both /run/a.json and /run/b.json define it');
 });
 
-test('a broken file is told only to those who need a device that is nowhere else', async () => {
+test('a broken file is reported only for a device that is defined nowhere else', async () => {
   write(dirs[1]!, 'good.json', plain('good'));
   write(dirs[1]!, 'broken.yaml', 'cdiVersion: 0.5.0\nkind: a.com/c\n  devices: []\n');
   assert.is((await cdiEdits(['a.com/b=0'], dirs)).length, 1);
@@ -128,7 +128,7 @@ test('a broken file is told only to those who need a device that is nowhere else
   assert.match(await told(cdiEdits(['gpu0'], dirs)), 'the name must have the form vendor.example/class=name');
 });
 
-test('what a device lacks on the machine is named', async () => {
+test('the error names what a device lacks on the host', async () => {
   const with_ = (edits: object) => ({ cdiVersion: '1.1.0', kind: 'a.com/b', devices: [{ name: 'x', containerEdits: edits }] });
   const problem = async (edits: object) => {
     write(dirs[1]!, 'a.json', with_(edits));

@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readSpecification } from '../../../../../src/agent/runtime/cdi/specification.ts';
 
-test('mistakes in a file are named with their place', () => {
+test('errors in a file are reported with their location', () => {
   const head = { cdiVersion: '0.5.0', kind: 'a.com/b' };
   const env = { env: ['A=1'] };
   const problem = (value: object | string) => {

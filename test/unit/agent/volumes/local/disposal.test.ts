@@ -50,7 +50,7 @@ test('in-sync replicas go to the trash, outdated ones stay, and incomplete ones 
   );
 });
 
-test('replicas stay outside the trash while nobody knows which is the newest', () => {
+test('replicas stay out of the trash while the newest one is unknown', () => {
   const copies = {
     ...initialReplicaRecord('one', 2),
     behind: { two: { since: '2026-01-01T00:00:00Z' } },

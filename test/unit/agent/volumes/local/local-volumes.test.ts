@@ -88,7 +88,7 @@ async function withVolumes(
   rmSync(dataDir, { recursive: true });
 }
 
-test('a volume that is deleted while it is copied keeps its files until the copy is made', () => {
+test('a volume deleted during a copy keeps its files until the copy completes', () => {
   const copied = Promise.withResolvers<number>();
   const copying: string[] = [];
   const clone = (original: string, handle: string) => {
@@ -106,7 +106,7 @@ test('a volume that is deleted while it is copied keeps its files until the copy
   });
 });
 
-test('a machine and its volumes tell when they will be full, as a time, also while the agent sees them as they were', () =>
+test("a node and its volumes report when they will be full, as a timestamp, even while the agent's cache is stale", () =>
   withVolumes(
     async () => 1,
     async (client, clock) => {
@@ -122,7 +122,7 @@ test('a machine and its volumes tell when they will be full, as a time, also whi
     },
   ));
 
-test('volumes on the disk that no PersistentVolume speaks of are told of, with the claim that they were for', () =>
+test('volumes on disk without a PersistentVolume are reported, with their former PVC', () =>
   withVolumes(
     async () => 1,
     async (client, clock, _removed, volumes, dataDir) => {
@@ -215,7 +215,7 @@ test('a volume that a restored snapshot of the cluster brings back leaves the tr
     },
   ));
 
-test('a link below /tmp that leads to other files does not have them deleted', async () => {
+test("a symlink below /tmp does not get its target's files deleted", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-temporary-'));
   const removed: string[] = [];
   const executor = { check: async (_command: string, args: readonly string[]) => removed.push(args.at(-1)!) as never };

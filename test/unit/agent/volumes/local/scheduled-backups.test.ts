@@ -72,7 +72,7 @@ async function node(
   await Promise.all([followed, ended]);
 }
 
-test('the volumes of this machine whose claims ask for it are saved in each period', async () => {
+test("this node's volumes whose PVCs request it are backed up in each period", async () => {
   await node({ everyMs: hour }, async ({ client, clock, saved, told, fail }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('b', 'two', { [backupWanted]: 'true' }));
@@ -118,7 +118,7 @@ test('each backup is encrypted for the key that the cluster has then', async () 
   });
 });
 
-test('a backup ends when its volume is to move, and without a place the claim is told', async () => {
+test('a backup stops when its volume is to move, and a missing backup target is reported on the PVC', async () => {
   await node({ everyMs: hour }, async ({ client, clock, saved, told }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(40_000);
@@ -133,7 +133,7 @@ test('a backup ends when its volume is to move, and without a place the claim is
   });
 });
 
-test('the volume repeats what its claim says of backups, also when that ends', () => {
+test("the volume mirrors its PVC's backup settings, including their removal", () => {
   const volume = volumeOf('a', 'one', {}) as object as PersistentVolume;
   const claim = (annotations: Record<string, string>, volumeName = 'a') =>
     ({ metadata: { name: 'claim-a', annotations }, spec: { volumeName } }) as PersistentVolumeClaim;

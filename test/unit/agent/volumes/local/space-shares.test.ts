@@ -18,7 +18,7 @@ test('each gets as much as the others, unless it can use less', () => {
   assert.is(evenShare(90, [10, 20]), Number.POSITIVE_INFINITY);
 });
 
-test('volumes have all their room on a disk with plenty of it, and half of the rest when there is little', () => {
+test('volumes get their full size on a disk with ample space, and half of the remainder when space is low', () => {
   const fresh = { spare: 64 * mebibyte, held: 10 * gibibyte };
   assert.equal(spaceShares(100 * gibibyte, [fresh, fresh]), [fresh.spare + fresh.held, fresh.spare + fresh.held]);
   const [one, other] = spaceShares(10 * gibibyte, [fresh, fresh]);
@@ -33,7 +33,7 @@ test('a volume gives back what it does not need when others fill the disk, but n
   assert.equal(spaceShares(-gibibyte, [{ spare: 64 * mebibyte, held: gibibyte }]), [undefined]);
 });
 
-test('whoever writes gets nearly all of the disk, however many volumes there are, and never more than there is', () => {
+test('a writing volume gets nearly the whole disk, however many volumes there are, and never more than exists', () => {
   const random = seededRandom(7);
   for (let round = 0; round < 40; round++) {
     const size = (1 + random.int(50)) * gibibyte;
@@ -62,14 +62,14 @@ test('whoever writes gets nearly all of the disk, however many volumes there are
   }
 });
 
-test('a volume that a quick writer could fill is looked at again sooner', () => {
+test('a volume that a fast writer could fill is checked again sooner', () => {
   assert.is(nextPollMs([]), 1_000);
   assert.is(nextPollMs([{ spare: 10 * mebibyte, held: 0 }]), 1_000);
   assert.is(nextPollMs([{ spare: 10 * mebibyte, held: 1 }]), 100);
   assert.is(nextPollMs([{ spare: gibibyte, held: 1 }]), 512);
 });
 
-test("the kernel's table tells which volumes are in use", () => {
+test("the kernel's table shows which volumes are in use", () => {
   const table = [
     '25 1 254:0 / / rw - ext4 /dev/vda rw',
     '40 25 7:1 /.kontiki-room//deleted /data/volumes.held/one.ext4 rw - ext4 /dev/loop1 rw',
@@ -88,7 +88,7 @@ function trendOf(leftAt: (ms: number) => number, forMs: number): number | undefi
   return trend.endsInMs();
 }
 
-test('a trend tells when the room is used up, and nothing of what came at once or takes long', () => {
+test('a trend predicts when space runs out, and ignores bursts and slow growth', () => {
   const steady = (ms: number) => 12 * hour - ms;
   assert.is(trendOf(steady, 90 * minute), undefined, 'a long import is no trend');
   assert.is(trendOf(steady, 3 * hour), 9 * hour);
@@ -112,7 +112,7 @@ test('a trend tells when the room is used up, and nothing of what came at once o
   ]);
 });
 
-test('the disk is told of by what is not written yet, and a volume by its own size', async () => {
+test("the disk's forecast uses its unwritten space, and a volume's uses its own size", async () => {
   const clock = { ms: 0, monotonicMs: () => clock.ms, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) };
   const told: [string, number | undefined][] = [];
   const filling = new DiskFullForecast({
@@ -140,7 +140,7 @@ test('the disk is told of by what is not written yet, and a volume by its own si
   );
 });
 
-test('what could not be told is told at the next look', async () => {
+test('a failed report is retried at the next check', async () => {
   const clock = { monotonicMs: () => 0, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) };
   const answers = [Promise.reject(new Error('the API is away')), Promise.resolve()];
   const filling = new DiskFullForecast({ clock, reportDisk: () => answers.shift()!, reportVolume: async () => {} });

@@ -92,7 +92,7 @@ test('a trashed file keeps its content, gives up its preallocated space, and is 
   assert.equal(readdirSync(dir), ['back.ext4']);
 });
 
-test('only running time expires an entry, across restarts and whatever the wall clock says', async ({ dir }) => {
+test('only uptime expires an entry, across restarts and regardless of the wall clock', async ({ dir }) => {
   const first = started(dir);
   await first.put('short', 'x', hour);
   await first.put('long', 'x', 3 * hour);

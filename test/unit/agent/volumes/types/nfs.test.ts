@@ -32,7 +32,7 @@ test('options of the volume and of the server, in both families', async () => {
   ]);
 });
 
-test('a failure says what is missing', async () => {
+test('a failure names what is missing', async () => {
   const { executor } = executorThat(32, 'bad option; you might need a /sbin/mount.<type> helper program.\n');
   const failure = await mountNfs(executor, { source: { server: 'a', path: '/b' }, dir, signal }).catch((error) => error);
   assert.match(failure.message, /^failed to mount a:\/b: bad option.*; install nfs-common on this node$/);

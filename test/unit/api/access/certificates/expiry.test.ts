@@ -5,7 +5,7 @@ import { ManualClock } from '../../../../support/manual-clock.ts';
 
 const day = 86_400_000;
 
-test('people are told a month before their certificate ends, once an hour, and programs with short ones are not', async () => {
+test('users are warned hourly from a month before their certificate expires; clients with short-lived ones are not', async () => {
   const clock = new ManualClock();
   const notices = new ExpiryNotices(clock);
   const userFor = (days: number, name: string) => ({

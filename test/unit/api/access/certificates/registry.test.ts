@@ -34,7 +34,7 @@ async function setUp() {
   return { clock, store, registry, authority: ca, from, made, issued };
 }
 
-test('a revoked certificate is refused, on other machines too, and later ones of the same name are not', async () => {
+test('a revoked certificate is refused, on other nodes too, and later ones of the same name are not', async () => {
   const { registry, store, clock, issued } = await setUp();
   const other = new CertificateRegistry({ store, clock });
   const [first, second, bob] = [await issued('ann'), await issued('ann'), await issued('bob')];
@@ -106,7 +106,7 @@ test('a use is written once an hour, and never brings a revoked certificate back
   assert.ok(registry.refuses(user));
 });
 
-test('a certificate is copied when three machines use it within an hour', async () => {
+test('a certificate is flagged as copied when three hosts use it within an hour', async () => {
   const { registry, store, clock, issued } = await setUp();
   const { user, id } = await issued('ann');
   const use = async (...addresses: (string | undefined)[]) => {
@@ -125,7 +125,7 @@ test('a certificate is copied when three machines use it within an hour', async 
   assert.is(await use('10.0.0.1'), now, 'it stays copied');
 });
 
-test('after a theft it tells what a machine has issued, and what an authority has signed', async () => {
+test('after a theft, it lists what a node has issued and what a CA has signed', async () => {
   const { registry, clock, authority, made, issued } = await setUp();
   const [here, there] = [await issued('ann'), await issued('bob', 'two')];
   await clock.advance(2_000);
@@ -144,7 +144,7 @@ test('after a theft it tells what a machine has issued, and what an authority ha
   );
 });
 
-test('records of certificates that ended long ago are deleted, and machines have none', async () => {
+test('records of long-expired certificates are deleted, and node certificates are not recorded', async () => {
   const { registry, clock, authority, from, issued } = await setUp();
   const { id } = await issued('ann');
   const node = { commonName: 'system:node:one', organizations: ['system:nodes'], usage: 'client' as const, days: 365 };

@@ -209,7 +209,7 @@ test('components that users run beside the cluster find their roles', async () =
   }
 });
 
-test('a namespace’s editor writes no endpoints, by which services and Ingresses would lead to other namespaces', async () => {
+test('a namespace editor cannot write endpoints, which would route services and Ingresses to other namespaces', async () => {
   const { authorizer, client } = await testRegistry();
   for (const name of ['edit', 'admin']) {
     await client.create(
@@ -226,7 +226,7 @@ test('a namespace’s editor writes no endpoints, by which services and Ingresse
   }
 });
 
-test('nobody gives away what they do not have', async () => {
+test('users cannot grant permissions that they do not hold', async () => {
   const { client, clientOf } = await testRegistry();
   const grants = [rule(['get'], ['pods']), { apiGroups: [group], resources: ['*'], verbs: ['create', 'update', 'get', 'patch'] }];
   await client.create(roles, { metadata: { name: 'own' }, rules: grants }, inDefault);
@@ -386,7 +386,7 @@ test('an agent writes its own CSINode, and reads what the volumes of its pods ne
   assert.is((await failureOf(key('n2'))).code, 403);
 });
 
-test('an agent reads volumes of another machine only while they move to its own', async () => {
+test('an agent reads volumes of another node only while they move to its own', async () => {
   const { client, registry } = await testRegistry();
   for (const name of ['n1', 'n2', 'n3']) await client.create(nodes, { metadata: { name } });
   const metadata = { name: 'a', annotations: { 'kontiki.io/move-to': 'n2' } };
@@ -532,7 +532,7 @@ test('an agent sees the pods of its node: by a selector, or one by one', async (
   assert.ok((review as unknown as { status: { allowed: boolean } }).status.allowed);
 });
 
-test('who is nobody sees health, and agents keep what their table says', async () => {
+test('anonymous users can read health, and agents keep the permissions in their table', async () => {
   const { authorizer, clientOf } = await testRegistry();
   const nobody: User = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
   const sees = (of: User, path: string) => authorizer.decidePath({ user: of, verb: 'get', path }).allowed;

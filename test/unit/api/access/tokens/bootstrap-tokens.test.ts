@@ -31,7 +31,7 @@ test('the bearer is named by the id, with the groups that the secret gives', () 
   });
 });
 
-test('a secret that is not exactly so makes nobody', () => {
+test('a malformed secret authenticates no user', () => {
   const wrongs: [string, Secret][] = [
     ['expired', secretOf({ expiration: '2024-05-06T07:08:09Z' })],
     ['no time', secretOf({ expiration: 'tomorrow' })],

@@ -125,7 +125,7 @@ test('what the provider has against a sign-in is shown in its words', async () =
   await claim.close();
 });
 
-test('the secret goes as the metadata say; HTTP Basic is the default, in the encoding of forms', () => {
+test('the client secret is sent as the metadata specifies; the default is form-encoded HTTP Basic', () => {
   const namesOf = (supported?: string[], known?: 'client_secret_post') =>
     clientAuthMethods({ clientId: 'a', secret: 'b', supported, known }).map(({ name }) => name.replace('client_secret_', ''));
   assert.equal(

@@ -40,7 +40,7 @@ async function world(settings: Partial<OpenIdSettings> = {}) {
   return { it, provider, clock, whoIs, close };
 }
 
-test('a signed token says who somebody is, with the prefixes that are wanted', async () => {
+test('a signed token identifies the user, with the configured prefixes', async () => {
   const { it, provider, whoIs, close } = await world({ groupsClaim: 'groups', groupsPrefix: 'login:' });
   const ann = `${provider.issuerUrl}#ann`;
   const groups = ['login:dev', 'login:ops', 'system:authenticated'];
@@ -56,7 +56,7 @@ test('a signed token says who somebody is, with the prefixes that are wanted', a
   await close();
 });
 
-test('a token that is for others, too old, unsigned or without what is demanded stands for nobody', async () => {
+test('a token that has another audience, is expired, unsigned or lacks a required claim is rejected', async () => {
   const { provider, whoIs, close } = await world({ usernameClaim: 'email', requiredClaims: { team: 'shop' } });
   const mine = { email: 'ann@example.com', team: 'shop' };
   assert.equal(await whoIs(provider.token(mine)), ['ann@example.com', 'system:authenticated']);
@@ -92,7 +92,7 @@ test('a new key of the provider is found, but not asked for again and again', as
   await close();
 });
 
-test('a renewed file with the certificates that sign the provider’s is followed', async () => {
+test('a renewed CA file for the provider is reloaded', async () => {
   const dir = mkdtempSync(`${tmpdir()}/kontiki-open-id-`);
   const caFile = `${dir}/ca.pem`;
   const openId = { issuerUrl: 'https://localhost', clientId: 'kubernetes', caFile };
@@ -110,7 +110,7 @@ test('a renewed file with the certificates that sign the provider’s is followe
   rmSync(dir, { recursive: true });
 });
 
-test('another provider may take the place of one at any time; then only its tokens are good', async () => {
+test('the provider can be replaced at any time; then only the new one’s tokens are valid', async () => {
   const [first, second] = [await world({ usernamePrefix: '' }), await startProvider()];
   const { it, provider, whoIs, close } = first;
   const ann = ['ann', 'system:authenticated'];

@@ -159,7 +159,7 @@ test('a token dies with the pod, secret or node that it is bound to', async () =
   assert.is(await whose(ofPod), undefined);
 });
 
-test('the tokens of its pods end with a machine that is removed, not with a Node that registers again', async () => {
+test('pod tokens are invalidated when their node is removed, not when its Node registers again', async () => {
   const { client, store, clock, tokens, ask, makePod } = await cluster();
   const members = new Set(['one']);
   const isMember = (name: string) => members.has(name);
@@ -221,7 +221,7 @@ test('an agent gets tokens only for pods that run on its node', async () => {
   for (const [spec, why] of table) assert.match((await failureOf(ask(spec, agent))).message, why);
 });
 
-test('what every pod gets is believed for longer than it says, by this API alone', async () => {
+test('the default pod token is accepted past its stated expiry, by this API only', async () => {
   const { ask, makePod } = await cluster();
   const pod = await makePod('a');
   const claimsOf = async (spec: Partial<Spec>) => {

@@ -200,7 +200,7 @@ test('what is safe depends on the version', () => {
 
 const label = (mode: string) => `pod-security.kubernetes.io/${mode}`;
 
-test('labels say which standard holds', () => {
+test('labels select the standard', () => {
   const standards = (labels: Record<string, string>) =>
     Object.values(policyOf(labels).policy).map((standard) => formatStandard(standard));
   assert.equal(standards({}), ['privileged:latest', 'privileged:latest', 'privileged:latest']);
@@ -259,7 +259,7 @@ test('what is enforced is refused, also for debugging containers and new images'
   assert.match(await refusedWith(client.patch(r.pods, 'x', 'strategic', image, { namespace: 'held' })), /restricted:latest/);
 });
 
-test('what is warned of is told once, and passes', async () => {
+test('a violation at warn level is reported once, and admitted', async () => {
   const { warnings } = await labelled({ [label('warn')]: 'baseline', [label('warn-version')]: 'v1.30' });
   const told = await warnings('Pod', podOf('x', {}, { hostPID: true }));
   assert.equal(told, ['would violate PodSecurity "baseline:v1.30": host namespaces (hostPID=true)']);
@@ -286,7 +286,7 @@ test('workloads whose pods would be refused pass with a warning', async () => {
   }
 });
 
-test('labels that say nothing are refused, unless they were there', async () => {
+test('invalid labels are refused, unless they were already set', async () => {
   const { client, refusedWith } = await labelled({});
   const bad = { [label('enforce')]: 'high', [label('audit-version')]: '1.25' };
   const why =
@@ -299,7 +299,7 @@ test('labels that say nothing are refused, unless they were there', async () => 
   );
 });
 
-test('a namespace that becomes stricter tells which of its pods are not', async () => {
+test('tightening a namespace warns about the pods that violate the new level', async () => {
   const { client, run, warnings } = await labelled({});
   for (const name of ['b', 'a', 'c']) await run(podOf(name, {}, { hostPID: true }), 'held');
   await run(podOf('d', { securityContext: { privileged: true } }), 'held');
@@ -314,7 +314,7 @@ test('a namespace that becomes stricter tells which of its pods are not', async 
   ]);
 });
 
-test('of very many pods one of each workload is looked at first', () => {
+test('with very many pods, one of each workload is checked first', () => {
   const pod = (name: string, uid: string | undefined, hostPID: boolean) =>
     ({
       metadata: { name, ...(uid ? { ownerReferences: [{ controller: true, uid }] } : {}) },

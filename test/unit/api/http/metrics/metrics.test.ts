@@ -10,7 +10,7 @@ import { undeclaredSeries } from '../../../../support/undeclared-metrics.ts';
 
 const round = () => new Promise((resolve) => setImmediate(resolve));
 
-test('a round is a stall without what it was idle; the longest is told once', () => {
+test('a stall is a round minus its idle time; the longest is reported once', () => {
   const times = { nowMs: 1_000, idleMs: 100, cpuMs: 50 };
   const meter = new StallMeter(() => ({ ...times }));
   const round = (busyMs: number, idleMs: number, cpuMs: number) => {

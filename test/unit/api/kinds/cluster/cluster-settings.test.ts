@@ -15,7 +15,7 @@ test('who would store Secrets readable is warned, once', () => {
   assert.is(warnings?.(some!, undefined).length, 1);
 });
 
-test('a section that is taken away stays as an empty one, and so its defaults count', () => {
+test('a removed section stays as an empty one, so its defaults apply', () => {
   const before = created('ClusterSettings', {
     spec: { scheduler: { rebalancing: { enabled: true } }, alerts: { receivers: [] } },
   });

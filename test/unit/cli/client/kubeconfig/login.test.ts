@@ -45,7 +45,7 @@ test('certificates, tokens, passwords and whom they act for, from the kubeconfig
     );
   }));
 
-test('a plugin for credentials is told of the cluster, runs once, and again when they have ended', () =>
+test('a credential plugin gets the cluster information, runs once, and again when the credentials expire', () =>
   withMockApi({}, async (world) => {
     const plugin = world.write(
       'plugin',

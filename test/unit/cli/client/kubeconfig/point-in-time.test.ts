@@ -27,7 +27,7 @@ users: [{name: u, user: {token: abc}}]
     assert.is(new Set(asked.map(({ path }) => path)).size, 1);
   }));
 
-test('it leads to no other cluster, by no address to the present, and finds its files from anywhere', () =>
+test('it reaches no other cluster, has no address for the current state, and finds its files from any directory', () =>
   withMockApi({ revision: 5 }, async ({ dir, cluster, write }) => {
     const config = kubeconfigOf('home', cluster, { tokenFile: 'token' });
     write('token', 'abc');

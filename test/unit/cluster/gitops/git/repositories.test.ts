@@ -177,7 +177,7 @@ test('files up to 16 MiB are read; larger ones, symlinks, submodules and LFS poi
   });
 });
 
-test('what cannot be read is told, without the password', async () => {
+test('read errors are reported, without the password', async () => {
   const configs: RepositoryConfig[] = [{ git: 'http://127.0.0.1/a.git', path: '', secret: 'default/word' }];
   await withRepositories(configs, async (root, next) => {
     mkdirSync(join(root, 'own'));

@@ -62,7 +62,7 @@ test('an object that was deleted and created again by hand is not deleted', asyn
   });
 });
 
-test('an inventory of release 0.2.0 does not say who created an object, so nothing goes unasked', async () => {
+test('an inventory of release 0.2.0 does not record who created an object, so nothing is pruned unconfirmed', async () => {
   await withGitOps(async (world) => {
     const { machines, store, client } = world;
     world.settings.directory.prune = 'auto';

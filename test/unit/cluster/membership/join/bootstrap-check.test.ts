@@ -53,7 +53,7 @@ const refusal = (work: Promise<unknown>) =>
     (error: Error) => error.message,
   );
 
-test('a first machine founds its cluster; one that was alone when its data were lost says so and asks', async () => {
+test('a first node bootstraps its cluster; a single node that lost its data reports that and asks', async () => {
   const config = nodeWith();
   assert.is(await bootstrapOrRejoin(linuxHost(), config, undefined), 'found');
   assert.match(
@@ -62,7 +62,7 @@ test('a first machine founds its cluster; one that was alone when its data were 
   );
 });
 
-test('a member whose data folder was wiped returns as who it was, with a log that counts as lost', async () => {
+test('a member whose data directory was wiped rejoins with its identity, and its log counts as lost', async () => {
   const config = nodeWith(memberAt('two', 1));
   rmSync(config.dataDir, { recursive: true });
   const note = readMembershipFile(linuxFiles, config);
@@ -74,7 +74,7 @@ test('a member whose data folder was wiped returns as who it was, with a log tha
   assert.match(renamed, /is node one, not copy, in a cluster with two; to rejoin, set nodeName: one; .*--new-cluster/);
 });
 
-test('after a reset a machine founds no cluster while a member of the former one answers, and has no key any more', async () => {
+test('after a reset a node bootstraps no cluster while a former member responds, and no longer has the key', async () => {
   const config = nodeWith(living(), memberAt('three', 1));
   recordReset(linuxFiles, config);
   rmSync(config.dataDir, { recursive: true });
@@ -87,7 +87,7 @@ test('after a reset a machine founds no cluster while a member of the former one
   );
 });
 
-test('after a reset of all machines, of one that was alone, and of one that was removed, the next start founds a cluster', async () => {
+test('after a reset of all nodes, of a single node, or of a removed node, the next start bootstraps a cluster', async () => {
   const last = nodeWith(memberAt('two', 1));
   recordReset(linuxFiles, last);
   assert.is(await bootstrapOrRejoin(linuxHost(), last, readMembershipFile(linuxFiles, last)), 'found');
@@ -109,7 +109,7 @@ test('a service that is to join a cluster keeps a daemon that is started by hand
   assert.is(await bootstrapOrRejoin(linuxHost(), config, undefined, '# KONTIKI_OPTIONS="--join 10.0.0.1:7420"'), 'found');
 });
 
-test('a machine does not start without the disk that its data folder was on, unless its own data are there', () => {
+test('a node does not start without the disk of its data directory, unless its own data is there', () => {
   const table = (...points: string[]) => points.map((point) => `1 1 8:1 / ${point} rw - ext4 /dev/sda rw`).join('\n');
   const mounted = table('/', '/mnt', '/mnt/big\\040disk');
   assert.is(diskOf('/mnt/big disk/kontiki', mounted), '/mnt/big disk');
@@ -122,7 +122,7 @@ test('a machine does not start without the disk that its data folder was on, unl
   assert.throws(() => requireDataDisk(linuxFiles, config, note, { ...identity, id: 'other' }, table('/')), /nothing is mounted/);
 });
 
-test('a machine does not start without the disk of its agent, until that is moved or given up', () => {
+test("a node does not start without its agent's disk, until that is moved or abandoned", () => {
   const table = (...points: string[]) => points.map((point) => `1 1 8:1 / ${point} rw - ext4 /dev/sda rw`).join('\n');
   const config = nodeWith();
   const disk = join(root, 'disk');

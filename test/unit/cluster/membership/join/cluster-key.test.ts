@@ -62,7 +62,7 @@ async function cluster() {
   return { store, put, asks, asked, files, open };
 }
 
-test('the first machine makes it, in a file of its own; the next is told it, once', async () => {
+test('the first node generates it, in a file of its own; the next node fetches it, once', async () => {
   const { asked, files, open } = await cluster();
   const key = (await open('one')).inUse!;
   assert.is(statSync(files.one).mode & 0o777, 0o600);
@@ -100,7 +100,7 @@ test('the file keeps former keys behind the one in use, and an earlier release r
   assert.ok(Buffer.from(readFileSync(files.one, 'utf8').trim(), 'base64').equals(next), 'as earlier releases read it');
 });
 
-test('strangers and machines that are being removed are not told', async () => {
+test('non-members and nodes that are being removed do not get it', async () => {
   const { put, asks, open } = await cluster();
   await open('one');
   await put(memberKey('leaving'), encodeRecord(record('leaving', { wanted: 'gone' })));
@@ -131,7 +131,7 @@ test('a founder that reads the log from its beginning again, when it was alone, 
   assert.ok(opened.inUse!.equals(key));
 });
 
-test('alone and without the key, a machine says what is missing', async () => {
+test('alone and without the key, a node reports what is missing', async () => {
   const { store, open, files } = await cluster();
   await open('one');
   await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('one') }] });
@@ -161,7 +161,7 @@ test('what is configured is encrypted, and the keys of service account tokens al
   encryption.close();
 });
 
-test('the leader encrypts what is stored already as soon as its kind is to be encrypted', async () => {
+test('the leader encrypts existing objects as soon as encryption is enabled for their kind', async () => {
   const { store, open } = await cluster();
   const { find: clusterKeys } = await open('one');
   const encryption = new Encryption({ store, clusterKeys, resources: ['secrets'], logger: silentLogger });

@@ -78,14 +78,14 @@ async function refusal(attempt: Promise<unknown>): Promise<string> {
   throw new Error('it was not refused');
 }
 
-test('a machine with a good token learns the members and is recorded', async () => {
+test('a node with a valid token learns the members and is recorded', async () => {
   const { store, service } = await cluster();
   const members = await join(service, await service.issueToken(60_000), member('newcomer', 'machine-2'));
   assert.equal(members.map((one) => one.id).sort(), ['founder', 'newcomer']);
   assert.ok(store.get(memberKey('newcomer')));
 });
 
-test('what lets a machine in, and the key of the authority, are encrypted, also where they were in the clear before', async () => {
+test('join credentials and the CA key are encrypted, even if they were stored in plaintext before', async () => {
   const { store, service } = await cluster();
   const before = await service.issueToken(60_000);
   const clusterKey = randomBytes(32);
@@ -157,7 +157,7 @@ test('joining again with the same identity is harmless', async () => {
   assert.is((await join(service, token, member('newcomer', 'machine-2'))).length, 2);
 });
 
-test('a token for one machine admits one, even if two ask at once, and the same one as often as it asks', async () => {
+test('a single-node token admits one node, even if two race, and the same node repeatedly', async () => {
   const { store, service } = await cluster();
   const token = await service.issueToken(60_000, 1);
   const left = () => listTokens(store, 0)[0]?.machinesLeft;
@@ -175,7 +175,7 @@ test('a token for one machine admits one, even if two ask at once, and the same 
   assert.match(await refusal(join(service, token, lucky)), /has no uses left/, 'removed, it is a newcomer');
 });
 
-test('a token for several machines counts them, and one without their number, as earlier releases made, admits any', async () => {
+test('a multi-node token counts its nodes, and one without a limit, as from earlier releases, admits any number', async () => {
   const { store, service } = await cluster();
   const counted = await service.issueToken(60_000, 3);
   await join(service, counted, member('two', 'two'));
@@ -194,7 +194,7 @@ test('who joins by a token for workers is one from the start, and stays one', as
   assert.is(decodeJson<MemberRecord>(store.get(memberKey('three'))!.value).log, 'held');
 });
 
-test('a token that is revoked while a machine joins admits nobody', async () => {
+test('a token that is revoked during a join admits no node', async () => {
   const { store, service } = await cluster();
   const token = await service.issueToken(60_000, 2);
   const [joining] = await Promise.all([
@@ -205,7 +205,7 @@ test('a token that is revoked while a machine joins admits nobody', async () => 
   assert.is(store.get(memberKey('two')), undefined);
 });
 
-test('a wrong secret, an expired token and a malformed one are refused and say what to do', async () => {
+test('a wrong secret, an expired token and a malformed one are rejected with instructions', async () => {
   const { store, service } = await cluster();
   const token = await service.issueToken(60_000);
   const wrong = token.slice(0, -4) + (token.endsWith('0000') ? '1111' : '0000');
@@ -224,7 +224,7 @@ test('a name that is taken is refused', async () => {
   assert.match(message, /node named machine-1 is already a member/);
 });
 
-test('a machine within the ranges of pods and services is refused, unless the cluster lives like that already', async () => {
+test('a node inside the pod or Service CIDRs is rejected, unless the cluster already has such an overlap', async () => {
   const { store, service } = await cluster();
   const settings = { clusterId: 'c', podCidr: '10.42.0.0/16', serviceCidr: '10.43.0.0/16', nodePorts: { from: 1, to: 2 } };
   const put = (podCidr: string) =>
@@ -247,7 +247,7 @@ test('a machine within the ranges of pods and services is refused, unless the cl
   assert.is((await join(service, await service.issueToken(60_000), newcomer)).length, 2);
 });
 
-test('whoever asks the port of the API is told where peers listen', async () => {
+test('a request to the API port gets the peer port in reply', async () => {
   const { service } = await cluster();
   const ask = () => Promise.reject(new Error('read ECONNRESET'));
   const asked = { token: await service.issueToken(60_000), self: member('newcomer', 'machine-2'), ask };

@@ -105,7 +105,7 @@ asRoot(test)(
   },
 );
 
-test('a reset keeps the volumes of claims and says whose they are; only when asked it deletes them', async () => {
+test('a reset keeps the volumes of PVCs and lists their owners; it deletes them only on request', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
   const [dataDir, agent] = [join(dir, 'data'), join(dir, 'disk/agent')];
   for (const path of [dataDir, ...['volumes', 'volume-copies', 'images'].map((name) => join(agent, name))])

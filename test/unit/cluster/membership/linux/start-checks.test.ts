@@ -43,7 +43,7 @@ async function listen(): Promise<{ port: number; close: () => Promise<void> }> {
 // Reserved for documentation: no host has it.
 const strange = '192.0.2.1';
 
-test('an address that the machine does not have is named, with those that it has', async () => {
+test('an address that the host lacks is named, along with those that it has', async () => {
   assert.match(await problem({ nodeIp: strange }), /^nodeIp 192\.0\.2\.1 is not a local IP address; this host has /);
   assert.match(
     await problem({ apiAddress: strange }, member),
@@ -59,14 +59,14 @@ test('no cluster is founded on loopback, but one that lives there goes on', asyn
   assert.is(await problem({}, member), '');
 });
 
-test('a host name that no Node can have is told before a cluster is founded with it', async () => {
+test('a hostname that is invalid for a Node is reported before a cluster is bootstrapped with it', async () => {
   const config = { ...parseConfig(JSON.stringify({ dataDir }), 'x'), nodeName: 'db_1' };
   const told = (identity?: Identity) => checkStart(config, identity, false).then(String, String);
   assert.match(await told(), /the hostname db_1 is not a valid node name: set nodeName/);
   assert.not.match(await told(member), /hostname/);
 });
 
-test('a machine that was removed hears of that first', async () => {
+test('a removed node reports its removal first', async () => {
   assert.match(await problem({ nodeIp: strange }, { ...member, removed: true }), /was removed from its cluster/);
 });
 
@@ -80,7 +80,7 @@ test('a port that is in use is named by its key', async () => {
   }
 });
 
-test('ranges that overlap each other or the machine are told with their numbers, in both families', () => {
+test('CIDRs that overlap each other or the host are reported with their numbers, in both families', () => {
   const told = (podCidr: string, serviceCidr: string, nodeIp: string) => rangeProblems({ podCidr, serviceCidr }, nodeIp);
   assert.equal(told('10.42.0.0/16', '10.43.0.0/16', '10.0.0.1'), []);
   assert.equal(told('10.43.0.0/16', '10.43.0.0/16', '10.0.0.1'), [
@@ -97,7 +97,7 @@ test('ranges that overlap each other or the machine are told with their numbers,
   assert.equal(told('fd00:1::/48', '10.43.0.0/16', '10.0.0.1'), []);
 });
 
-test("a machine's networks are those of its devices, also of bridges without members", () => {
+test("a host's networks are those of its interfaces, including bridges without members", () => {
   const routes = `Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT
 eth0 00000000 010200C0 0003 0 0 0 00000000 0 0 0
 eth0 000200C0 00000000 0001 0 0 0 00FFFFFF 0 0 0

@@ -19,7 +19,7 @@ test('a token is read however an editor has ended its line', async () => {
   }
 });
 
-test('a file that is gone or empty is a refusal, after which a machine that has lost its data may still return', async () => {
+test('a missing or empty file is a rejection, after which a node that lost its data may still rejoin', async () => {
   writeFileSync(file, ' \n');
   assert.match(await refusal(file), /^JoinRefused: \S+ contains no join token.*kontiki token create/);
   assert.match(await refusal(join(dir, 'none')), /^JoinRefused: cannot read the join token: .*none/);

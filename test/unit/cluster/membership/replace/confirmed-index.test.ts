@@ -8,7 +8,7 @@ import { ManualClock } from '../../../../support/manual-clock.ts';
 const members = ['own', 'two', 'three'].map((id) => ({ id, nodeName: id, addresses: [id] }));
 const says = (from: string, answer: object) => ({ from, answer: Buffer.from(JSON.stringify(answer)) });
 
-test('whoever has heard it is believed, under his own key only', async () => {
+test("any peer's confirmation is trusted, but only under that peer's own key", async () => {
   const ask: AskPeer = async (address) =>
     address === 'two' ? says('stranger', { type: 'logged', index: 99 }) : says(address, { type: 'logged', index: 7 });
   assert.is(await askConfirmed('own', members, ask, new ManualClock()), 7);

@@ -89,7 +89,7 @@ async function refusal(attempt: Promise<unknown>): Promise<{ code: string; messa
   throw new Error('it was not refused');
 }
 
-test('the new identity gets the name and the place, the old one is to leave, and the files are kept', async () => {
+test('the new identity inherits the name and role, the old one is marked to leave, and the files are kept', async () => {
   const { dataDir, paths, identity, store, replace } = await node();
   await replace();
   const { id, folder } = identity.replacement!;
@@ -127,7 +127,7 @@ test('a crash at any point leaves the old identity spent, and the rest is done a
   assert.is(readIdentity(linuxFiles, paths)?.id, again.replacement!.id);
 });
 
-test('without a quorum it gives up, keeps everything where it is, and says what to do', async () => {
+test('without a quorum it gives up, leaves everything in place, and prints what to do', async () => {
   const { paths, replace } = await node();
   const { code, message } = await refusal(replace(0, async () => Buffer.from('{"type":"replace","outcome":"no quorum"}')));
   assert.is(code, 'LogDamaged');
@@ -135,7 +135,7 @@ test('without a quorum it gives up, keeps everything where it is, and says what 
   assert.ok(existsSync(join(paths.raft, 'content')));
 });
 
-test('a machine alone says that only a snapshot helps', async () => {
+test('a single node reports that only a snapshot helps', async () => {
   const { paths, identity } = await node();
   const alone = { paths, identity, self: record('old', 'one'), members: [record('old', 'one')], reason: 'rot' };
   const ask = async () => assert.unreachable() as never;
@@ -152,7 +152,7 @@ test('an identity that was removed is not replaced', async () => {
   assert.is(readIdentity(linuxFiles, paths)?.removed, true);
 });
 
-test('nobody can give away the place of another, nor with a record that is none', async () => {
+test('no peer can replace another, nor use an invalid record', async () => {
   const { store } = await node();
   const asks = new MemberQuestions({
     id: 'other',
@@ -193,7 +193,7 @@ test('damage that shows only while the peer runs is known to its next start', as
   assert.equal(readIdentity(linuxFiles, paths)!.replacement, next);
 });
 
-test('a state that cannot be read is set aside; at most three such folders are kept', async () => {
+test('an unreadable state is set aside; at most three such directories are kept', async () => {
   const { dataDir, paths } = await node();
   rmSync(paths.store, { recursive: true });
   const store = await Store.open({ dir: paths.store });

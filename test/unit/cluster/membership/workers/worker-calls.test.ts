@@ -82,7 +82,7 @@ test('a worker speaks for itself only, and takes only its own steps', async () =
   assert.is(made.length, 6);
 });
 
-test('it gets the keys for backups only for claims on its own disk that want them, whatever it says itself', async () => {
+test('it gets backup keys only for PVCs on its own disk that request backups, whatever it claims', async () => {
   const { call, asked } = await calls();
   await call('POST /cluster/backup-settings', { nodeName: 'v-name' });
   assert.equal(asked, [{ nodeName: 'w-name' }]);

@@ -47,7 +47,7 @@ const heard = (peer: string, more: Partial<ObservedVoter> = {}): ObservedVoter =
   ...more,
 });
 
-test('a worker takes every command that a machine with the state takes', () => {
+test('a worker accepts every command that a control-plane node accepts', () => {
   const known = workerRoutes({} as never);
   const names = Object.keys(calls).filter((name) => !/ \/(cluster|past|upgrade\/file)/.test(name));
   assert.equal(
@@ -56,7 +56,7 @@ test('a worker takes every command that a machine with the state takes', () => {
   );
 });
 
-test('a worker tells its status while the machines that it asks fail one after the other', async () => {
+test('a worker reports its status while the nodes that it queries fail one after another', async () => {
   const pending: { path: string; reject: (error: Error) => void }[] = [];
   const unhandled: unknown[] = [];
   const note = (error: unknown) => unhandled.push(error);
@@ -93,7 +93,7 @@ test('the voter that serves is kept as long as it is as good as any', () => {
   assert.is(chooseVoter(['b', 'c'], voters, 'a', random), 'b', 'it is linked no more');
 });
 
-test('without a quorum the voter that is there stays, and a machine of which nothing was heard is better than none', () => {
+test('without a quorum the reachable voter stays, and a node never heard from is better than none', () => {
   const cut = [heard('a', { leaseMs: 0 }), heard('b', { leaseMs: 0 })];
   assert.is(chooseVoter(['a', 'b'], cut, 'b', random), 'b');
   assert.is(chooseVoter(['unheard'], [], undefined, random), 'unheard');
@@ -146,7 +146,7 @@ test('a stream that one does not take is opened to another, and its bytes are th
   );
 });
 
-test('what is open to a machine ends when it is cut off, and not before', async () => {
+test('open streams to a node end when it is cut off, and not before', async () => {
   const voters = [heard('a')];
   const peers: Record<string, 'takes'> = { a: 'takes' };
   const { made } = relay(peers, voters);
@@ -193,7 +193,7 @@ test('new members are known at once although the disk is full, and written down 
   }
 });
 
-test('so many hold the log as can vote, and of few machines all', () => {
+test('the control plane has as many nodes as can vote, and includes all nodes of a tiny cluster', () => {
   assert.equal([1, 2, 3, 4, 5, 6, 7, 300].map(controlPlaneSize), [1, 2, 3, 3, 5, 5, 5, 5]);
 });
 
@@ -220,7 +220,7 @@ test('a newcomer holds the log from the start when it will be needed', () => {
   for (const [before, place] of table) assert.is(initialLogRole(others(before)), place, before);
 });
 
-test('a place is only left for the next one, and what others wrote into a record stays', async () => {
+test("a log role changes only from the expected one, and others' changes to a record are preserved", async () => {
   const { store, put } = await storeOfOne();
   const log = () => decodeJson<MemberRecord>(store.get(memberKey('b'))?.value ?? Buffer.from('{}')).log;
   assert.is(await setLogRole(store, 'b', ['none'], 'called'), false, 'no record');
@@ -238,7 +238,7 @@ test('a place is only left for the next one, and what others wrote into a record
   assert.is(decodeJson<MemberRecord>(store.get(memberKey('old'))?.value ?? Buffer.from('{}')).log, 'held');
 });
 
-test('members are followed line by line, from a read that is up to date, and again after a loss', async () => {
+test('members are watched line by line, starting from a consistent read, and again after a disconnect', async () => {
   const { store, put } = await storeOfOne();
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   let index = 5;
@@ -288,7 +288,7 @@ test('members are followed line by line, from a read that is up to date, and aga
   await feed.stop();
 });
 
-test('members can be followed while a wrong state is replaced, and again afterwards', async () => {
+test('members can be watched while a diverged state is replaced, and again afterwards', async () => {
   const { store, local, put } = await storeOfOne();
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   const routes = clusterRoutes({
@@ -331,7 +331,7 @@ test('a worker that serves again is taken into the service of the API, but not i
 
 const plain = ({ id, nodeName, addresses }: MemberRecord) => ({ id, addresses, nodeName });
 
-test('a machine without a leader gives up its log when the others know it as a worker, also when it has missed how that came', async () => {
+test('a leaderless node drops its log when the others know it as a worker, even if it missed its demotion', async () => {
   for (const log of ['dismissed', 'none', 'called', 'held', undefined] as const) {
     const clock = new ManualClock();
     const news: MemberUpdate = { index: 7, members: [{ id: 'a', nodeName: 'a', addresses: [], ...(log && { log }) }] };

@@ -31,7 +31,7 @@ function node(next: string, limits = { startsMax: 2, worksSeconds: 20, confirmed
 
 const trial = { order: 'o', build: 'new' };
 
-test('a program that does not start is tried again, then the one before it comes back and tells', async () => {
+test('a binary that fails to start is retried, then the previous one is restored and reports it', async () => {
   const { place, program, says } = node('echo new; exit 1');
   await program('old').try(trial);
   assert.equal(['up', 'up', 'up', 'up'].map(says), ['new', 'new', 'old', 'old']);
@@ -42,7 +42,7 @@ test('a program that does not start is tried again, then the one before it comes
   assert.not.ok(existsSync(`${place}.next`));
 });
 
-test('other commands use the old program meanwhile; once it is confirmed, the new one stands in its place', async () => {
+test('other commands use the old binary meanwhile; once confirmed, the new one replaces it', async () => {
   const { place, dir, program, says } = node('echo new');
   await program('old').try(trial);
   assert.equal([says('status'), says('up')], ['old', 'new']);

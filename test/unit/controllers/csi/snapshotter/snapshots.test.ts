@@ -162,7 +162,7 @@ test('a snapshot of the driver that was there first gets its object, and is kept
     assert.equal([...books.snapshots.taken.keys()], ['snap-old']);
   }));
 
-test('a snapshot whose taking was never confirmed does not stay behind, and a refused one says why', () =>
+test('a snapshot whose creation was never confirmed is not leaked, and a refused one reports why', () =>
   withSnapshots(async ({ storage, take, found, contents, end }) => {
     const one = storage.drivers.get('one')!;
     one.after = ({ name }: Call) => {

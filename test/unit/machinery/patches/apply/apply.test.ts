@@ -121,7 +121,7 @@ test('an applier does not conflict with itself, and takes unowned fields without
   assert.equal(it.object!.spec, { replicas: 5, paused: true });
 });
 
-test('what is no longer applied goes, unless somebody else owns it', () => {
+test('a field that is no longer applied is removed, unless another manager owns it', () => {
   const it = new Cluster().apply('a', spec({ replicas: 1, paused: true, minReadySeconds: 3 })).apply('b', spec({ paused: true }));
   it.apply('a', spec({ replicas: 1 }));
   assert.equal(it.object!.spec, { replicas: 1, paused: true });
@@ -216,7 +216,7 @@ test('status and the rest are owned apart', () => {
   );
 });
 
-test('metadata that the server writes is owned by nobody', () => {
+test('server-written metadata has no manager', () => {
   const it = new Cluster().update('a', {
     metadata: { name: 'x', uid: 'u', resourceVersion: '1', generation: 1, labels: { a: '1' } },
   });

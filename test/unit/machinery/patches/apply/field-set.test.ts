@@ -105,7 +105,7 @@ test('differences: added, modified, removed; the order of keyed lists is none, t
   assert.equal(pathsOf(union(union(reordered.added, reordered.modified), reordered.removed)), []);
 });
 
-test('lists merge in the order of the configuration, and what only the live list has keeps its place', () => {
+test('lists merge in the order of the configuration, and items that only the live list has keep their position', () => {
   const list = (names: string) => ({ spec: { template: { spec: { containers: [...names].map((name) => ({ name })) } } } });
   for (const [live, config, expected] of [
     ['ax', 'ab', 'axb'],
@@ -128,7 +128,7 @@ test('keys sort by their members, numbers as numbers, and paths read as kubectl 
   assert.equal(pathsOf(set), ['.a', '.b', '[port=80]', '[port=443]', '.a[="x"]']);
 });
 
-test('a configuration that cannot be owned is told why', () => {
+test('a configuration that cannot be owned is refused with the reason', () => {
   const spec = {
     replcas: 1,
     template: { spec: { containers: [{ name: 'a', foo: 1 }, { image: 'x' }, { name: 'a' }], hostAliases: ['a'] } },
@@ -148,7 +148,7 @@ test('fields that a caller sent are checked', () => {
   }
 });
 
-test('a map with very many members is no trouble', () => {
+test('a map with very many members is no problem', () => {
   const data = Object.fromEntries(Array.from({ length: 200_000 }, (_, index) => [`k${index}`, 'v']));
   assert.is(Object.keys(fieldsOf({ data }, shapeOf('core.v1.ConfigMap'))['f:data'] ?? {}).length, 200_000);
 });

@@ -81,7 +81,7 @@ async function readLog(dir: string) {
   }
 }
 
-test('recover: this machine goes on alone with all of its log, above every term and revision seen', async () => {
+test('recover: this node continues alone with its whole log, above every term and revision seen', async () => {
   await withDir(async (dir) => {
     await writePeer(dir, peer('one', 6, { committed: 4, applied: 3, term: 5 }));
     const { outcome, plan } = await recoverIn(dir);
@@ -142,7 +142,7 @@ test("recover: among several disks the best log by Raft's rule is chosen, and wh
   });
 });
 
-test('recover: a machine without data of its own goes on from another disk under a new identity', async () => {
+test('recover: a node without its own data continues from another disk under a new identity', async () => {
   await withDir(async (dir) => {
     const [own, two] = [join(dir, '1'), join(dir, '2')];
     await writePeer(two, peer('two', 4));
@@ -218,7 +218,7 @@ test('recover: a damaged state is not taken while a sound one is at hand that th
   });
 });
 
-test('restore: a new cluster of this machine alone, with all objects and none of the old members', async () => {
+test('restore: a new single-node cluster, with all objects and none of the old members', async () => {
   await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(history(6))));
@@ -283,7 +283,7 @@ test('restore: a damaged file changes nothing, and a node of the same name stays
   });
 });
 
-test('restore: what a machine has that never became a member is moved aside', async () => {
+test('restore: the files of a node that never became a member are moved aside', async () => {
   await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(history(3))));
@@ -297,7 +297,7 @@ test('restore: what a machine has that never became a member is moved aside', as
   });
 });
 
-test("restore: encrypted secrets need the cluster key, which is then the new machine's, or are given up", async () => {
+test('restore: encrypted secrets need the cluster key, which the new node then adopts, or are dropped', async () => {
   await withDir(async (dir) => {
     const clusterKey = randomBytes(32);
     const encryptionKey = newEncryptionKey();

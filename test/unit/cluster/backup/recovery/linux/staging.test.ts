@@ -88,7 +88,7 @@ test('a commit that was interrupted at any step is finished by the next start', 
   }
 });
 
-test('files that somebody else made meanwhile are not overwritten', async () => {
+test('files that another process created meanwhile are not overwritten', async () => {
   await withDir(async (dir) => {
     fill(dir, 'old');
     fill(beginStaging(dir), 'new');
