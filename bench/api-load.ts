@@ -13,7 +13,7 @@ import { LabNetwork } from '../src/cli/lab/network.ts';
 import { peerApiPort, pidOf, readLab } from '../src/cli/lab-state/state.ts';
 import { credentialsOf } from './credentials.ts';
 import { LeanClient } from './lean-client.ts';
-import { closedLoop, filled, percentile, type Summary } from './measure.ts';
+import { closedLoop, percentile, runConcurrently, type Summary } from './measure.ts';
 import { Stalls } from './stalls.ts';
 import { writtenBytes } from './written-bytes.ts';
 
@@ -140,7 +140,7 @@ for (const session of sessions.slice(1)) {
 row('longest stall of the event loop while their connections end, one after the other', await stalls.longest());
 
 const spec = { nodeSelector: { 'bench/none': 'true' }, containers: [{ name: 'a', image: 'busybox:1' }] };
-await filled(32, podCount, async (number) => {
+await runConcurrently(32, podCount, async (number) => {
   const metadata = { name: `pod-${number}`, labels: { app: 'bench' } };
   await send('POST', pathOf('pods'), { apiVersion: 'v1', kind: 'Pod', metadata, spec });
 });
@@ -156,7 +156,7 @@ for (const [name, accept] of [
   row(`list of ${podCount} pods as ${name}, ${(bytes / 1e6).toFixed(1)} MB`, latency(list));
   row('longest stall of the event loop meanwhile', await stalls.longest());
 }
-await filled(32, Math.max(0, objectCount - podCount), createMap('fill'));
+await runConcurrently(32, Math.max(0, objectCount - podCount), createMap('fill'));
 row(`memory of the daemon with ${objectCount} objects of 1 KiB and more`, `${memoryMb().toFixed(0)} MB resident`);
 row('longest stall of the event loop while the others of them are created', await stalls.longest());
 stalls.close();

@@ -88,14 +88,14 @@ export class ConsensusCluster implements Contestant {
       founder.send(change);
       const { error, code = '' } = await answer;
       if (error === undefined) return;
-      if (!passing.includes(code)) throw new Error(`the membership could not be changed: ${error}`);
+      if (!transientCodes.includes(code)) throw new Error(`the membership could not be changed: ${error}`);
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
   }
 }
 
 /** Errors that clear once the new member has caught up. */
-const passing = ['LearnerBehind', 'NotReady', 'QuorumAtRisk'];
+const transientCodes = ['LearnerBehind', 'NotReady', 'QuorumAtRisk'];
 
 interface PeerAnswer {
   error?: string;

@@ -45,9 +45,9 @@ export async function leaderOf({ ports }: Contestant): Promise<number> {
   for (;;) {
     for (const [index, port] of ports.entries()) {
       const client = new KvClient(port);
-      const leads = await client.leads().catch(() => false);
+      const isLeader = await client.leads().catch(() => false);
       client.close();
-      if (leads) return index;
+      if (isLeader) return index;
     }
     await delay(systemClock, 20);
   }
@@ -107,12 +107,12 @@ export async function syncsPerWrite(contestant: Contestant, clientCount: number,
   const calls = ['fdatasync', 'fsync', contestant.syncedWrite ?? []].flat();
   const tracer = spawn('strace', ['-f', '-c', '-e', `trace=${calls}`, ...pids], { stdio: ['ignore', 'ignore', 'pipe'] });
   const failed = once(tracer, 'error').then(() => undefined);
-  let said = '';
+  let straceOutput = '';
   tracer.stderr.on('data', (chunk: Buffer) => {
-    said += chunk;
+    straceOutput += chunk;
   });
-  const closed = once(tracer, 'close').then(() => said);
-  const attached = Promise.race([failed, closed.then(() => undefined), until(() => said.split(' attached').length > 3)]);
+  const closed = once(tracer, 'close').then(() => straceOutput);
+  const attached = Promise.race([failed, closed.then(() => undefined), until(() => straceOutput.split(' attached').length > 3)]);
   if (!(await attached)) return undefined;
   const clients = clientsOf(contestant);
   let left = writes;

@@ -8,7 +8,7 @@ import { LabNetwork } from '../src/cli/lab/network.ts';
 import { peerApiPort, pidOf, readLab } from '../src/cli/lab-state/state.ts';
 import { credentialsOf } from './credentials.ts';
 import { LeanClient } from './lean-client.ts';
-import { closedLoop, filled } from './measure.ts';
+import { closedLoop, runConcurrently } from './measure.ts';
 import { cpuNs } from './process-usage.ts';
 
 export interface CreateFigures {
@@ -48,12 +48,12 @@ async function measured(work: () => Promise<unknown>): Promise<Pick<CreateFigure
   };
 }
 
-if (values.turn) console.log(JSON.stringify(await measured(() => filled(clients, Number(values.turn), create))));
+if (values.turn) console.log(JSON.stringify(await measured(() => runConcurrently(clients, Number(values.turn), create))));
 else {
   await closedLoop(16, 5_000, create);
   const { p50, p99 } = await closedLoop(1, 5_000, create);
   const many = await measured(() => closedLoop(clients, 6_000, create));
-  await filled(clients, Number(values.fill) - created, create);
+  await runConcurrently(clients, Number(values.fill) - created, create);
   console.log(JSON.stringify({ p50, p99, ...many }));
 }
 client.close();

@@ -94,20 +94,20 @@ async function round(lab: Lab, first: number): Promise<Result[]> {
   const results: Result[] = [];
   const lost = new Set<string>();
   for (let index = 0; index < Object.keys(faults).length; index++) {
-    const places = await settled(lab);
-    const from = [...places.values()].map((place) => place.from).find((node) => !lost.has(node));
+    const locations = await settled(lab);
+    const from = [...locations.values()].map((location) => location.from).find((node) => !lost.has(node));
     if (from === undefined) break;
     lost.add(from);
     const [fault, lose] = Object.entries(faults)[(first + index) % Object.keys(faults).length]!;
-    const leads = (await lab.leader()) === Number(from.replace('peer-', ''));
+    const isLeader = (await lab.leader()) === Number(from.replace('peer-', ''));
     const peer = (Number(from.replace('peer-', '')) % 3) + 1;
-    const leaving = [...places].filter(([, place]) => place.from === from);
-    const failovers = leaving.map(async ([kind, place]) => ({ fault, kind, ...(await failover(lab, place, peer)) }));
+    const leaving = [...locations].filter(([, location]) => location.from === from);
+    const failovers = leaving.map(async ([kind, location]) => ({ fault, kind, ...(await failover(lab, location, peer)) }));
     const [found] = await Promise.all([Promise.all(failovers), lose(lab, new Node(lab, from))]);
     for (const result of found) {
       results.push(result);
       console.log(
-        `${fault}${leads ? ', the leader' : ''}: ${result.kind} after ${(result.ms / 1_000).toFixed(2)} s (${result.text})`,
+        `${fault}${isLeader ? ', the leader' : ''}: ${result.kind} after ${(result.ms / 1_000).toFixed(2)} s (${result.text})`,
       );
     }
     await lab.dev('heal');

@@ -53,7 +53,7 @@ const [routes, names] = [{ networkOnly: true }, { namesOnly: true }];
  * What a node's agent, service proxy and DNS server watch when a policy of its pods selects all namespaces, in addition to
  * fleet-pods.ts.
  */
-const followed = [
+const watchedResources = [
   ...[r.nodes, r.nodes, r.services, r.endpointSlices, r.pods].map((resource) => [resource, routes]),
   ...[r.services, r.endpointSlices].map((resource) => [resource, names]),
   ...[r.persistentVolumes, r.serviceCidrs, r.networkPolicies, r.namespaces, r.ingressClasses].map((resource) => [resource, {}]),
@@ -133,7 +133,7 @@ export class FleetNode {
     const ask = (to: string, request: Uint8Array) =>
       transport.ask(to, request, AbortSignal.any([signal, AbortSignal.timeout(10_000)]));
     let members: Member[] = [];
-    await this.#insist(async () => {
+    await this.#retry(async () => {
       members = await joinCluster({ random: systemRandom, address: join, token, self, ask });
     });
 
@@ -157,7 +157,7 @@ export class FleetNode {
     this.#stops.push(peer.stop);
 
     const control = new DirectRelay((service, stop) => relay.open(service, stop));
-    const feed = new MemberFeed({ relay: control, onUpdate: async (news) => setMembers(news.members), clock, logger });
+    const feed = new MemberFeed({ relay: control, onUpdate: async (update) => setMembers(update.members), clock, logger });
     feed.start();
     this.#stops.push(() => feed.stop());
     const open = () => relay.open('door-api', signal);
@@ -169,11 +169,11 @@ export class FleetNode {
       () => client.close(),
       () => connection.close(),
     );
-    await this.#insist(() => this.#register(client));
-    for (const [resource, options] of followed) this.#follow(reads.skimmer(resource, options));
-    this.#follow(reads.skimmer(r.pods, { ...routes, fieldSelector: `spec.nodeName=${this.name}` }));
-    this.#follow(() => this.#keepNode(client, reads));
-    const node = { nodeName: this.name, address: this.#ownAddress, insist: this.#insist.bind(this) };
+    await this.#retry(() => this.#register(client));
+    for (const [resource, options] of watchedResources) this.#keepWatching(reads.skimmer(resource, options));
+    this.#keepWatching(reads.skimmer(r.pods, { ...routes, fieldSelector: `spec.nodeName=${this.name}` }));
+    this.#keepWatching(() => this.#keepNode(client, reads));
+    const node = { nodeName: this.name, address: this.#ownAddress, insist: this.#retry.bind(this) };
     new FleetPods({ ...node, client: reads, writes: client, clock, random, logger, signal }).start();
   }
 
@@ -216,7 +216,7 @@ export class FleetNode {
   }
 
   /** Retries until it succeeds or the node stops. */
-  async #insist(attempt: () => Promise<void>): Promise<void> {
+  async #retry(attempt: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     for (let done = false; !done && !signal.aborted; ) {
       try {
@@ -230,9 +230,9 @@ export class FleetNode {
   }
 
   /** Restarts `once` whenever it ends, until the node stops. */
-  #follow(once: () => Promise<void>): void {
+  #keepWatching(once: () => Promise<void>): void {
     const forever = () => once().then(() => Promise.reject(new Error('it has ended')));
-    void this.#insist(forever);
+    void this.#retry(forever);
   }
 
   /** A node that was declared dead reports Ready as soon as it notices. */

@@ -38,7 +38,7 @@ async function lateMs(): Promise<number> {
 }
 
 /** Reports stalls of this process, since they get nodes declared dead and so distort the figures. */
-async function tellStandstills(): Promise<void> {
+async function reportStalls(): Promise<void> {
   for (;;) {
     const ms = await lateMs();
     if (ms > 1_000)
@@ -46,7 +46,7 @@ async function tellStandstills(): Promise<void> {
   }
 }
 
-void tellStandstills();
+void reportStalls();
 createInterface({ input: process.stdin })
   .on('line', async (name) => {
     await nodes.get(name)?.stop();

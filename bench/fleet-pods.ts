@@ -41,12 +41,12 @@ export class FleetPods {
 
   start(): void {
     const { nodeName, signal, insist } = this.#options;
-    const inTurn = (step: () => Promise<void>) => void insist(() => slots.run(signal, () => unless('NotFound', step())));
+    const enqueue = (step: () => Promise<void>) => void insist(() => slots.run(signal, () => unless('NotFound', step())));
     const own = new Informer({ ...this.#options, resource: pods, fieldSelector: `spec.nodeName=${nodeName}` });
     own.onChange(({ type, object: pod, previous }) => {
       const { namespace, name, uid = '', deletionTimestamp } = pod.metadata;
       const whileWanted = (step: () => Promise<void>) =>
-        inTurn(async () => {
+        enqueue(async () => {
           const latest = own.get(namespace, name);
           if (latest && !latest.metadata.deletionTimestamp) await step();
         });
@@ -54,7 +54,7 @@ export class FleetPods {
         this.#held.get(uid)?.release();
         this.#held.delete(uid);
       } else if (deletionTimestamp) {
-        if (!previous?.metadata.deletionTimestamp) inTurn(() => this.#stop(pod));
+        if (!previous?.metadata.deletionTimestamp) enqueue(() => this.#stop(pod));
       } else if (type === 'added') whileWanted(() => this.#run(pod));
       // The cluster sets this on the pods of a node that it has declared dead.
       else if (conditionOf(pod, 'Ready')?.status === 'False') whileWanted(() => this.#report(pod, true, {}));
@@ -79,9 +79,9 @@ export class FleetPods {
       requestAccountToken(writes, { namespace, account: 'default', spec, signal }),
       client.list(networkPolicies, { namespace, resourceVersion: '0' }),
     ]);
-    this.#tell(pod, 'Pulled', 'Container image "none:1" already present on machine');
-    this.#tell(pod, 'Created', 'Created container: c');
-    this.#tell(pod, 'Started', 'Started container c');
+    this.#recordEvent(pod, 'Pulled', 'Container image "none:1" already present on machine');
+    this.#recordEvent(pod, 'Created', 'Created container: c');
+    this.#recordEvent(pod, 'Started', 'Started container c');
     const podIP = `10.77.${64 + random.int(64)}.${1 + random.int(250)}`;
     const addresses = { hostIP: address, hostIPs: [{ ip: address }], podIP, podIPs: [{ ip: podIP }] };
     await this.#report(pod, true, { phase: 'Running', startTime: timestamp(Date.now()), ...addresses });
@@ -89,12 +89,12 @@ export class FleetPods {
 
   async #stop(pod: Pod): Promise<void> {
     const { name, namespace = '' } = pod.metadata;
-    this.#tell(pod, 'Killing', 'Stopping container c');
+    this.#recordEvent(pod, 'Killing', 'Stopping container c');
     await this.#report(pod, false, { phase: 'Succeeded' });
     await this.#options.writes.delete(pods, name, { namespace, gracePeriodSeconds: 0 });
   }
 
-  #tell(pod: Pod, reason: string, message: string): void {
+  #recordEvent(pod: Pod, reason: string, message: string): void {
     this.#events.record(pod, 'Normal', reason, message, 'spec.containers{c}');
   }
 

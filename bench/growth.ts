@@ -55,9 +55,10 @@ async function usedBy(daemon: number, work: () => Promise<unknown>): Promise<num
 }
 
 /** Resolves when the node has processed its backlog, or after `secondsMax`. */
-async function calm(daemon: number, secondsMax = 30): Promise<void> {
-  const lookMs = 1_000;
-  for (let look = 0; look < secondsMax; look++) if (Math.max(...(await usedBy(daemon, () => wait(lookMs)))) < lookMs / 5) return;
+async function untilIdle(daemon: number, secondsMax = 30): Promise<void> {
+  const sampleMs = 1_000;
+  for (let attempt = 0; attempt < secondsMax; attempt++)
+    if (Math.max(...(await usedBy(daemon, () => wait(sampleMs)))) < sampleMs / 5) return;
 }
 
 /** Resolves when every pod that can run does. */
@@ -79,16 +80,16 @@ async function measure(client: Client, daemon: number, { before = [], each }: Ca
     };
     await Promise.all(Array.from({ length: atOnce }, fill));
     await started(client);
-    await calm(daemon);
+    await untilIdle(daemon);
     console.error(`${new Date().toISOString()} there are ${count}`);
     const used = await usedBy(daemon, async () => {
       while (count < present + sample) await Promise.all([addOne(), wait(pauseMs)]);
-      await calm(daemon, 5);
+      await untilIdle(daemon, 5);
     });
     return used.map((ms) => Math.round(ms / sample)).join(' / ');
   };
   await createAll(client, shared, [[namespaces, {}], ...before]);
-  await calm(daemon);
+  await untilIdle(daemon);
   const costs = [await costAt(few), await costAt(total)];
   const resting = await usedBy(daemon, () => wait(restMs));
   const memory = `${memoryMb(daemon).toFixed(0)} MB`;

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { Lab } from '../test/support/lab.ts';
 import { measureCreates } from './creates.ts';
 
-const turns = 8;
-const createsInTurn = 6_000;
+const rounds = 8;
+const createsPerRound = 6_000;
 
 /** Prints a Markdown row. */
 export async function reportHistoryCost(): Promise<void> {
@@ -26,7 +26,7 @@ async function ofDaemon(): Promise<number> {
   await lab.up(1);
   try {
     // The first round warms up V8.
-    const [, ...figures] = Array.from({ length: turns + 1 }, () => measureCreates(lab, '--turn', String(createsInTurn)));
+    const [, ...figures] = Array.from({ length: rounds + 1 }, () => measureCreates(lab, '--turn', String(createsPerRound)));
     return mean(figures.map(({ processorUs }) => processorUs));
   } finally {
     await lab.down();
@@ -40,7 +40,7 @@ function ofHistory(): number {
     return Number(execFileSync(process.execPath, program, { encoding: 'utf8' }));
   };
   try {
-    return mean(Array.from({ length: turns }, (_, turn) => measure(mkdtempSync(join(dir, `${turn}-`))) - measure('')));
+    return mean(Array.from({ length: rounds }, (_, round) => measure(mkdtempSync(join(dir, `${round}-`))) - measure('')));
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -76,10 +76,10 @@ function askByHttp2(): Promise<void> {
   const stream = session.request({ ':path': '/', ':authority': host });
   return new Promise((resolve) => {
     let status: unknown;
-    let told = false;
+    let isCounted = false;
     const done = (what: unknown) => {
-      if (!told) resolve(count(`HTTP/2 ${what}`, begunMs));
-      told = true;
+      if (!isCounted) resolve(count(`HTTP/2 ${what}`, begunMs));
+      isCounted = true;
     };
     stream.on('response', (headers) => {
       status = headers[':status'];

@@ -76,10 +76,10 @@ async function run(): Promise<boolean> {
   const program = fileURLToPath(new URL('ingress-load-client.ts', import.meta.url));
   const args = [`--net=${outside.netnsFile}`, process.execPath, ...process.execArgv, program, served.address, caFile];
   const client = spawn('nsenter', args, { stdio: ['pipe', 'pipe', 'inherit'] });
-  const told = readAll(client.stdout);
+  const clientOutput = readAll(client.stdout);
   const steps = await disturb(performance.now() + minutes * 60_000);
   client.stdin.end();
-  const report = JSON.parse(await told) as LoadReport;
+  const report = JSON.parse(await clientOutput) as LoadReport;
   const names = (await inside(outside.netnsFile, ['sh', '-c', `cat ${bodies}/*`])).trim().split('\n');
   const twice = names.length - new Set(names).size;
   const counts = [...Map.groupBy(steps, ({ name }) => name)].map(([name, all]) => `${all.length} ${name}`);

@@ -13,7 +13,7 @@ import { writtenBytes } from './written-bytes.ts';
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '4' } } });
 const durationMs = Number(values.seconds) * 1000;
-const turnWrites = 20;
+const writesPerSlice = 20;
 const dir = mkdtempSync(join(tmpdir(), 'ktk-log-'));
 const data = new Uint8Array(1024).fill(120);
 /** How many entries stay in the log. */
@@ -64,7 +64,7 @@ async function measured(count: number): Promise<Tally[]> {
   while (performance.now() < endMs) {
     for (const tally of tallies) {
       const [writtenBefore, before] = [writtenBytes(dir), process.cpuUsage()];
-      for (let turn = 0; turn < turnWrites; turn++) {
+      for (let writeNumber = 0; writeNumber < writesPerSlice; writeNumber++) {
         const beganMs = performance.now();
         await tally.write(count);
         tally.samplesMs.push(performance.now() - beganMs);

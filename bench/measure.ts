@@ -40,7 +40,11 @@ export async function closedLoop(
 }
 
 /** Calls `operation` `count` times, from `clients` concurrent loops. */
-export async function filled(clients: number, count: number, operation: (number: number) => Promise<void>): Promise<void> {
+export async function runConcurrently(
+  clients: number,
+  count: number,
+  operation: (number: number) => Promise<void>,
+): Promise<void> {
   let next = 0;
   const work = async () => {
     while (next < count) await operation(next++);

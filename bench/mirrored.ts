@@ -24,13 +24,13 @@ const nodes = new MirrorNodes(dir, file, 'a');
 const idle = { volumes: 10, seconds: 20 };
 const idleFiles = Array.from({ length: idle.volumes }, (_, index) => `idle-${index}.ext4`);
 
-/** Creates a volume on both nodes, and mounts it at `place`. */
-async function mirror(file: string, place: string): Promise<void> {
+/** Creates a volume on both nodes, and mounts it at `mountPoint`. */
+async function mirror(file: string, mountPoint: string): Promise<void> {
   await nodes.call('a', 'adopt', { file, line: 1 });
   nodes.change({ type: 'place', machine: 'b', at: new Date().toISOString() }, file);
   const path = await nodes.serve('a', file);
   while (nodes.copiesOf(file).current.length < 2) await delay(systemClock, 50);
-  await shell(`mkdir -p ${place} && mount -o loop,noinit_itable ${path} ${place}`);
+  await shell(`mkdir -p ${mountPoint} && mount -o loop,noinit_itable ${path} ${mountPoint}`);
 }
 
 /** The cost of the whole processes, on the writer's node and on the other. */
@@ -60,11 +60,13 @@ try {
   await nodes.start('b');
   await mirror(file, 'mirrored');
   for (let round = 0; round < rounds; round++) {
-    for (const place of ['local', 'mirrored']) {
-      const synced = secondsIn(await shell(`dd if=/dev/zero of=${place}/small bs=8k count=${syncs} conv=notrunc oflag=dsync`));
-      const long = secondsIn(await shell(`dd if=/dev/zero of=${place}/large bs=1M count=${mebibytes} conv=fdatasync`));
+    for (const mountPoint of ['local', 'mirrored']) {
+      const synced = secondsIn(
+        await shell(`dd if=/dev/zero of=${mountPoint}/small bs=8k count=${syncs} conv=notrunc oflag=dsync`),
+      );
+      const long = secondsIn(await shell(`dd if=/dev/zero of=${mountPoint}/large bs=1M count=${mebibytes} conv=fdatasync`));
       console.log(
-        `${place}: 8 KiB durable after ${((synced / syncs) * 1_000).toFixed(1)} ms, ${Math.round(mebibytes / long)} MiB/s`,
+        `${mountPoint}: 8 KiB durable after ${((synced / syncs) * 1_000).toFixed(1)} ms, ${Math.round(mebibytes / long)} MiB/s`,
       );
     }
   }

@@ -7,7 +7,7 @@ import { Lab } from '../test/support/lab.ts';
 import { percentile } from './measure.ts';
 
 /** Polls the host until a pod responds, then prints the time in Unix milliseconds. */
-const knock = `
+const pollScript = `
 const [address, host] = process.argv.slice(1);
 const http = require('node:http'), agent = new http.Agent({ keepAlive: true });
 const ask = () => new Promise((resolve) => {
@@ -42,7 +42,7 @@ export async function measureIngressStart(row: (...cells: string[]) => void, cou
     const commands: number[] = [];
     for (let number = 0; number < count; number++) {
       const host = `web-${number}.test`;
-      const args = [`--net=${net.peer(2).netnsFile}`, process.execPath, '-e', knock, net.peer(1).address, host];
+      const args = [`--net=${net.peer(2).netnsFile}`, process.execPath, '-e', pollScript, net.peer(1).address, host];
       const prober = spawn('nsenter', args, { stdio: ['ignore', 'pipe', 'inherit'] });
       await once(prober.stdout, 'data');
       const answered = once(prober.stdout, 'data');

@@ -248,13 +248,13 @@ function load(netnsFile: string, port: number, hosts: number, connections: numbe
     host,
     `http://127.0.0.1:${port}/`,
   ];
-  const said = run('nsenter', `--net=${netnsFile}`, 'taskset', '-c', '1', 'wrk', ...args);
+  const wrkOutput = run('nsenter', `--net=${netnsFile}`, 'taskset', '-c', '1', 'wrk', ...args);
   const number = (pattern: RegExp) => {
-    const found = pattern.exec(said);
-    if (!found) throw new Error(`wrk said something else: ${said}`);
+    const found = pattern.exec(wrkOutput);
+    if (!found) throw new Error(`wrk said something else: ${wrkOutput}`);
     return Number(found[1]) * ({ us: 1, ms: 1_000, s: 1_000_000 }[found[2] ?? 'us'] ?? 1);
   };
-  if (/Non-2xx|Socket errors/.test(said)) throw new Error(`requests failed: ${said}`);
+  if (/Non-2xx|Socket errors/.test(wrkOutput)) throw new Error(`requests failed: ${wrkOutput}`);
   return {
     rate: number(/Requests\/sec:\s+([\d.]+)/),
     count: number(/(\d+) requests in/),

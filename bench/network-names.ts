@@ -10,7 +10,7 @@ import { Lab } from '../test/support/lab.ts';
 import { percentile } from './measure.ts';
 
 /** Prints the time of the first connection in Unix milliseconds. */
-const knock = `
+const pollScript = `
 const [dns, name] = process.argv.slice(1);
 const resolver = new (require('node:dns').promises.Resolver)({ timeout: 200, tries: 1 });
 resolver.setServers([dns]);
@@ -57,7 +57,14 @@ export async function measureNames(row: (...cells: string[]) => void, count = 20
         { metadata: { name }, spec: { selector: labels, ports: [{ port: 80 }] } } as unknown as Service,
         { namespace },
       );
-      const prober = spawn('nsenter', [`--net=${node}`, process.execPath, '-e', knock, dns, `${name}.default.svc.cluster.local`]);
+      const prober = spawn('nsenter', [
+        `--net=${node}`,
+        process.execPath,
+        '-e',
+        pollScript,
+        dns,
+        `${name}.default.svc.cluster.local`,
+      ]);
       await once(prober.stdout, 'data');
       const connected = once(prober.stdout, 'data');
       const containers = [{ name: 'a', image: 'busybox:1', command: ['httpd', '-f', '-p', '80'] }];
@@ -79,17 +86,17 @@ export async function measureNames(row: (...cells: string[]) => void, count = 20
     }
     client.close();
     const ms = (figure: number | undefined) => `${(figure ?? Number.NaN).toFixed(0)} ms`;
-    const tell = (what: string, figures: number[]) => {
+    const printFigures = (what: string, figures: number[]) => {
       figures.sort((a, b) => a - b);
       row(what, ms(percentile(figures, 0.5)), ms(figures.at(-1)));
     };
     row(`from readiness, ${count} pods`, 'p50', 'most');
     row('---', '---', '---');
-    tell(
+    printFigures(
       'to its place in the EndpointSlice',
       samples.map((sample) => sample.listed),
     );
-    tell(
+    printFigures(
       'to a connection by name from another machine',
       samples.map((sample) => sample.connected),
     );

@@ -125,11 +125,11 @@ async function measurePaths(members: readonly TestNode[]): Promise<void> {
 
 const ranges = ['10.43.0.0/16'];
 
-/** Services with three endpoints each. `turn` changes the endpoints. */
-function frontends(count: number, turn = 0): ServiceFrontend[] {
+/** Services with three endpoints each. `generation` changes the endpoints. */
+function frontends(count: number, generation = 0): ServiceFrontend[] {
   return Array.from({ length: count }, (_, index) => ({
     ...{ ip: `10.43.${1 + (index >> 8)}.${index & 255}`, protocol: 'tcp' as const, port: 80 },
-    backends: [1, 2, 3].map((number) => ({ ip: `10.98.${(number + turn) & 255}.${index & 255}`, port: 8_080 })),
+    backends: [1, 2, 3].map((number) => ({ ip: `10.98.${(number + generation) & 255}.${index & 255}`, port: 8_080 })),
   }));
 }
 

@@ -104,7 +104,7 @@ const loner = {
 };
 /** An unschedulable pod is not retried within a second, whatever changes. */
 const backoffMs = 1_000;
-const calmMs = 600;
+const idleSampleMs = 600;
 
 async function createWaiting(creator: LeanClient, podCount: number, nodeCount: number): Promise<void> {
   await send('POST', path, loner);
@@ -115,29 +115,29 @@ async function createWaiting(creator: LeanClient, podCount: number, nodeCount: n
 }
 
 /** Resolves when the leader has cleaned up after the previous round, and uses less than a third of a CPU. */
-async function calm(): Promise<void> {
+async function untilIdle(): Promise<void> {
   const usedMs = () => [...cpuMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);
   for (let before = Number.NEGATIVE_INFINITY; ; ) {
     const now = usedMs();
-    if (now - before < calmMs / 3) return;
+    if (now - before < idleSampleMs / 3) return;
     before = now;
-    await wait(calmMs);
+    await wait(idleSampleMs);
   }
 }
 
 /** How the pods are created, with the label for each mode. */
-const ways = { clients: '', replicaset: 'of a ReplicaSet ', waiting: 'that waited ' };
-type Way = keyof typeof ways;
+const modeLabels = { clients: '', replicaset: 'of a ReplicaSet ', waiting: 'that waited ' };
+type CreationMode = keyof typeof modeLabels;
 
-async function place(podCount: number, nodeCount: number, way: Way): Promise<void> {
+async function measureScheduling(podCount: number, nodeCount: number, mode: CreationMode): Promise<void> {
   await nodes.growTo(nodeCount);
-  await calm();
+  await untilIdle();
   const creator = await LeanClient.open(url, tls, clientCount);
-  if (way === 'waiting') await createWaiting(creator, podCount, nodeCount);
+  if (mode === 'waiting') await createWaiting(creator, podCount, nodeCount);
   const before = cpuMs(pid, threads);
   const startMs = performance.now();
-  if (way === 'waiting') await send('DELETE', `${path}/loner?gracePeriodSeconds=0`);
-  else await (way === 'replicaset' ? createByReplicaSet(podCount) : createByClients(creator, podCount, nodeCount));
+  if (mode === 'waiting') await send('DELETE', `${path}/loner?gracePeriodSeconds=0`);
+  else await (mode === 'replicaset' ? createByReplicaSet(podCount) : createByClients(creator, podCount, nodeCount));
   const createdMs = performance.now() - startMs;
   creator.close();
   await until(() => left.there === podCount && left.unbound === 0);
@@ -145,26 +145,26 @@ async function place(podCount: number, nodeCount: number, way: Way): Promise<voi
   const after = cpuMs(pid, threads);
   const used = [...after].map(([name, ms]) => `${name} ${((ms - (before.get(name) ?? 0)) / podCount).toFixed(2)}`);
   const rate = (ms: number) => `${((podCount * 1000) / ms).toFixed(0)} per s`;
-  const what = `${podCount} pods ${ways[way]}on ${nodeCount} machines`;
-  if (way === 'waiting') console.log(`| ${what}: bound | ${rate(boundMs)} |`);
+  const what = `${podCount} pods ${modeLabels[mode]}on ${nodeCount} machines`;
+  if (mode === 'waiting') console.log(`| ${what}: bound | ${rate(boundMs)} |`);
   else console.log(`| ${what}: created / bound | ${rate(createdMs)} / ${rate(boundMs)} |`);
   console.log(`| processor time of the leader for each, ms | ${used.join(', ')} |`);
   console.log(`| its memory, MB | ${memoryMb(pid).toFixed(0)} |`);
-  if (way === 'replicaset') await send('DELETE', `${replicaSets}/many?propagationPolicy=Orphan`);
+  if (mode === 'replicaset') await send('DELETE', `${replicaSets}/many?propagationPolicy=Orphan`);
   await send('DELETE', `${path}?gracePeriodSeconds=0`);
   await until(() => left.there === 0);
 }
 
 const end = new AbortController();
-const followed = informer.start(end.signal);
+const watching = informer.start(end.signal);
 await informer.synced();
 for (const round of rounds) {
-  const [podCount, nodeCount, way = 'clients'] = round.split('/');
-  if (!(way in ways)) throw new Error(`${round}: the ways are ${Object.keys(ways).join(', ')}`);
-  await place(Number(podCount), Number(nodeCount), way as Way);
+  const [podCount, nodeCount, mode = 'clients'] = round.split('/');
+  if (!(mode in modeLabels)) throw new Error(`${round}: the ways are ${Object.keys(modeLabels).join(', ')}`);
+  await measureScheduling(Number(podCount), Number(nodeCount), mode as CreationMode);
 }
 await nodes.stop();
 end.abort(new Error('done'));
-await followed;
+await watching;
 client.close();
 await pool.close();

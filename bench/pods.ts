@@ -68,7 +68,7 @@ const create = (name: string, container = server, volumes: Volume[] = []) =>
   client.create(pods, { metadata: { name }, spec: { containers: [container], volumes } }, { namespace });
 
 // One watch for all pods, because the benchmark shares the CPUs with the cluster.
-const followed = new Informer({
+const podInformer = new Informer({
   client,
   resource: pods,
   namespace,
@@ -79,7 +79,7 @@ const followed = new Informer({
 const following = new AbortController();
 /** Callbacks that wait for a pod's state, by pod name. */
 const waiting = new Map<string, (pod: Pod, isGone: boolean) => void>();
-followed.onChange(({ type, object }) => waiting.get(object.metadata.name)?.(object, type === 'deleted'));
+podInformer.onChange(({ type, object }) => waiting.get(object.metadata.name)?.(object, type === 'deleted'));
 
 /** Resolves with the first state from now on for which `test` holds. `test` gets undefined when the pod is deleted. */
 function waitFor({ metadata: { name } }: Pod, test: (pod: Pod | undefined) => unknown): Promise<Pod> {
@@ -92,14 +92,14 @@ function waitFor({ metadata: { name } }: Pod, test: (pod: Pod | undefined) => un
       end();
       reject(new Error(`${name}: what was waited for did not come`));
     }, timeoutMs);
-    const look = (pod: Pod, isGone: boolean) => {
+    const onPodChange = (pod: Pod, isGone: boolean) => {
       if (!test(isGone ? undefined : pod)) return;
       end();
       resolve(pod);
     };
-    waiting.set(name, look);
-    const known = followed.get(namespace, name);
-    if (known) look(known, false);
+    waiting.set(name, onPodChange);
+    const known = podInformer.get(namespace, name);
+    if (known) onPodChange(known, false);
   });
 }
 
@@ -288,7 +288,7 @@ async function measureIdle(): Promise<void> {
   await Promise.all(all.map((pod) => client.delete(pods, pod.metadata.name, { namespace, gracePeriodSeconds: 0 })));
 }
 
-void followed.start(following.signal);
+void podInformer.start(following.signal);
 try {
   const archive = `${lab.dir}/image.tar`;
   writeImageArchive(archive, busyboxImage('busybox:1'));

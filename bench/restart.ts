@@ -27,7 +27,7 @@ const daemon = () => pidOf(lab.state.peers[0]!)!;
 const age = () => `${(ageMs(daemon()) / 1_000).toFixed(1)} s`;
 
 /** Resolves when the pod is bound. Pods queued before it are bound by then. */
-async function place(client: Client, name: string): Promise<void> {
+async function schedulePod(client: Client, name: string): Promise<void> {
   await client.create(pods, { metadata: { name }, spec }, inDefault);
   while (!(await client.get(pods, name, inDefault)).spec?.nodeName) await wait(50);
 }
@@ -41,7 +41,7 @@ async function fill(client: Client): Promise<void> {
     await client.create(replicaSets, { metadata: { name }, spec: wanted }, inDefault);
     while ((await client.get(replicaSets, name, inDefault)).status?.replicas !== together) await wait(50);
   }
-  await place(client, 'last');
+  await schedulePod(client, 'last');
   await nodes.stop();
 }
 
@@ -53,7 +53,7 @@ try {
     await lab.kontiki('dev', 'kill', '1');
     await lab.kontiki('dev', 'start', '1');
     const answers = age();
-    await lab.ask((client) => place(client, `after-${round}`));
+    await lab.ask((client) => schedulePod(client, `after-${round}`));
     console.log(`| ${round} | ${answers} | ${age()} | ${memoryMb(daemon()).toFixed(0)} MB |`);
   }
 } finally {

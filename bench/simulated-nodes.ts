@@ -60,8 +60,8 @@ export class SimulatedNodes {
   async #renew(): Promise<void> {
     const { signal } = this.#end;
     const options = { namespace: leaseNamespace };
-    for (let turn = 0; !signal.aborted; turn++) {
-      const due = this.#names.filter((_, index) => index % 10 === turn % 10);
+    for (let round = 0; !signal.aborted; round++) {
+      const due = this.#names.filter((_, index) => index % 10 === round % 10);
       await Promise.all(due.map((name) => this.#client.patch(leases, name, 'merge', { spec: this.#held(name) }, options)));
       await wait(renewMs / 10, undefined, { signal }).catch(() => undefined);
     }

@@ -36,7 +36,7 @@ export class Stalls {
       const [fromMs = 0, toMs = 0] = line.split(' ').map(Number);
       this.#stops.push({ fromMs, toMs });
     });
-    void this.#follow();
+    void this.#poll();
   }
 
   /** The longest stalls since the last call, as text. */
@@ -56,7 +56,7 @@ export class Stalls {
     this.#witness.kill();
   }
 
-  async #follow(): Promise<void> {
+  async #poll(): Promise<void> {
     const { signal } = this.#end;
     while (!signal.aborted) {
       await wait(periodMs, undefined, { signal }).catch(() => undefined);

@@ -113,7 +113,7 @@ const seenAt = (page: Page, condition: string) =>
     look();
   })`) as Promise<number>;
 
-const says = (text: string) => `document.querySelector('h1')?.textContent.match(/${text}/)`;
+const headingMatches = (text: string) => `document.querySelector('h1')?.textContent.match(/${text}/)`;
 
 async function measureStart(browser: Browser, context: BrowserContext, origin: string): Promise<void> {
   const state = await context.storageState();
@@ -124,7 +124,7 @@ async function measureStart(browser: Browser, context: BrowserContext, origin: s
     const fresh = await browser.newContext({ ignoreHTTPSErrors: true, storageState: state });
     const page = await fresh.newPage();
     await page.goto(`${origin}/ui/`, { waitUntil: 'commit' });
-    const at = await seenAt(page, says('No problems|unhealthy'));
+    const at = await seenAt(page, headingMatches('No problems|unhealthy'));
     startMs.push(at - Number(await page.evaluate('performance.timeOrigin')));
     const files = `[...performance.getEntriesByType('navigation'), ...performance.getEntriesByType('resource')].filter(({ name }) => name.includes('/ui/') && !/session|codes/.test(name))`;
     bytes = Number(await page.evaluate(`${files}.reduce((sum, { encodedBodySize }) => sum + encodedBodySize, 0)`));
@@ -145,12 +145,12 @@ async function measureChanges(page: Page, load: Load, origin: string): Promise<v
     list.push((await seenAt(page, text)) - startMs);
   }
   await page.goto(`${origin}/ui/`);
-  await seenAt(page, says('No problems'));
+  await seenAt(page, headingMatches('No problems'));
   for (let sample = 0; sample < samples; sample++) {
     const startMs = Date.now();
     const isReady = sample % 2 === 1;
     await load.report(0, isReady);
-    first.push((await seenAt(page, says(isReady ? 'No problems' : 'unhealthy'))) - startMs);
+    first.push((await seenAt(page, headingMatches(isReady ? 'No problems' : 'unhealthy'))) - startMs);
   }
   row('a change until the list of pods shows it', spread(list));
   row('a change until the first page says so', spread(first));
@@ -226,7 +226,7 @@ async function measureDaemon(context: BrowserContext, load: Load, origin: string
   const pages = await Promise.all(Array.from({ length: pagesOpen }, () => context.newPage()));
   for (const page of pages) {
     await page.goto(`${origin}/ui/`);
-    await seenAt(page, says('No problems|unhealthy'));
+    await seenAt(page, headingMatches('No problems|unhealthy'));
   }
   const open = [await share(false), await share(true)];
   for (const page of pages) await page.close();
@@ -247,7 +247,7 @@ try {
     const context = await browser.newContext({ ignoreHTTPSErrors: true });
     const page = await context.newPage();
     await page.goto(await signInLink(lab, 1));
-    await seenAt(page, says('No problems|unhealthy'));
+    await seenAt(page, headingMatches('No problems|unhealthy'));
     const { origin } = new URL(page.url());
     await measureStart(browser, context, origin);
     await measureChanges(page, load, origin);

@@ -43,14 +43,14 @@ export async function measureSpeeds(lab: Lab): Promise<void> {
   await lab.ok(['apply', '-f', '-'], { input: manifest(dir) });
   await lab.ok(['wait', 'pod/speeds', '--for=condition=Ready', '--timeout=60s']);
   const pid = readdirSync('/proc').find((name) => Number(name) > 0 && commandOf(Number(name)).at(-1) === sleeper);
-  const places = { 'the disk itself': dir } as Record<string, string>;
+  const targetDirs = { 'the disk itself': dir } as Record<string, string>;
   for (const [name, kind] of Object.entries({ hostPath: 'host', emptyDir: 'empty', 'class `local`': 'claim' })) {
-    places[name] = `/proc/${pid}/root/mnt/${kind}`;
+    targetDirs[name] = `/proc/${pid}/root/mnt/${kind}`;
   }
-  const seconds = new Map(Object.keys(places).map((name) => [name, [[], [], []] as number[][]]));
+  const seconds = new Map(Object.keys(targetDirs).map((name) => [name, [[], [], []] as number[][]]));
   // Interleaved, so that other load on the host affects all equally.
   for (let round = 0; round < rounds; round++) {
-    for (const [name, place] of Object.entries(places)) {
+    for (const [name, place] of Object.entries(targetDirs)) {
       const file = join(place, 'file');
       const taken = [
         copy('if=/dev/zero', `of=${file}`, 'bs=1M', `count=${mebibytes}`, 'conv=fsync'),
@@ -76,6 +76,6 @@ export async function measureSpeeds(lab: Lab): Promise<void> {
 
 /** Returns the seconds that dd reports. */
 function copy(...words: string[]): number {
-  const said = execFileSync('sh', ['-c', 'LC_ALL=C dd "$@" 2>&1', 'sh', ...words], { encoding: 'utf8' });
-  return Number(/([\d.e-]+) s,/.exec(said)![1]);
+  const ddOutput = execFileSync('sh', ['-c', 'LC_ALL=C dd "$@" 2>&1', 'sh', ...words], { encoding: 'utf8' });
+  return Number(/([\d.e-]+) s,/.exec(ddOutput)![1]);
 }

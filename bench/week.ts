@@ -69,7 +69,7 @@ async function live(templates: { rollout: Template; run: Template }, dir: string
     while (store.revision - (archive.last ?? 0) > 4_000) await turn();
   };
   const clock = new ManualClock(Date.now() - days * dayMs, settled);
-  const keeper = new HistoryReconciler({
+  const reconciler = new HistoryReconciler({
     ...{ store: store.inner, archive, missed: [], clock, logger: silentLogger },
     settings: { keepMs: (days + 1) * dayMs, bytesMax: 2 ** 31 },
     disk: { state: { low: false, totalBytes: 2 ** 40, freeBytes: 2 ** 39, lowBytes: 0, reserveBytes: 0 } },
@@ -97,7 +97,7 @@ async function live(templates: { rollout: Template; run: Template }, dir: string
   // More of the same objects, which never change.
   for (let index = deployments; store.list('').records.length < objects; index++) await begin(templates.rollout, index);
   const expiry = eventExpiry({ store, clock, logger: silentLogger });
-  keeper.start();
+  reconciler.start();
   expiry.start();
   const needed: number[] = [];
   for (let minute = 0; minute < (days * dayMs) / minuteMs; minute++) {
@@ -110,8 +110,8 @@ async function live(templates: { rollout: Template; run: Template }, dir: string
     if (minute % 1_440 === 1_439) needed.push(memory() - before);
   }
   await expiry.stop();
-  await keeper.close();
-  return { store, archive, clock, reader: keeper.reader, needed };
+  await reconciler.close();
+  return { store, archive, clock, reader: reconciler.reader, needed };
 }
 
 /** The latencies of the requests of `kontiki kubeconfig --at` and then `kubectl get pods -A`. */
@@ -147,10 +147,10 @@ try {
   row('objects', 'changes', 'history', 'memory after a day', 'at the end', 'a state of the first day', 'middle', 'end');
   row(...Array<string>(8).fill('---'));
   for (const objects of [0, 20_000]) {
-    const past = join(directory, `past-${objects}`);
-    const lived = await live(templates, past, objects);
+    const historyDir = join(directory, `past-${objects}`);
+    const lived = await live(templates, historyDir, objects);
     const { store, needed } = lived;
-    const [count, changes, disk] = [store.list('').records.length, store.revision, await sizeOf(past)];
+    const [count, changes, disk] = [store.list('').records.length, store.revision, await sizeOf(historyDir)];
     row(String(count), String(changes), mib(disk), mib(needed[0]!), mib(needed.at(-1)!), ...(await answerTimes(lived)));
   }
   const usage = join(directory, 'usage');

@@ -4,14 +4,14 @@ import { basename } from 'node:path';
 import { build } from 'esbuild';
 import { filesIn } from './bundle.ts';
 
-const room = 'src/ui';
+const sourceDir = 'src/ui';
 
 /** Returns the bundled source files. */
 export async function bundlePage(outdir: string): Promise<string[]> {
   rmSync(outdir, { recursive: true, force: true });
   mkdirSync(outdir, { recursive: true });
   const { metafile } = await build({
-    entryPoints: { main: `${room}/main.tsx`, style: `${room}/main.css`, terminal: `${room}/terminal.ts` },
+    entryPoints: { main: `${sourceDir}/main.tsx`, style: `${sourceDir}/main.css`, terminal: `${sourceDir}/terminal.ts` },
     outdir,
     entryNames: '[name]-[hash]',
     chunkNames: 'chunk-[hash]',
@@ -24,18 +24,21 @@ export async function bundlePage(outdir: string): Promise<string[]> {
     minify: true,
     legalComments: 'none',
     logLevel: 'warning',
-    tsconfig: `${room}/tsconfig.json`,
+    tsconfig: `${sourceDir}/tsconfig.json`,
     define: { 'process.env.NODE_ENV': '"production"' },
   });
   const names = Object.keys(metafile.outputs).map((path) => basename(path));
   for (const page of ['index.html', 'terminal.html']) {
-    const text = readFileSync(`${room}/${page}`, 'utf8').replace(/\/ui\/(\w+)\.(js|css)/g, (_, name: string, type: string) => {
-      const made = names.find((each) => each.startsWith(`${name}-`) && each.endsWith(`.${type}`));
-      if (!made) throw new Error(`${page} names ${name}.${type}, which the build did not make`);
-      return `/ui/${made}`;
-    });
+    const text = readFileSync(`${sourceDir}/${page}`, 'utf8').replace(
+      /\/ui\/(\w+)\.(js|css)/g,
+      (_, name: string, type: string) => {
+        const made = names.find((each) => each.startsWith(`${name}-`) && each.endsWith(`.${type}`));
+        if (!made) throw new Error(`${page} names ${name}.${type}, which the build did not make`);
+        return `/ui/${made}`;
+      },
+    );
     writeFileSync(`${outdir}/${page}`, text);
   }
-  writeFileSync(`${outdir}/icon.svg`, readFileSync(`${room}/icon.svg`));
+  writeFileSync(`${outdir}/icon.svg`, readFileSync(`${sourceDir}/icon.svg`));
   return filesIn(metafile);
 }

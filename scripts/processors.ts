@@ -64,7 +64,7 @@ const suitesPerCpu = 3;
  * Nodes use CPU as long as they run, so more suites than the CPUs can serve only make each costlier. The limit depends on the
  * host, so it is measured. `free` is undefined while sampling.
  */
-export function hasRoom(next: Work, running: readonly Work[], free: FreeCpus | undefined, cpus: number): boolean {
+export function canStartSuite(next: Work, running: readonly Work[], free: FreeCpus | undefined, cpus: number): boolean {
   const rivals = running.filter(({ yields }) => yields === next.yields).length;
   if (rivals === 0) return true;
   // One more than there are CPUs, since each suite waits now and then.

@@ -4,7 +4,7 @@
  */
 
 /** The files that parse other programs' messages, one for each: those programs have no error codes. */
-export const edges: Record<string, string> = {
+export const messageParsers: Record<string, string> = {
   'src/agent/findings.ts': 'containerd and its CNI library',
   'src/agent/cni/plugins.ts': 'the CNI plugin dhcp',
   'src/agent/ingress/haproxy.ts': 'haproxy',
@@ -61,7 +61,7 @@ function constantsRead(code: string): RegExp[] {
 }
 
 /** The 1-based lines that parse a message. */
-export function linesReadingSentences(code: string): number[] {
+export function linesParsingMessages(code: string): number[] {
   const bare = withoutComments(code);
   const found = [...readings, ...constantsRead(bare)].flatMap((reading) =>
     [...bare.matchAll(reading)].map(({ index }) => bare.slice(0, index).split('\n').length),

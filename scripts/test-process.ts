@@ -5,7 +5,7 @@ import { resolve as pathOf } from 'node:path';
 import type { Suite } from './suites.ts';
 
 /** Saves CPU time in the thousands of processes that the tests start. */
-const thrift = {
+const cpuSavingEnv = {
   /** Caches most compilation and type stripping: a tenth of a node's startup, a quarter of a command's. */
   NODE_COMPILE_CACHE: pathOf('node_modules/.cache/compile'),
   /** Tests start with a build, so the launcher need not check for changed sources: a tenth of a command's time. */
@@ -30,10 +30,10 @@ export interface Outcome {
 const nice = 5;
 
 /** Separate process groups, which do not receive the terminal's Ctrl-C. */
-const underWay = new Set<number>();
+const runningGroups = new Set<number>();
 
 /** With autogroup scheduling, Linux divides the CPU among sessions first, and a process's priority counts only within its session. */
-function letOthersFirst(pid: number): void {
+function lowerPriority(pid: number): void {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, String(nice));
   } catch {
@@ -49,11 +49,11 @@ export function runSuite({ name, command, silentMinutesMax, yields }: Suite, env
     const child = spawn(program, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: true,
-      env: { ...thrift, ...process.env, ...env, FORCE_COLOR: '0' },
+      env: { ...cpuSavingEnv, ...process.env, ...env, FORCE_COLOR: '0' },
     });
-    if (yields) letOthersFirst(child.pid as number);
+    if (yields) lowerPriority(child.pid as number);
     const group = -(child.pid as number);
-    underWay.add(group);
+    runningGroups.add(group);
     let late = false;
     const timer = setTimeout(() => {
       late = true;
@@ -69,7 +69,7 @@ export function runSuite({ name, command, silentMinutesMax, yields }: Suite, env
     child.stdout.on('data', take);
     child.stderr.on('data', take);
     child.on('close', (code) => {
-      underWay.delete(group);
+      runningGroups.delete(group);
       clearTimeout(timer);
       clearTimeout(leftOpen);
       const leftovers = output.match(/^left open: .*$/m);
@@ -105,5 +105,5 @@ function read(coloured: string, succeeded: boolean): Outcome {
 }
 
 export function terminateSuites(): void {
-  for (const group of underWay) process.kill(group, 'SIGTERM');
+  for (const group of runningGroups) process.kill(group, 'SIGTERM');
 }

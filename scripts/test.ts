@@ -3,7 +3,7 @@ import { globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { reportCoverage, startCoverage } from './coverage.ts';
-import { CpuWatch, hasRoom } from './processors.ts';
+import { CpuWatch, canStartSuite } from './processors.ts';
 import { build, type Suite, suites } from './suites.ts';
 import { missingPrivilege, prepareHost, smokeTestPackages, systemTestPackages } from './test-host.ts';
 import { type Outcome, runSuite, terminateSuites } from './test-process.ts';
@@ -93,7 +93,7 @@ async function runAll(): Promise<void> {
   while (waiting.length + running.size > 0) {
     const rivals = [...running.keys()];
     const free = cpus.after(watchMs);
-    const suite = waiting.find((one) => isPrepared(one) && hasRoom(one, rivals, free, availableParallelism()));
+    const suite = waiting.find((one) => isPrepared(one) && canStartSuite(one, rivals, free, availableParallelism()));
     if (suite) {
       waiting.splice(waiting.indexOf(suite), 1);
       running.set(

@@ -6,9 +6,9 @@ const shownMax = 10;
 
 function importersByFile(): Map<string, string[]> {
   const importers = new Map<string, string[]>();
-  for (const room of ['src', 'test']) {
-    const files = readdirSync(room, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.ts'));
-    for (const file of files.map((name) => join(room, name))) {
+  for (const topDir of ['src', 'test']) {
+    const files = readdirSync(topDir, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.ts'));
+    for (const file of files.map((name) => join(topDir, name))) {
       // Imports, and the files of threads and processes.
       for (const [, target = ''] of readFileSync(file, 'utf8').matchAll(/'(\.[^'\s]*\.ts)'/g)) {
         const imported = normalize(join(dirname(file), target));

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { isAboveHost, systemUses } from './host-rule.ts';
 import { destroysData, linesRemovingTrees, removalModule, removalPage } from './removals.ts';
-import { edges, linesReadingSentences } from './sentences.ts';
+import { linesParsingMessages, messageParsers } from './sentences.ts';
 
 const belowCluster = [
   ...['lib', 'host', 'machinery', 'protocols', 'store', 'consensus', 'gossip', 'transport', 'api', 'scheduler', 'controllers'],
@@ -12,7 +12,7 @@ const belowCluster = [
 ];
 
 /** What each module of src may import besides itself. docs/contributing/architecture.md has the same table. */
-const rooms: Record<string, string[]> = {
+const allowedImports: Record<string, string[]> = {
   lib: [],
   host: ['lib'],
   consensus: ['lib'],
@@ -109,12 +109,12 @@ const yamlReaderParts = [yamlReader, 'src/machinery/bodies/yaml-lexemes.ts'];
 function checkImports(file: string, text: string): void {
   const targets: string[] = [];
   imported.set(file, targets);
-  const room = file.split('/')[1] as string;
+  const moduleName = file.split('/')[1] as string;
   for (const [statement, , target] of text.matchAll(/^(import|export)\b[^;]*?from '([^']+)'|import\('([^']+)'\)/gm)) {
     const specifier = target ?? /import\('([^']+)'\)/.exec(statement)?.[1] ?? '';
     if (!specifier.startsWith('.')) {
       const libp2p = /^(@?libp2p|@chainsafe\/libp2p|@multiformats\/multiaddr)/.test(specifier);
-      if (libp2p && room !== 'transport') problems.push(`${file}: only transport may import ${specifier}`);
+      if (libp2p && moduleName !== 'transport') problems.push(`${file}: only transport may import ${specifier}`);
       const parsesYaml = specifier === 'yaml' && !/^import \{ stringify\b[^,]*\}/.test(statement);
       if (parsesYaml && !yamlReaderParts.includes(file)) problems.push(`${file}: only ${yamlReader} parses YAML`);
       continue;
@@ -122,12 +122,14 @@ function checkImports(file: string, text: string): void {
     const path = normalize(join(dirname(file), specifier));
     targets.push(path);
     const other = path.startsWith('src/') ? path.split('/')[1] : undefined;
-    if (other === undefined || other === room) continue;
-    const allowed = rooms[room]?.includes(other) || (statement.startsWith('import type') && typeOnly[room]?.includes(other));
-    if (!allowed) problems.push(`${file}: ${room} may not import ${other} (${specifier})`);
+    if (other === undefined || other === moduleName) continue;
+    const allowed =
+      allowedImports[moduleName]?.includes(other) ||
+      (statement.startsWith('import type') && typeOnly[moduleName]?.includes(other));
+    if (!allowed) problems.push(`${file}: ${moduleName} may not import ${other} (${specifier})`);
     // `kontiki up` starts the daemon by a dynamic import of its entry point.
     const isEntry = basename(path) === 'cli.ts' || (other === 'daemon' && target === undefined);
-    if (room === 'cli' && daemonModules.includes(other) && !isEntry)
+    if (moduleName === 'cli' && daemonModules.includes(other) && !isEntry)
       problems.push(`${file}: export what the CLI needs of ${path} from the cli.ts of its module or feature, and import that`);
   }
 }
@@ -136,7 +138,7 @@ function checkImports(file: string, text: string): void {
  * For each directory of src: its files and subdirectories, the siblings that each imports, and an example import. Entries in a
  * cycle can only be understood together, even if they share only types.
  */
-function floors(): Map<string, Map<string, Map<string, string>>> {
+function importGraphs(): Map<string, Map<string, Map<string, string>>> {
   const nameOf = (file: string) => oneFile.find((files) => files.includes(file))?.[0] ?? file;
   const dirs = new Map<string, Map<string, Map<string, string>>>();
   for (const [file, targets] of imported) {
@@ -154,22 +156,22 @@ function floors(): Map<string, Map<string, Map<string, string>>> {
 }
 
 /** Finds at least one cycle in each strongly connected component, as a list of imports. */
-function circles(): string[][] {
+function importCycles(): string[][] {
   const found: string[][] = [];
-  for (const parts of floors().values()) {
+  for (const parts of importGraphs().values()) {
     const done = new Set<string>();
-    const way: string[] = [];
-    const follow = (part: string): void => {
-      const at = way.indexOf(part);
-      const circle = at < 0 ? [] : way.slice(at);
+    const importPath: string[] = [];
+    const visit = (part: string): void => {
+      const at = importPath.indexOf(part);
+      const circle = at < 0 ? [] : importPath.slice(at);
       if (at >= 0) found.push(circle.map((from, index) => parts.get(from)?.get(circle[index + 1] ?? part) ?? ''));
       if (at >= 0 || done.has(part)) return;
-      way.push(part);
-      for (const target of parts.get(part)?.keys() ?? []) follow(target);
-      way.pop();
+      importPath.push(part);
+      for (const target of parts.get(part)?.keys() ?? []) visit(target);
+      importPath.pop();
       done.add(part);
     };
-    for (const part of parts.keys()) follow(part);
+    for (const part of parts.keys()) visit(part);
   }
   return found;
 }
@@ -178,7 +180,7 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
   const text = readFileSync(file, 'utf8');
   const lines = text.split('\n').length;
   const name = basename(file).replace(/\.tsx?$/, '');
-  if (!rooms[file.split('/')[1] as string])
+  if (!allowedImports[file.split('/')[1] as string])
     problems.push(`${file}: unknown module; add it to scripts/tidy.ts and docs/contributing/architecture.md`);
   if (lines > linesMax) problems.push(`${file}: ${lines} lines exceed the limit of ${linesMax}; split the file`);
   if (!/^[a-z0-9]+(-[a-z0-9]+)*$/.test(name)) problems.push(`${file}: the file name must be kebab-case`);
@@ -188,10 +190,10 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
   checkImports(file, text);
   for (const use of isAboveHost(file) ? systemUses(file, text, (path) => readFileSync(path, 'utf8')) : [])
     problems.push(`${file}: uses ${use}; take it from the Host, or move the code to a directory named linux`);
-  const reads = linesReadingSentences(text);
-  if (reads.length === 0 && edges[file])
+  const reads = linesParsingMessages(text);
+  if (reads.length === 0 && messageParsers[file])
     problems.push(`${file} no longer parses message text; remove it from the list in scripts/sentences.ts`);
-  for (const line of edges[file] ? [] : reads) {
+  for (const line of messageParsers[file] ? [] : reads) {
     problems.push(`${file}:${line}: parses message text; use an error code or a field (see scripts/sentences.ts)`);
   }
   for (const [view, writer] of text.matchAll(/\b(?:RecordOf|RunOf)<'([^']+)'>/g))
@@ -210,7 +212,7 @@ for (const [, file = ''] of listedRemovals.matchAll(/`(src\/[\w./-]+)`/g)) {
   if (!statSync(file, { throwIfNoEntry: false })) problems.push(`${removalPage} lists ${file}, which does not exist`);
 }
 
-for (const circle of circles()) {
+for (const circle of importCycles()) {
   problems.push(`${circle.join(', ')}: import cycle; move the shared code to a file that both import`);
 }
 
@@ -232,8 +234,8 @@ for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test
   problems.push(`${file}: test/unit mirrors src, but ${tested} does not exist`);
 }
 
-for (const room of Object.keys(rooms)) {
-  const readme = `src/${room}/README.md`;
+for (const moduleName of Object.keys(allowedImports)) {
+  const readme = `src/${moduleName}/README.md`;
   if (!statSync(readme, { throwIfNoEntry: false })) problems.push(`${readme} is missing`);
 }
 

@@ -19,7 +19,7 @@ export function archive(dir: string, { time = 0, prefix = '.', level = 6 } = {})
 }
 
 export function plainArchive(dir: string, time: number, prefix = '.'): Buffer {
-  settle(dir, time);
+  normalizeMetadata(dir, time);
   const name = `--transform=s,^\\.,${prefix},rSH`;
   return execFileSync('tar', [...plainFiles, `--mtime=@${time}`, name, '-C', dir, '-c', '.'], {
     env,
@@ -32,7 +32,7 @@ export function compress(content: string | Buffer, level = 9): Buffer {
 }
 
 /** Normalizes the permissions in `dir` regardless of umask, and sets the same mtime in seconds. */
-export function settle(dir: string, time: number): void {
+export function normalizeMetadata(dir: string, time: number): void {
   for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
     if (!entry.isSymbolicLink()) chmodSync(path, entry.isDirectory() || statSync(path).mode & 0o100 ? 0o755 : 0o644);

@@ -31,20 +31,20 @@ const say = (program: string, ...words: string[]) =>
 
 /** Unpacks `names` and all libraries that they depend on into the empty directory `dir`. */
 export function debianFiles(dir: string, names: readonly string[], architecture: string): DebianFiles {
-  const place = (path: string) => join(dir, path);
+  const pathInDir = (path: string) => join(dir, path);
   for (const path of ['lists/partial', 'cache/archives/partial', 'preferences.d', 'packages', 'root'])
-    mkdirSync(place(path), { recursive: true });
+    mkdirSync(pathInDir(path), { recursive: true });
   const [mirror] = say('apt-get', 'indextargets', '--format', '$(SITE)', 'Created-By: Packages', 'Origin: Debian').split('\n');
   if (!mirror) throw new Error('apt has no Debian mirror configured; add one to /etc/apt/sources.list');
-  writeFileSync(place('status'), '');
+  writeFileSync(pathInDir('status'), '');
   writeFileSync(
-    place('sources.list'),
+    pathInDir('sources.list'),
     `deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror} ${release} main\n`,
   );
   const settings = {
     ...{ 'APT::Architecture': architecture, 'APT::Architectures': architecture, 'APT::Sandbox::User': 'root' },
-    ...{ 'Acquire::Languages': 'none', 'Dir::State': dir, 'Dir::State::status': place('status') },
-    ...{ 'Dir::Cache': place('cache'), 'Dir::Etc': dir },
+    ...{ 'Acquire::Languages': 'none', 'Dir::State': dir, 'Dir::State::status': pathInDir('status') },
+    ...{ 'Dir::Cache': pathInDir('cache'), 'Dir::Etc': dir },
   };
   const options = ['-qq', ...Object.entries(settings).flatMap(([name, value]) => ['-o', `${name}=${value}`])];
   say('apt-get', ...options, 'update');
@@ -53,21 +53,21 @@ export function debianFiles(dir: string, names: readonly string[], architecture:
   // gcc-…-base has the license of gcc's libraries. libelogind is an alternative to a systemd library that is also listed.
   const libraries = all.filter((line) => /^(lib(?!elogind)|zlib|gcc-)/.test(line));
   execFileSync('apt-get', [...options, 'download', ...new Set([...names, ...libraries])], {
-    cwd: place('packages'),
+    cwd: pathInDir('packages'),
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const owners = new Map<string, DebianSource>();
-  for (const file of globSync('*.deb', { cwd: place('packages') }).sort()) {
+  for (const file of globSync('*.deb', { cwd: pathInDir('packages') }).sort()) {
     const about = say(
       'dpkg-deb',
       '--show',
       `--showformat=${['Package', 'Version', 'source:Package'].map((field) => `\${${field}}`).join('\\n')}`,
-      place(`packages/${file}`),
+      pathInDir(`packages/${file}`),
     );
     const [name = '', version = '', source = ''] = about.split('\n');
     const script = 'dpkg-deb --fsys-tarfile "$1" | tar --extract --verbose --keep-directory-symlink --directory "$2"';
-    for (const path of say('sh', '-c', script, 'sh', place(`packages/${file}`), place('root')).split('\n'))
+    for (const path of say('sh', '-c', script, 'sh', pathInDir(`packages/${file}`), pathInDir('root')).split('\n'))
       owners.set(path.replace(/^\.\//, ''), { package: name, version, source });
   }
-  return { root: place('root'), owners };
+  return { root: pathInDir('root'), owners };
 }

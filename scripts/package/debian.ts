@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { systemdUnit } from '../../src/cli/install/service-files.ts';
 import { kontikiProgram } from '../../src/cli/program.ts';
-import { compress, settle } from './archive.ts';
+import { compress, normalizeMetadata } from './archive.ts';
 import { bashCompletion, manualPage, zshCompletion } from './manual.ts';
 import { settleTools } from './tools.ts';
 import type { Architecture } from './tree.ts';
@@ -53,17 +53,17 @@ const sizeOf = (path: string) => {
 export function makeDebianPackage(file: string, tree: string, made: DebianPackage): void {
   const { version, time } = made;
   const root = mkdtempSync(join(tmpdir(), 'kontiki-deb-'));
-  const place = (path: string) => {
+  const targetPath = (path: string) => {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     return join(root, path);
   };
-  const write = (path: string, content: string | Buffer) => writeFileSync(place(path), content);
-  const copy = (from: string, path: string) => copyFileSync(from, place(path));
+  const write = (path: string, content: string | Buffer) => writeFileSync(targetPath(path), content);
+  const copy = (from: string, path: string) => copyFileSync(from, targetPath(path));
   try {
     chmodSync(root, 0o755);
-    cpSync(tree, place('usr/lib/kontiki'), { recursive: true, verbatimSymlinks: true });
+    cpSync(tree, targetPath('usr/lib/kontiki'), { recursive: true, verbatimSymlinks: true });
     settleTools(join(root, 'usr/lib/kontiki'), '/usr/lib/kontiki');
-    symlinkSync('../lib/kontiki/kontiki', place('usr/bin/kontiki'));
+    symlinkSync('../lib/kontiki/kontiki', targetPath('usr/bin/kontiki'));
     write(
       'usr/lib/systemd/system/kontiki.service',
       systemdUnit('/usr/bin/kontiki', 'man:kontiki(1) file:///usr/share/doc/kontiki/INSTALL.md'),
@@ -91,7 +91,7 @@ export function makeDebianPackage(file: string, tree: string, made: DebianPackag
       copy(`scripts/package/${name}`, `DEBIAN/${name}`);
       chmodSync(join(root, 'DEBIAN', name), 0o755);
     }
-    settle(root, time);
+    normalizeMetadata(root, time);
     execFileSync('dpkg-deb', ['--root-owner-group', '-Zxz', '-z1', '--build', root, file], {
       stdio: ['ignore', 'ignore', 'inherit'],
       env: { PATH: process.env.PATH, LC_ALL: 'C', SOURCE_DATE_EPOCH: String(time) },

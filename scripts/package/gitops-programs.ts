@@ -84,10 +84,10 @@ export function withHelmCompressed<T>(tree: string, pack: () => T): T {
 }
 
 /**
- * kustomize needs no library, but names glibc's loader, which some hosts lack. patchelf breaks it, so this appends `room` and points the ELF
+ * kustomize needs no library, but names glibc's loader, which some hosts lack. patchelf breaks it, so this appends `placeholder` and points the ELF
  * header PT_INTERP at it. Returns the lines for tools/places. Helm is fully static.
  */
-export function makeRoomForLoader(tree: string, room: string, loader: string): string[] {
+export function reserveLoaderPath(tree: string, placeholder: string, loader: string): string[] {
   const program = 'programs/kustomize';
   if (!existsSync(join(tree, program))) return [];
   const elf = readFileSync(join(tree, program));
@@ -95,7 +95,7 @@ export function makeRoomForLoader(tree: string, room: string, loader: string): s
   const interpreter = headers.find((at) => elf.readUInt32LE(at) === 3);
   if (interpreter === undefined) return [];
   elf.writeBigUInt64LE(BigInt(elf.length), interpreter + 8);
-  elf.writeBigUInt64LE(BigInt(room.length + 1), interpreter + 32);
-  writeFileSync(join(tree, program), Buffer.concat([elf, Buffer.from(`${room}\0`)]));
+  elf.writeBigUInt64LE(BigInt(placeholder.length + 1), interpreter + 32);
+  writeFileSync(join(tree, program), Buffer.concat([elf, Buffer.from(`${placeholder}\0`)]));
   return [`${elf.length} ${program} ${loader}\n`];
 }

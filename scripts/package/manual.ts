@@ -62,7 +62,7 @@ export function manualPage(program: Command, version: string): string {
 }
 
 /** The completions after each command: its subcommands and options. */
-function followers(program: Command): [path: string, words: string][] {
+function completionWords(program: Command): [path: string, words: string][] {
   return [...describe(program)].map(({ path, command, help }) => [
     path,
     [
@@ -74,7 +74,7 @@ function followers(program: Command): [path: string, words: string][] {
 
 /** Where nothing matches, bash offers files. */
 export function bashCompletion(program: Command): string {
-  const table = followers(program).map(([path, words]) => `  ["${path}"]="${words}"`);
+  const table = completionWords(program).map(([path, words]) => `  ["${path}"]="${words}"`);
   return `declare -gA _kontiki_next=(
 ${table.join('\n')}
 )
@@ -90,7 +90,7 @@ complete -o default -F _kontiki kontiki
 }
 
 export function zshCompletion(program: Command): string {
-  const table = followers(program).map(([path, words]) => `  "${path}" "${words}"`);
+  const table = completionWords(program).map(([path, words]) => `  "${path}" "${words}"`);
   return `#compdef kontiki
 typeset -gA _kontiki_next=(
 ${table.join('\n')}

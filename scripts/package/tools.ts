@@ -22,7 +22,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { type DebianSource, debianFiles } from './debian-files.ts';
-import { makeRoomForLoader } from './gitops-programs.ts';
+import { reserveLoaderPath } from './gitops-programs.ts';
 import type { Architecture } from './tree.ts';
 
 /** The binaries, by Debian package. docs/contributing/dependencies.md gives their purpose. */
@@ -81,7 +81,7 @@ const others = ['golang-github-containers-common', 'git', 'iptables', 'openssh-c
 
 const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
 /** Placeholders that are long enough for any path. */
-const [loaderRoom, librariesRoom] = ['/loader', '/folder'].map((name) => name.repeat(36)) as [string, string];
+const [loaderPlaceholder, librariesPlaceholder] = ['/loader', '/folder'].map((name) => name.repeat(36)) as [string, string];
 
 const patchelf = (...words: string[]) => execFileSync('patchelf', words, { encoding: 'utf8' });
 
@@ -119,20 +119,20 @@ export function makeTools(tree: string, architecture: Architecture): DebianSourc
     // The list grows during the loop: libraries need libraries.
     for (const file of linked) {
       for (const name of patchelf('--print-needed', join(tree, file)).split('\n').filter(Boolean)) {
-        const place = `tools/lib/${name}`;
-        if (!linked.includes(place)) linked.push(take(`{usr/,}lib/*-linux-gnu/${name}`, place));
+        const targetPath = `tools/lib/${name}`;
+        if (!linked.includes(targetPath)) linked.push(take(`{usr/,}lib/*-linux-gnu/${name}`, targetPath));
       }
     }
     if (!linked.includes(loader)) take(`{usr/,}lib/*-linux-gnu/${basename(loader)}`, loader);
     const settled = [node, ...executables].filter((file) => isDynamic(join(tree, file)));
-    const places = settled.map((file) => {
+    const patchLines = settled.map((file) => {
       // Unlike RUNPATH, RPATH also applies to indirect dependencies, and takes precedence over LD_LIBRARY_PATH.
-      patchelf('--force-rpath', '--set-rpath', librariesRoom, '--set-interpreter', loaderRoom, join(tree, file));
+      patchelf('--force-rpath', '--set-rpath', librariesPlaceholder, '--set-interpreter', loaderPlaceholder, join(tree, file));
       const content = readFileSync(join(tree, file));
-      return `${content.indexOf(loaderRoom)} ${file} ${loader}\n${content.indexOf(librariesRoom)} ${file} tools/lib\n`;
+      return `${content.indexOf(loaderPlaceholder)} ${file} ${loader}\n${content.indexOf(librariesPlaceholder)} ${file} tools/lib\n`;
     });
-    places.push(...makeRoomForLoader(tree, loaderRoom, loader));
-    writeFileSync(join(tree, 'tools/places'), places.join(''));
+    patchLines.push(...reserveLoaderPath(tree, loaderPlaceholder, loader));
+    writeFileSync(join(tree, 'tools/places'), patchLines.join(''));
     copyFileSync('scripts/package/settle.sh', join(tree, 'tools/settle'));
     for (const name of sources.keys()) {
       const text = realpathSync(join(root, `usr/share/doc/${name}/copyright`));
@@ -145,9 +145,9 @@ export function makeTools(tree: string, architecture: Architecture): DebianSourc
   }
 }
 
-/** `place`: the final location of `tree`. Does nothing without tools. */
-export function settleTools(tree: string, place: string): void {
-  if (existsSync(join(tree, 'tools'))) execFileSync('sh', [join(tree, 'tools/settle'), tree, place]);
+/** `targetPath`: the final location of `tree`. Does nothing without tools. */
+export function settleTools(tree: string, targetPath: string): void {
+  if (existsSync(join(tree, 'tools'))) execFileSync('sh', [join(tree, 'tools/settle'), tree, targetPath]);
 }
 
 const isDynamic = (file: string) =>

@@ -5,7 +5,7 @@ import { LabNetwork } from '../../src/cli/lab/network.ts';
 import { execute, type Lab } from './lab.ts';
 
 /** Keeps Chromium from contacting its vendor's hosts. */
-export const alone = [
+export const offlineFlags = [
   '--disable-background-networking',
   '--disable-component-update',
   '--disable-sync',
@@ -21,7 +21,7 @@ export function openBrowser(lab: Lab): Promise<Browser> {
   const program = `${lab.dir}/chromium`;
   const network = new LabNetwork(lab.state.id).bridgeFile;
   writeFileSync(program, `#!/bin/sh\nexec nsenter --net=${network} chromium-headless-shell "$@"\n`, { mode: 0o755 });
-  return chromium.launch({ executablePath: program, args: alone });
+  return chromium.launch({ executablePath: program, args: offlineFlags });
 }
 
 /** The `kontiki ui` link to this peer's dashboard. */

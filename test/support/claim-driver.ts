@@ -22,7 +22,7 @@ export interface ClaimDriverOptions {
   /** The local path of `/var/lib/kubelet`. */
   kubelet: string;
   /** Fetches a claim, as a driver does from the API. */
-  claim: (place: ClaimRef) => Promise<ResourceClaim>;
+  claim: (claimRef: ClaimRef) => Promise<ResourceClaim>;
   /** Where it writes its CDI specifications. */
   cdi?: string;
   services?: readonly string[];
@@ -57,7 +57,7 @@ export class TestClaimDriver {
     mkdirSync(dir, { recursive: true });
     mkdirSync(join(kubelet, 'plugins_registry'), { recursive: true });
     const info = 'pluginregistration.Registration/GetInfo';
-    const told = 'pluginregistration.Registration/NotifyRegistrationStatus';
+    const notifyMethod = 'pluginregistration.Registration/NotifyRegistrationStatus';
     const endpoint = `/var/lib/kubelet/plugins/${name}/dra.sock`;
     const registration: Record<string, Served> = {
       [info]: served(registrationCalls[info], async () => ({
@@ -66,7 +66,7 @@ export class TestClaimDriver {
         endpoint,
         supportedVersions: [...services],
       })),
-      [told]: served(registrationCalls[told], async () => ({})),
+      [notifyMethod]: served(registrationCalls[notifyMethod], async () => ({})),
     };
     const own = await serveGrpc(join(dir, 'dra.sock'), (called) => this.#methods()[called.split('/').at(-1)!]);
     const registering = await serveGrpc(join(kubelet, 'plugins_registry', `${name}-reg.sock`), (called) => registration[called]);
@@ -81,12 +81,12 @@ export class TestClaimDriver {
   /** `Healthy` or `Unhealthy`, by device. */
   tellHealth(health: Record<string, string>): void {
     this.#health = health;
-    for (const tell of this.#watchers) tell();
+    for (const notify of this.#watchers) notify();
   }
 
   #methods(): Record<string, Served> {
     const answer =
-      (name: Name, one: (place: ClaimRef) => Promise<object>) =>
+      (name: Name, one: (claimRef: ClaimRef) => Promise<object>) =>
       async ({ claims = [] }: { claims?: Partial<ClaimRef>[] }) => {
         this.calls.push([name, ...claims.map((claim) => claim.name ?? '')]);
         await this.before(name);
@@ -96,16 +96,16 @@ export class TestClaimDriver {
       };
     return {
       NodeWatchResources: served(healthCall, async (_, { send, signal }) => {
-        const told = () =>
+        const notifyMethod = () =>
           Object.entries(this.#health).map(([deviceName, health]) => ({
             device: { poolName: 'here', deviceName },
             health: healthNames.indexOf(health),
           }));
-        const tell = () => send({ devices: told() });
-        tell();
-        this.#watchers.add(tell);
+        const notify = () => send({ devices: notifyMethod() });
+        notify();
+        this.#watchers.add(notify);
         await new Promise((resolve) => signal.addEventListener('abort', resolve));
-        this.#watchers.delete(tell);
+        this.#watchers.delete(notify);
         return undefined;
       }),
       NodePrepareResources: served(
@@ -122,20 +122,20 @@ export class TestClaimDriver {
     };
   }
 
-  async #prepare(place: ClaimRef): Promise<{ devices?: PreparedDevice[]; error?: string }> {
+  async #prepare(claimRef: ClaimRef): Promise<{ devices?: PreparedDevice[]; error?: string }> {
     const { name, cdi } = this.#options;
-    const claim = await this.#options.claim(place);
+    const claim = await this.#options.claim(claimRef);
     const results = (claim.status?.allocation?.devices?.results ?? []).filter(({ driver }) => driver === name);
-    if (claim.metadata.uid !== place.uid || results.length === 0)
-      return { error: `claim ${place.name} has no devices of ${name}` };
+    if (claim.metadata.uid !== claimRef.uid || results.length === 0)
+      return { error: `claim ${claimRef.name} has no devices of ${name}` };
     const own = results.filter(({ adminAccess }) => !adminAccess).map(({ device }) => device);
     for (const [uid, devices] of this.prepared) {
-      const taken = own.find((device) => uid !== place.uid && devices.includes(device));
+      const taken = own.find((device) => uid !== claimRef.uid && devices.includes(device));
       if (!taken) continue;
       this.conflicts.push(taken);
       return { error: `${taken} belongs to another claim` };
     }
-    this.prepared.set(place.uid, own);
+    this.prepared.set(claimRef.uid, own);
     if (cdi)
       this.#describe(
         cdi,

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSyn
 import { dirname, join } from 'node:path';
 import { type CallName, controllerCapabilities, nodeCapabilities, type RequestOf } from '../../src/protocols/csi/calls.ts';
 import { GrpcError, type GrpcErrorCode } from '../../src/protocols/grpc/grpc-error.ts';
-import { dirFor, needs } from './csi-rules.ts';
+import { dirFor, requiredCapabilities } from './csi-rules.ts';
 import { Snapshots } from './csi-snapshots.ts';
 import { type GrpcServer, serveGrpc } from './grpc-server.ts';
 
@@ -18,7 +18,7 @@ export interface CsiDriverOptions {
   kubelet: string;
   /** Where its volumes are stored. Drivers on several nodes may share it, and `books`. */
   store: string;
-  books?: Books;
+  books?: BackendState;
   /** Default: all known capabilities. */
   controller?: number[];
   node?: number[];
@@ -50,7 +50,7 @@ interface Volume {
 }
 
 /** The state of the storage backend. */
-export class Books {
+export class BackendState {
   readonly volumes = new Map<string, Volume>();
   readonly snapshots = new Snapshots();
 }
@@ -66,7 +66,7 @@ const refuse = (code: GrpcErrorCode, why: string): never => {
 
 export class CsiDriver {
   readonly calls: Call[] = [];
-  readonly books: Books;
+  readonly books: BackendState;
   /** Runs before each call, and may throw a GrpcError, or never resolve. */
   before: (call: Call) => Promise<void> | void = () => {};
   /** Like `before`, but runs after the work and before the response. */
@@ -77,7 +77,7 @@ export class CsiDriver {
 
   constructor(options: CsiDriverOptions) {
     this.#options = options;
-    this.books = options.books ?? new Books();
+    this.books = options.books ?? new BackendState();
   }
 
   async start(): Promise<void> {
@@ -130,7 +130,7 @@ export class CsiDriver {
       ...options
     } = this.#options;
     const abilities = (types: readonly number[]) => ({ capabilities: types.map((type) => ({ rpc: { type } })) });
-    const [service, ability] = needs[name] ?? [];
+    const [service, ability] = requiredCapabilities[name] ?? [];
     if (ability && !(service === 'node' ? node : controller).includes(ability)) refuse('Unimplemented', `${name} is not offered`);
     switch (name) {
       case 'csi.v1.Identity/GetPluginInfo':
@@ -314,9 +314,9 @@ export class CsiDriver {
     if (!existsSync(path)) return refuse('Internal', `${path} must exist`);
     this.#mustBeAttached(volume, publishContext);
     if (volumeContext?.made !== volume.context.made) return refuse('InvalidArgument', 'volume_context is another');
-    const place = join(this.#options.store, volume.dir);
-    if (volumeCapability.block) volume.device ??= attachDevice(join(place, 'disk'), volume.bytes);
-    else if (!isMounted(path)) execFileSync('mount', ['--bind', place, path]);
+    const volumeDir = join(this.#options.store, volume.dir);
+    if (volumeCapability.block) volume.device ??= attachDevice(join(volumeDir, 'disk'), volume.bytes);
+    else if (!isMounted(path)) execFileSync('mount', ['--bind', volumeDir, path]);
     volume.staged.add(path);
     return {};
   }

@@ -2,7 +2,7 @@
 import { type CallName, controllerCapabilities, nodeCapabilities } from '../../src/protocols/csi/calls.ts';
 
 /** The capability that a driver must advertise before each call is allowed. */
-export const needs: { [Name in CallName]?: ['controller' | 'node', number] } = {
+export const requiredCapabilities: { [Name in CallName]?: ['controller' | 'node', number] } = {
   'csi.v1.Controller/CreateVolume': ['controller', controllerCapabilities.createDelete],
   'csi.v1.Controller/DeleteVolume': ['controller', controllerCapabilities.createDelete],
   'csi.v1.Controller/ControllerPublishVolume': ['controller', controllerCapabilities.publish],

@@ -90,7 +90,7 @@ export class TestDevicePlugin {
   set(id: string, health: 'Healthy' | 'Unhealthy' | undefined): void {
     if (health) this.#devices.set(id, health);
     else this.#devices.delete(id);
-    for (const tell of this.#watchers) tell();
+    for (const notify of this.#watchers) notify();
   }
 
   /** The devices of each call of this name. */
@@ -110,14 +110,14 @@ export class TestDevicePlugin {
       GetDevicePluginOptions: served(pluginCalls.GetDevicePluginOptions, async () => ({})),
       ListAndWatch: served(pluginCalls.ListAndWatch, async (_, { send, signal }) => {
         await this.#hear('ListAndWatch');
-        const tell = () =>
+        const notify = () =>
           send({
             devices: [...this.#devices].map(([ID, health], ID_) => ({ ID, health, topology: { nodes: [{ ID: ID_ % 2 }] } })),
           });
-        tell();
-        this.#watchers.add(tell);
+        notify();
+        this.#watchers.add(notify);
         await new Promise((resolve) => signal.addEventListener('abort', resolve));
-        this.#watchers.delete(tell);
+        this.#watchers.delete(notify);
         return undefined;
       }),
       GetPreferredAllocation: served(pluginCalls.GetPreferredAllocation, async ({ containerRequests = [] }) => {

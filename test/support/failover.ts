@@ -5,7 +5,7 @@ import type { Pod } from '../../src/machinery/types.ts';
 import { type ReplicaRecord, replicaRecordOf } from '../../src/machinery/volumes/replica-record.ts';
 import type { Lab } from './lab.ts';
 
-const lookMs = 50;
+const pollIntervalMs = 50;
 const timeoutMs = 120_000;
 const answerMs = 1_000;
 const namespace = 'default';
@@ -38,7 +38,7 @@ export async function failover(lab: Lab, { labelSelector, volume, from }: Leavin
   const list = async (signal?: AbortSignal): Promise<Pod[]> =>
     (await client.list(pods, { namespace, labelSelector, ...(signal && { signal }) })).items;
   const former = new Set((await list()).map(({ metadata }) => metadata.uid));
-  const look = async () => {
+  const checkSteps = async () => {
     const signal = AbortSignal.timeout(answerMs);
     const [found, copies] = await Promise.all([
       list(signal),
@@ -57,10 +57,10 @@ export async function failover(lab: Lab, { labelSelector, volume, from }: Leavin
   try {
     while (!steps.has('ready')) {
       // Requests may fail during a leader election.
-      const failure = await look().catch((error: unknown) => error);
+      const failure = await checkSteps().catch((error: unknown) => error);
       if (performance.now() - sinceMs > timeoutMs)
         throw new Error(`${labelSelector} did not get away from ${from}: ${textOf(steps)}; last: ${failure}\n${lab.logs()}`);
-      await delay(systemClock, lookMs);
+      await delay(systemClock, pollIntervalMs);
     }
   } finally {
     client.close();

@@ -30,8 +30,8 @@ export class FakeApi implements Client {
   readonly #listeners = new Map<string, Set<Listener>>();
   readonly #history = new Map<string, Happening[]>();
   #revision = 0;
-  #away = false;
-  #awaySignal = new AbortController();
+  #isUnreachable = false;
+  #outage = new AbortController();
   /** The lifetime of the service account tokens that it issues. */
   tokenMs = 3_600_000;
   /** Throws for writes that a policy or a webhook refuses. */
@@ -40,11 +40,11 @@ export class FakeApi implements Client {
   readonly statusWrites: KubeObject[] = [];
 
   /** While unreachable, every request fails and watches end. */
-  setAway(away: boolean): void {
-    this.#away = away;
-    if (!away) return;
-    this.#awaySignal.abort();
-    this.#awaySignal = new AbortController();
+  setAway(isUnreachable: boolean): void {
+    this.#isUnreachable = isUnreachable;
+    if (!isUnreachable) return;
+    this.#outage.abort();
+    this.#outage = new AbortController();
   }
 
   async get<T extends KubeObject>(resource: Resource<T>, name: string, options: { namespace?: string } = {}): Promise<T> {
@@ -76,8 +76,8 @@ export class FakeApi implements Client {
     };
     const listeners = this.#listeners.get(resource.resource) ?? new Set();
     this.#listeners.set(resource.resource, listeners.add(listener));
-    const away = this.#awaySignal.signal;
-    const ended = AbortSignal.any([options.signal, away]);
+    const isUnreachable = this.#outage.signal;
+    const ended = AbortSignal.any([options.signal, isUnreachable]);
     try {
       while (!ended.aborted) {
         const next = queue.shift();
@@ -167,7 +167,7 @@ export class FakeApi implements Client {
   }
 
   #check(): void {
-    if (this.#away) throw serviceUnavailable('the API is away');
+    if (this.#isUnreachable) throw serviceUnavailable('the API is away');
   }
 
   #find(resource: Kind, name: string, namespace: string | undefined): KubeObject {

@@ -222,8 +222,8 @@ export class Lab {
     const object = args[0] === 'wait' ? args.find((argument) => /^[a-z]+\/\S+$/.test(argument)) : undefined;
     // Added because `wait` does not report what is missing.
     const state = object ? (await this.kubectl(['describe', object])).stdout : '';
-    const said = `${outcome.stderr}${outcome.stdout}${state}`;
-    throw new Error(`kubectl ${options.version ?? ''} ${args.join(' ')} → ${outcome.code}: ${said}`);
+    const details = `${outcome.stderr}${outcome.stdout}${state}`;
+    throw new Error(`kubectl ${options.version ?? ''} ${args.join(' ')} → ${outcome.code}: ${details}`);
   }
 
   /** Resolves when a kubectl that must succeed prints exactly this, or a match of the pattern. */

@@ -36,8 +36,8 @@ export async function startProvider() {
       response.writeHead(302, { location: `${sent.get('redirect_uri')}?${back}` }).end();
       return;
     }
-    const ways = { authorization_endpoint: `${issuerUrl}/login`, token_endpoint: `${issuerUrl}/token` };
-    const about = { issuer: issuerUrl, jwks_uri: `${issuerUrl}/keys`, ...ways };
+    const endpoints = { authorization_endpoint: `${issuerUrl}/login`, token_endpoint: `${issuerUrl}/token` };
+    const about = { issuer: issuerUrl, jwks_uri: `${issuerUrl}/keys`, ...endpoints };
     const named = ([kid, { publicKey }]: [string, { publicKey: KeyObject }]) => ({ kid, ...publicKey.export({ format: 'jwk' }) });
     const jwks = [{ kty: 'EC', crv: 'P-0', x: '', y: '' }, ...[...keys].map(named)].map((key) => ({ use: 'sig', ...key }));
     response.end(JSON.stringify(request.url === '/keys' ? { keys: jwks } : about));

@@ -21,25 +21,25 @@ const archiveOf = (release: string) => join(released, release, 'program.tar.zst'
  */
 export const releases = readdirSync(released).filter((name) => existsSync(archiveOf(name)));
 
-/** Unpacks a release into the new directory `place`, and returns its launcher. */
-export function unpackRelease(release: string, place: string): string {
-  mkdirSync(join(place, 'dist'), { recursive: true });
-  execFileSync('tar', ['-C', join(place, 'dist'), '--zstd', '-xf', archiveOf(release)]);
-  return addLauncher(place);
+/** Unpacks a release into the new directory `targetDir`, and returns its launcher. */
+export function unpackRelease(release: string, targetDir: string): string {
+  mkdirSync(join(targetDir, 'dist'), { recursive: true });
+  execFileSync('tar', ['-C', join(targetDir, 'dist'), '--zstd', '-xf', archiveOf(release)]);
+  return addLauncher(targetDir);
 }
 
-/** Copies the build into the new directory `place`, where it reports `otherVersion`, and returns its launcher. */
-export function copyAsVersion(otherVersion: string, place: string): string {
-  cpSync('dist', join(place, 'dist'), { recursive: true });
+/** Copies the build into the new directory `targetDir`, where it reports `otherVersion`, and returns its launcher. */
+export function copyAsVersion(otherVersion: string, targetDir: string): string {
+  cpSync('dist', join(targetDir, 'dist'), { recursive: true });
   const own = /(?<=name:"kontiki",version:")[^"]+/;
-  const files = globSync(join(place, 'dist/*.js')).filter((file) => own.test(readFileSync(file, 'utf8')));
+  const files = globSync(join(targetDir, 'dist/*.js')).filter((file) => own.test(readFileSync(file, 'utf8')));
   if (files.length === 0) throw new Error('the built program does not hold its version');
   for (const file of files) writeFileSync(file, readFileSync(file, 'utf8').replace(own, otherVersion));
-  return addLauncher(place);
+  return addLauncher(targetDir);
 }
 
-function addLauncher(place: string): string {
-  for (const file of ['kontiki', 'package.json']) copyFileSync(file, join(place, file));
-  symlinkSync(resolve('node_modules'), join(place, 'node_modules'));
-  return join(place, 'kontiki');
+function addLauncher(targetDir: string): string {
+  for (const file of ['kontiki', 'package.json']) copyFileSync(file, join(targetDir, file));
+  symlinkSync(resolve('node_modules'), join(targetDir, 'node_modules'));
+  return join(targetDir, 'kontiki');
 }

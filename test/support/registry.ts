@@ -15,7 +15,7 @@ export interface LabRegistry {
   stop(): Promise<void>;
 }
 
-export interface RegistryPlace {
+export interface RegistryOptions {
   /** The network namespace in which it listens. */
   netnsFile: string;
   /** address:port there. */
@@ -32,7 +32,7 @@ export const exampleAccount = {
   line: 'bdp:$2b$05$abcdefghijklmnopqrstuuibc8WuFN/UNE.2pywr/Vrf2SR58COm.\n',
 };
 
-export async function startRegistry(lab: Lab, { netnsFile, host, dir, accounts }: RegistryPlace): Promise<LabRegistry> {
+export async function startRegistry(lab: Lab, { netnsFile, host, dir, accounts }: RegistryOptions): Promise<LabRegistry> {
   mkdirSync(dir);
   const config = {
     version: 0.1,

@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 export const accessKey = { id: 'AKIDEXAMPLE', secret: 'a secret/with+signs' };
 
 /** Differences between servers and accounts. */
-export interface S3Manners {
+export interface S3Quirks {
   /** Every upload needs a checksum, as in buckets with an object lock. */
   demandsChecksum?: true;
   /** All parts of an upload but the last have one size, and the last is not larger, as with Cloudflare's R2. */
@@ -24,7 +24,7 @@ export interface S3Manners {
 
 export interface S3Server {
   url: string;
-  manners: S3Manners;
+  manners: S3Quirks;
   /** The objects, by `BUCKET/KEY`. */
   objects: Map<string, Buffer>;
   /** Keys of unfinished uploads, by id. */
@@ -36,11 +36,11 @@ export interface S3Server {
 }
 
 /** Its only bucket is `backups`, also reachable as the host `backups.HOST`. Lists come in pages of three. */
-export async function startS3Server(manners: S3Manners = {}): Promise<S3Server> {
+export async function startS3Server(quirks: S3Quirks = {}): Promise<S3Server> {
   const server = createServer((request, response) => void answer(request, response));
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   const s3: S3Server = {
-    manners,
+    manners: quirks,
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     ...{ objects: new Map(), uploads: new Map(), requests: [], disturb: () => false },
     close: () =>

@@ -36,7 +36,7 @@ export class Ledger {
     if (nowMs - this.#tick.atMs > tickMs) this.#tick = { number: this.#tick.number + 1, atMs: nowMs };
     this.#tickOf.set(write, this.#tick.number);
     const kept = this.#kept[this.#blockOf[write]!]!;
-    for (const earlier of kept) if (this.#follows(write, earlier)) kept.delete(earlier);
+    for (const earlier of kept) if (this.#descendsFrom(write, earlier)) kept.delete(earlier);
     kept.add(write);
     if (isGivenUp) this.#givenUp.add(write);
   }
@@ -75,10 +75,10 @@ export class Ledger {
   }
 
   #has(disk: Uint32Array, write: number): boolean {
-    return this.#follows(disk[this.#blockOf[write]!]!, write);
+    return this.#descendsFrom(disk[this.#blockOf[write]!]!, write);
   }
 
-  #follows(later: number, write: number): boolean {
+  #descendsFrom(later: number, write: number): boolean {
     let each = later;
     while (each > write) each = this.#overwrote[each]!;
     return each === write;

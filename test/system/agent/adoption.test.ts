@@ -96,17 +96,17 @@ test('an exit code is awaited as long as its monitor lives', async () => {
   const { executor, cgroups, options } = lab;
   const runtime = new ContainerRuntime({ executor, cgroups, ...options });
   const observer = new RunObserver({ runtime, clock, isAlive, terminationMessage }, podPaths(lab.dataDir, metadata.uid!));
-  const look = () => observer.observe(spec!.containers[0]!, run);
+  const observe = () => observer.observe(spec!.containers[0]!, run);
   process.kill(monitor, 'SIGSTOP');
   try {
     process.kill(run.pid!, 'SIGKILL');
-    await until('its process is gone', async () => (await look()).pending);
+    await until('its process is gone', async () => (await observe()).pending);
     await clock.advance(30_000);
-    assert.equal(await look(), { pending: true });
+    assert.equal(await observe(), { pending: true });
   } finally {
     process.kill(monitor, 'SIGCONT');
   }
-  const exit = await until('its exit code', async () => (await look()).exit);
+  const exit = await until('its exit code', async () => (await observe()).exit);
   assert.equal([exit.code, exit.reason], [137, 'Error']);
   await lab.startAgent();
   await lab.podUntil('slow', 'failed', ({ phase }) => phase === 'Failed');

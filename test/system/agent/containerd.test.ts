@@ -38,8 +38,8 @@ async function restartAgent(): Promise<void> {
   await lab.stopAgent();
   const { dataDir, agentSocket } = lab.options;
   const logger = createLogger('agent', (process.env.TEST_LOG as 'debug') ?? 'error');
-  const place = { endpoint: `unix://${containerd.socket}`, dataDir, agentSocket };
-  const cri = await openCri({ ...place, executor: lab.executor, clock: systemClock, logger });
+  const runtimeOptions = { endpoint: `unix://${containerd.socket}`, dataDir, agentSocket };
+  const cri = await openCri({ ...runtimeOptions, executor: lab.executor, clock: systemClock, logger });
   lab.parts = { cri, images: cri.images };
   await lab.startAgent();
 }
@@ -194,18 +194,18 @@ test('a container that cannot start reports the reason', async () => {
 });
 
 test('containers share a PID namespace if the pod requests it, and get the stop signal', async () => {
-  const told = mkdtempSync(join(dir, 'told-'));
+  const reportDir = mkdtempSync(join(dir, 'told-'));
   const main = {
     ...shell('trap "echo bye > /told/last; exit" TERM; echo set; while :; do sleep 0.1; done'),
     volumeMounts: [{ name: 'told', mountPath: '/told' }],
   };
-  const volumes = [{ name: 'told', hostPath: { path: told } }];
+  const volumes = [{ name: 'told', hostPath: { path: reportDir } }];
   const other = { ...shell('exec sleep 1234'), name: 'other' };
   await lab.createPod('shared', { shareProcessNamespace: true, containers: [main, other], volumes });
   await lab.trapped('shared');
   assert.match(await lab.shell('shared', 'cat /proc/[0-9]*/cmdline'), /pause.*sleep.1234/s);
   await lab.deletePod('shared', 30);
-  await until('the last word', () => readFileSync(join(told, 'last'), 'utf8') === 'bye\n');
+  await until('the last word', () => readFileSync(join(reportDir, 'last'), 'utf8') === 'bye\n');
 });
 
 test('a node that leaves the cluster removes its own pods from containerd, and nothing else', async () => {

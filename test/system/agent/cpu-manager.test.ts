@@ -29,8 +29,8 @@ test('a container keeps its exclusive CPU across agent restarts, until the confi
   const others = all.filter((id) => !own.includes(id));
   assert.is(own.length, 1);
   assert.equal(await cpusOf('shared'), others, 'also one that ran before');
-  const told = lab.events.find(({ reason }) => reason === 'ExclusiveCPUs');
-  assert.is(told?.message, `Exclusive CPUs assigned: main has ${own}`);
+  const exclusiveEvent = lab.events.find(({ reason }) => reason === 'ExclusiveCPUs');
+  assert.is(exclusiveEvent?.message, `Exclusive CPUs assigned: main has ${own}`);
 
   await lab.stopAgent();
   await lab.startAgent();

@@ -34,7 +34,7 @@ test.before(async () => {
 });
 test.after(() => lab.down());
 
-const patient = 'trap "exit 0" TERM; while true; do sleep 1000 & wait $!; done';
+const runUntilTerm = 'trap "exit 0" TERM; while true; do sleep 1000 & wait $!; done';
 const shell = (name: string, script: string, more: Partial<Container> = {}): Container => ({
   name,
   image: 'busybox:1',
@@ -43,7 +43,7 @@ const shell = (name: string, script: string, more: Partial<Container> = {}): Con
 });
 
 function specOf(number: number): PodSpec {
-  const main = shell('main', patient);
+  const main = shell('main', runUntilTerm);
   const spec: PodSpec = { terminationGracePeriodSeconds: 20, containers: [main] };
   if (number % 3 === 0) {
     spec.volumes = [
@@ -60,11 +60,11 @@ function specOf(number: number): PodSpec {
   }
   if (number % 5 === 0) main.ports = [{ containerPort: 8080, hostPort: 20_000 + number }];
   if (number % 4 === 1) spec.initContainers = [shell('first', 'true')];
-  if (number % 6 === 2) spec.initContainers = [shell('beside', patient, { restartPolicy: 'Always' })];
+  if (number % 6 === 2) spec.initContainers = [shell('beside', runUntilTerm, { restartPolicy: 'Always' })];
   if (number % 5 === 3) main.lifecycle = { postStart: { exec: { command: ['sh', '-c', 'echo started > /tmp/started'] } } };
   if (number % 10 === 7) {
     spec.shareProcessNamespace = true;
-    spec.containers.push(shell('second', patient));
+    spec.containers.push(shell('second', runUntilTerm));
   }
   return spec;
 }
@@ -104,7 +104,7 @@ test('a node whose processes are killed repeatedly converges to the state in the
   const disturbed = new Set<string>();
   const deleted = new Set<string>();
   const list = () => client.list(pods, { namespace }).then(({ items }) => items);
-  const look = async (): Promise<Pod[]> => {
+  const pollPods = async (): Promise<Pod[]> => {
     const items = await list();
     for (const pod of items) {
       if (pod.status?.phase === 'Running') hasRun.add(pod.metadata.name);
@@ -151,7 +151,7 @@ test('a node whose processes are killed repeatedly converges to the state in the
     await lab.eventually(
       `${points[at]} pods have run`,
       async () => {
-        await look();
+        await pollPods();
         return hasRun.size >= points[at]! || undefined;
       },
       timeoutMs,
@@ -176,7 +176,7 @@ test('a node whose processes are killed repeatedly converges to the state in the
   const settled = await lab.eventually(
     'every pod runs, the deleted ones are gone',
     async () => {
-      const items = await look();
+      const items = await pollPods();
       const late = items.filter((pod) => deleted.has(pod.metadata.name) || !ready(pod));
       if (late.length > 0) throw new Error(JSON.stringify(late.map(({ metadata, status }) => [metadata.name, status])));
       return items.length === podCount - deleted.size && items.every(ready) ? items : undefined;

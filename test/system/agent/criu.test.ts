@@ -28,8 +28,8 @@ test('what the kernel cannot do counts only when nothing came after it', () => {
 });
 
 /** Records its calls, and runs `onCheckpoint` for `checkpoint`. */
-function fakeRunc(place: string, onCheckpoint: string): { runc: string[]; calls: () => string } {
-  const [runc, calls] = [join(place, 'runc'), join(place, 'calls')];
+function fakeRunc(runcDir: string, onCheckpoint: string): { runc: string[]; calls: () => string } {
+  const [runc, calls] = [join(runcDir, 'runc'), join(runcDir, 'calls')];
   writeFileSync(runc, `#!/bin/sh\necho "$1" >> ${calls}\n[ "$1" != checkpoint ] || { ${onCheckpoint}; }\n`, { mode: 0o700 });
   return { runc: [runc], calls: () => readFileSync(calls, 'utf8').replaceAll('\n', ' ') };
 }

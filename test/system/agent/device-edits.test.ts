@@ -73,14 +73,14 @@ for (const runtime of ['crun', 'runc'] as const) {
     });
     await lab.createPod('gpu', spec('gpu'));
     await lab.running('gpu');
-    const look =
+    const inspectScript =
       'echo $GPU; cat /usr/lib/libgpu.so.1 /dev/shm/started; head -c 2 /dev/gpu0 | wc -c; stat -c "%F %t:%T %u" /dev/gpu0';
     const seen = '0\nof the driver\ninside\n2\ncharacter special file 1:7';
-    assert.is(await lab.shell('gpu', look), `${seen} 1000\n`);
+    assert.is(await lab.shell('gpu', inspectScript), `${seen} 1000\n`);
     await lab.deletePod('gpu');
-    const told = () => readFileSync(join(dir, 'told'), 'utf8');
-    await until('the last hook has run', () => told().includes('poststop'));
-    assert.is(told(), onHost.map((stage) => `${stage} gpu\n`).join(''));
+    const hookLog = () => readFileSync(join(dir, 'told'), 'utf8');
+    await until('the last hook has run', () => hookLog().includes('poststop'));
+    assert.is(hookLog(), onHost.map((stage) => `${stage} gpu\n`).join(''));
 
     await lab.createPod('plain', { ...spec('plain'), hostUsers: false });
     await lab.running('plain');

@@ -14,7 +14,7 @@ import { image, Lab, until } from './support/lab.ts';
 const test = suite('devices');
 const [gpu, zigbee] = ['example.com/gpu', 'home.example/zigbee'];
 const node = mkdtempSync(join(tmpdir(), 'ktk-devices-'));
-const stick = join(node, 'serial', 'by-id', 'usb-stick');
+const usbDevice = join(node, 'serial', 'by-id', 'usb-stick');
 let lab: Lab;
 let plugin: TestDevicePlugin;
 
@@ -22,7 +22,7 @@ let plugin: TestDevicePlugin;
 function plugIn(minor: number): void {
   mkdirSync(join(node, 'serial', 'by-id'), { recursive: true });
   execFileSync('mknod', [join(node, `tty${minor}`), 'c', '1', String(minor)]);
-  symlinkSync(join(node, `tty${minor}`), stick);
+  symlinkSync(join(node, `tty${minor}`), usbDevice);
 }
 
 function pullOut(minor: number): void {
@@ -32,7 +32,7 @@ function pullOut(minor: number): void {
 
 test.before(async () => {
   plugIn(3);
-  lab = await Lab.open({ devices: [{ name: zigbee, paths: [`${stick}:/dev/zigbee`], count: 1 }] });
+  lab = await Lab.open({ devices: [{ name: zigbee, paths: [`${usbDevice}:/dev/zigbee`], count: 1 }] });
   plugin = new TestDevicePlugin(
     {
       resource: gpu,
@@ -81,10 +81,10 @@ test('a container gets what the plugin answers, and keeps it when plugin, agent 
   await lab.createPod('one', wants(gpu));
   await lab.running('one');
   const script = 'echo $GPUS; ls /drivers; true < /dev/gpu && echo read; true > /dev/gpu; true > /drivers/x';
-  const said = await lab.shell('one', script);
-  assert.match(said, /^a\nserial\ntty3\nread\n/);
-  assert.match(said, /can't create \/dev\/gpu: Operation not permitted/);
-  assert.match(said, /\/drivers\/x: Read-only file system/);
+  const output = await lab.shell('one', script);
+  assert.match(output, /^a\nserial\ntty3\nread\n/);
+  assert.match(output, /can't create \/dev\/gpu: Operation not permitted/);
+  assert.match(output, /\/drivers\/x: Read-only file system/);
   assert.is(await users(), `${gpu}: default/one has a`);
 
   await lab.stopAgent();
@@ -169,10 +169,10 @@ test('a stick that is pulled out lets its pod wait, and one with a controller go
   pullOut(3);
   await amounts(zigbee, '1', '0');
   const { status } = await lab.podUntil('alone', 'waits', ({ containerStatuses }) =>
-    containerStatuses?.[0]?.state?.waiting?.message?.includes(stick),
+    containerStatuses?.[0]?.state?.waiting?.message?.includes(usbDevice),
   );
-  assert.is(status?.containerStatuses?.[0]?.state?.waiting?.message, `${zigbee}: ${stick} does not exist`);
-  assert.ok((await users())?.includes(`${zigbee}: missing ${stick}`));
+  assert.is(status?.containerStatuses?.[0]?.state?.waiting?.message, `${zigbee}: ${usbDevice} does not exist`);
+  assert.ok((await users())?.includes(`${zigbee}: missing ${usbDevice}`));
   plugIn(5);
   await lab.running('alone');
   assert.is(await lab.shell('alone', 'stat -c %t:%T /dev/zigbee'), '1:5\n', 'the kernel has given it another number');
@@ -184,8 +184,8 @@ test('a stick that is pulled out lets its pod wait, and one with a controller go
   await lab.running('owned');
   pullOut(5);
   const ended = await lab.podUntil('owned', 'is evicted', ({ phase }) => phase === 'Failed');
-  assert.equal([ended.status?.reason, ended.status?.message], ['Evicted', `${zigbee}: ${stick} does not exist`]);
-  assert.ok(readFileSync(join(lab.dataDir, 'devices.json'), 'utf8').includes(stick));
+  assert.equal([ended.status?.reason, ended.status?.message], ['Evicted', `${zigbee}: ${usbDevice} does not exist`]);
+  assert.ok(readFileSync(join(lab.dataDir, 'devices.json'), 'utf8').includes(usbDevice));
 });
 
 test.run();

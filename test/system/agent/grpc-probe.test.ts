@@ -101,8 +101,8 @@ test('a container is ready when its service serves', async () => {
     await lab.createPod('refusing', { hostNetwork, containers: [{ ...container, readinessProbe: probe('down') }] });
     await lab.running('serving');
     await lab.podUntil('refusing', 'is unhealthy', ({ containerStatuses }) => {
-      const told = lab.events.some(({ pod, reason }) => pod === 'refusing' && reason === 'Unhealthy');
-      return told && containerStatuses?.[0]?.ready === false;
+      const hasUnhealthyEvent = lab.events.some(({ pod, reason }) => pod === 'refusing' && reason === 'Unhealthy');
+      return hasUnhealthyEvent && containerStatuses?.[0]?.ready === false;
     });
   } finally {
     await lab.close();

@@ -161,13 +161,13 @@ test('an archive comes from standard input and from pipes, and is named on the w
   const archive = dockerArchive(join(dir, 'piped.tar'), [{ image: small, tags: ['piped:1'] }]);
   const command = `'${kontiki}' image import --config '${dir}/kontiki.yaml'`;
   const shell = (script: string) => promisify(execFile)('bash', ['-c', script]).catch((error: { stderr: string }) => error);
-  for (const way of [
+  for (const pipeline of [
     `cat '${archive}' | ${command} -`,
     `cat '${archive}' | ${command} /dev/stdin`,
     `${command} <(cat '${archive}')`,
   ]) {
     const imported = `imported docker.io/library/piped:1 (${small.id}, 200 kB)\n`;
-    assert.equal(await shell(way), { stdout: imported, stderr: '' }, way);
+    assert.equal(await shell(pipeline), { stdout: imported, stderr: '' }, pipeline);
     await kontikiImage('remove', 'piped:1');
   }
   const cutOff = `kontiki: failed to import -: invalid image archive: it is truncated\n`;

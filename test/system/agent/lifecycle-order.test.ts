@@ -46,7 +46,7 @@ const there = (file: string) => until(`${file} is there`, () => existsSync(join(
 const touch = (file: string) => writeFileSync(join(host, file), '');
 const textOf = (file: string) => readFileSync(join(host, file), 'utf8');
 /** Runs until SIGTERM and records it at once, since a signal interrupts `wait`. */
-const politely = (name: string) => `trap "echo ${name} >> /host/order; exit 0" TERM; touch /host/${name}.up; sleep 1000 & wait`;
+const untilTerm = (name: string) => `trap "echo ${name} >> /host/order; exit 0" TERM; touch /host/${name}.up; sleep 1000 & wait`;
 const exec = (...command: string[]) => ({ exec: { command } });
 
 test('the end of the log stands in for a termination message, but only of a failure and only where asked for', async () => {
@@ -113,13 +113,13 @@ test('variables, escapes and amounts by their divisor reach the program', async 
 
 test('a sidecar holds the others back until its startup probe passes; sidecars hear of the end last, in reverse', async () => {
   const sidecar = (name: string, more: Partial<Container> = {}) =>
-    shell(name, politely(name), { restartPolicy: 'Always', ...more });
+    shell(name, untilTerm(name), { restartPolicy: 'Always', ...more });
   const startupProbe = { ...exec('test', '-e', '/host/go'), periodSeconds: 1, failureThreshold: 600 };
   await lab.createPod('ordered', {
     terminationGracePeriodSeconds: 60,
     volumes: onHost(),
     initContainers: [sidecar('first', { startupProbe }), sidecar('second')],
-    containers: [shell('app', politely('app'))],
+    containers: [shell('app', untilTerm('app'))],
   });
   const held = await lab.podUntil('ordered', 'has its first', ({ initContainerStatuses: [first] = [] }) => first?.state?.running);
   assert.is(held.status?.initContainerStatuses?.[0]?.started, false);
@@ -141,7 +141,7 @@ test('preStop hooks run at once, also that of a sidecar which others still need'
   await lab.createPod('needing', {
     terminationGracePeriodSeconds: 600,
     volumes: onHost(),
-    initContainers: [shell('side', politely('side'), { restartPolicy: 'Always', lifecycle })],
+    initContainers: [shell('side', untilTerm('side'), { restartPolicy: 'Always', lifecycle })],
     containers: [shell('app', waiting)],
   });
   await lab.running('needing');
@@ -173,9 +173,9 @@ test('a probe whose binary is missing does not count against the container', asy
   // An attempt that times out would count as a container failure.
   const livenessProbe = { ...exec('no-such-program'), periodSeconds: 1, timeoutSeconds: 60, failureThreshold: 1 };
   await lab.createPod('unprobed', { volumes: onHost(), containers: [shell('main', 'sleep 1000', { livenessProbe })] });
-  const told = () => lab.events.filter(({ pod, reason }) => pod === 'unprobed' && reason === 'Unhealthy');
-  await until('it was tried twice', () => told().length >= 2);
-  assert.match(told()[0]!.message, /^Liveness probe errored and resulted in unknown state: .*no-such-program/);
+  const unhealthyEvents = () => lab.events.filter(({ pod, reason }) => pod === 'unprobed' && reason === 'Unhealthy');
+  await until('it was tried twice', () => unhealthyEvents().length >= 2);
+  assert.match(unhealthyEvents()[0]!.message, /^Liveness probe errored and resulted in unknown state: .*no-such-program/);
   const pod = await lab.running('unprobed');
   assert.is(pod.status?.containerStatuses?.[0]?.restartCount, 0);
   // Its probe would otherwise spawn a process every second until the last test ends.
@@ -225,7 +225,7 @@ test('a container is probed when its postStart is through, and an agent that end
 test('preStop has the grace period, and the program hears of its end however long the hook takes', async () => {
   const preStop = (sleep: { seconds: number }) => ({ preStop: { sleep } }) as Container['lifecycle'];
   const container = (name: string, seconds: number) =>
-    shell('main', politely(name).replaceAll('order', `${name}.end`), { lifecycle: preStop({ seconds }) });
+    shell('main', untilTerm(name).replaceAll('order', `${name}.end`), { lifecycle: preStop({ seconds }) });
   await lab.createPod('short', { volumes: onHost(), containers: [container('short', 1)] });
   await lab.createPod('long', { volumes: onHost(), containers: [container('long', 600)] });
   for (const name of ['short', 'long']) await there(`${name}.up`);
@@ -243,7 +243,7 @@ test('preStop has the grace period, and the program hears of its end however lon
 test('a pod that is deleted by force has a moment all the same: for its preStop hook, then for its end', async () => {
   const create = (name: string) => {
     const preStop = exec('sh', '-c', `echo hook >> /host/${name}.end; sleep 1000`);
-    const containers = [shell('main', politely(name).replace('order', `${name}.end`), { lifecycle: { preStop } })];
+    const containers = [shell('main', untilTerm(name).replace('order', `${name}.end`), { lifecycle: { preStop } })];
     return lab.createPod(name, { terminationGracePeriodSeconds: 600, volumes: onHost(), containers });
   };
   for (const name of ['forced', 'hurried']) {

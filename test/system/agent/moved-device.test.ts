@@ -21,7 +21,7 @@ const name = 'home.example/zigbee';
 const namespace = 'default';
 const nodes = ['one', 'two'];
 const root = mkdtempSync(join(tmpdir(), 'ktk-moved-device-'));
-const stickOf = (node: string) => join(root, node, 'stick');
+const usbDeviceOf = (node: string) => join(root, node, 'stick');
 const nodeHealth = new FakeHealth();
 const stop = new AbortController();
 const labs: Lab[] = [];
@@ -44,7 +44,7 @@ test.before(async () => {
   ]);
   for (const nodeName of nodes) {
     mkdirSync(join(root, nodeName));
-    const devices = [{ name, paths: [`${stickOf(nodeName)}:/dev/zigbee`], count: 1 }];
+    const devices = [{ name, paths: [`${usbDeviceOf(nodeName)}:/dev/zigbee`], count: 1 }];
     const cgroupRoot = `kontiki-agent-test-${process.pid}-${nodeName}`;
     // An agent with a configured DNS server does not start its own.
     const lab = await Lab.open({ nodeName, devices, cgroupRoot, clusterDns: ['10.43.0.10'] });
@@ -85,9 +85,9 @@ test('when a USB device is moved to another node, its pod moves there', async ()
       const { items } = await client.list(pods, { namespace });
       return items.some((pod) => pod.spec?.nodeName === node && isReady(pod));
     });
-  execFileSync('mknod', [stickOf('one'), 'c', '1', '3']);
+  execFileSync('mknod', [usbDeviceOf('one'), 'c', '1', '3']);
   await runsOn('one');
-  renameSync(stickOf('one'), stickOf('two'));
+  renameSync(usbDeviceOf('one'), usbDeviceOf('two'));
   await runsOn('two');
 });
 

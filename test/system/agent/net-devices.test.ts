@@ -43,22 +43,22 @@ const start = (pod: string) => {
   const command = ['sh', '-c', 'trap "exit 1" TERM; sleep 100000 & wait'];
   return lab.createPod(pod, { containers: [{ name: 'main', image, command, resources: { limits: { [name]: '1' } } }] });
 };
-const told = (pod: string, what: string) =>
+const waitForReport = (pod: string, what: string) =>
   until(what, () => lab.events.some((event) => event.pod === pod && event.reason === 'Failed' && event.message.includes(what)));
 
 test('a pod waits for its interface, keeps it while containers and agents restart, and gives it back', async () => {
   await start('early');
-  await told('early', 'cdi/nic.json: network interface wan not found on this node: plug it in');
+  await waitForReport('early', 'cdi/nic.json: network interface wan not found on this node: plug it in');
   await lab.deletePod('early');
 
   one.run('ip', 'link', 'add', 'wan', 'type', 'veth', 'peer', 'name', 'town');
   one.run('ip', 'address', 'add', '10.93.0.9/24', 'dev', 'wan');
   await start('a');
   await lab.running('a');
-  const look = () => lab.shell('a', 'ip address show dev net1 | grep -o "inet [^ ]*"');
-  assert.is(await look(), 'inet 10.93.0.9/24\n');
+  const net1Address = () => lab.shell('a', 'ip address show dev net1 | grep -o "inet [^ ]*"');
+  assert.is(await net1Address(), 'inet 10.93.0.9/24\n');
   await start('b');
-  await told('b', 'network interface wan is in use by pod default/a until that pod terminates');
+  await waitForReport('b', 'network interface wan is in use by pod default/a until that pod terminates');
   await lab.deletePod('b');
 
   await lab.stopAgent();
@@ -67,7 +67,7 @@ test('a pod waits for its interface, keeps it while containers and agents restar
   await lab.podUntil('a', 'has restarted', ({ containerStatuses }) => {
     return containerStatuses?.[0]?.restartCount === 1 && containerStatuses[0].state?.running;
   });
-  assert.is(await look(), 'inet 10.93.0.9/24\n');
+  assert.is(await net1Address(), 'inet 10.93.0.9/24\n');
   await lab.deletePod('a');
   await until('the machine has it back', () => one.run('ip', '-o', 'address').includes('10.93.0.9/24'));
   assert.match(one.run('ip', '-o', 'address', 'show', 'dev', 'wan'), '10.93.0.9/24');

@@ -128,8 +128,12 @@ test('ids that the host has assigned to others are skipped', async () => {
   assert.is(await ranges.take('b'), 262_144);
   ranges.release('a');
   assert.is(await ranges.take('c'), 196_608);
-  const places = ['/peer-1', '/peer-2', '/peer-3'].map((place) => new UserRanges({ foreign: async () => [], place }));
-  assert.is(new Set(await Promise.all(places.map((one) => one.take('a')))).size, 3, 'agents that see nothing of each other');
+  const rangesByAgent = ['/peer-1', '/peer-2', '/peer-3'].map((place) => new UserRanges({ foreign: async () => [], place }));
+  assert.is(
+    new Set(await Promise.all(rangesByAgent.map((one) => one.take('a')))).size,
+    3,
+    'agents that see nothing of each other',
+  );
   const full = new UserRanges({ foreign: async () => [[0, 2 ** 31]] });
   assert.match(String(await full.take('a').catch(String)), /could not find an empty slot to allocate a user namespace/);
 });

@@ -73,14 +73,14 @@ test('a variable has the bytes of its Secret, for commands that come later, too;
 
 test('variables come from a file that an init container wrote, and the host name from the pod alone', async () => {
   const write = 'echo "PLACE=\'by the sea\'" > /conf/env';
-  const place = { volumeName: 'conf', path: 'env', key: 'PLACE' };
+  const keySource = { volumeName: 'conf', path: 'env', key: 'PLACE' };
   const text = await outputOf(
     'from-file',
     'echo "$PLACE|$NONE"; hostname; ls /conf',
     {
       env: [
-        { name: 'PLACE', valueFrom: { fileKeyRef: place } },
-        { name: 'NONE', valueFrom: { fileKeyRef: { ...place, key: 'NONE', optional: true } } },
+        { name: 'PLACE', valueFrom: { fileKeyRef: keySource } },
+        { name: 'NONE', valueFrom: { fileKeyRef: { ...keySource, key: 'NONE', optional: true } } },
       ],
     },
     {

@@ -112,9 +112,9 @@ test('a program that is not there is a start error', async () => {
   await lab.createPod('nope-again', { containers: [{ name: 'main', image, command: ['/no/such/program'] }] });
   const waits = (reason: string) => (status: PodStatus) => status.containerStatuses?.[0]?.state?.waiting?.reason === reason;
   await lab.podUntil('nope-again', 'backs off', waits('CrashLoopBackOff'));
-  const told = lab.api.statusWrites.filter(({ metadata }) => metadata.name === 'nope-again') as Pod[];
+  const reportedPods = lab.api.statusWrites.filter(({ metadata }) => metadata.name === 'nope-again') as Pod[];
   assert.ok(
-    told.some(({ status }) => waits('RunContainerError')(status!)),
+    reportedPods.some(({ status }) => waits('RunContainerError')(status!)),
     'the failure has a name before the back-off has',
   );
 });

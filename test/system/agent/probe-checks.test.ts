@@ -15,7 +15,7 @@ import { createCa, issueCertificate } from '../../../src/records/pki.ts';
 import { until } from './support/lab.ts';
 
 const codes: Record<string, number> = { '/ok': 200, '/bad': 500 };
-const places: Record<string, string> = {
+const redirects: Record<string, string> = {
   '/to-ok': '/ok',
   '/to-bad': 'bad',
   '/away': 'http://example.com/bad',
@@ -25,7 +25,7 @@ const server = createServer((request, response) => {
   if (request.url === '/silent') return;
   if (request.url === '/endless') return void response.writeHead(200).write('and so on');
   if (request.url === '/long') return void response.writeHead(200).write(Buffer.alloc(100_000));
-  const location = places[request.url ?? ''];
+  const location = redirects[request.url ?? ''];
   if (location) return void response.writeHead(302, { location }).end('elsewhere');
   response.writeHead(codes[request.url ?? ''] ?? 404).end(request.headers['x-mine'] ?? '');
 });
@@ -53,9 +53,9 @@ test('answers from 200 to 399 are success', async () => {
 test('an HTTPS probe accepts any certificate, sends its headers, and connects to the host that it names', async () => {
   const ca = await createCa(linuxHost(), 'nobody knows it');
   const request = { commonName: 'pod', organizations: [], usage: 'server' as const, names: ['elsewhere'], days: 1 };
-  const heard: unknown[] = [];
+  const received: unknown[] = [];
   const secure = createSecureServer(await issueCertificate(ca, request, linuxHost()), ({ headers }, response) => {
-    heard.push([headers.host, headers['x-mine'], headers['user-agent']]);
+    received.push([headers.host, headers['x-mine'], headers['user-agent']]);
     response.end();
   });
   await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve));
@@ -72,7 +72,7 @@ test('an HTTPS probe accepts any certificate, sends its headers, and connects to
   } finally {
     secure.close();
   }
-  assert.equal(heard, [['name.example', '1', 'kube-probe/1.37']]);
+  assert.equal(received, [['name.example', '1', 'kube-probe/1.37']]);
 });
 
 test('a redirect is followed on the same host, and counts as success if it points elsewhere', async () => {
@@ -173,9 +173,9 @@ test('a request goes out as people wrote it', async () => {
 });
 
 test('a hook reaches a server, whatever it answers, and without TLS where it has none', async () => {
-  const heard: unknown[] = [];
+  const received: unknown[] = [];
   const plain = createServer(({ method, headers }, response) => {
-    heard.push([method, headers['user-agent'], headers.authorization, headers['x-mine']]);
+    received.push([method, headers['user-agent'], headers.authorization, headers['x-mine']]);
     response.writeHead(500).end();
   });
   await new Promise<void>((resolve) => plain.listen(0, '127.0.0.1', resolve));
@@ -195,7 +195,7 @@ test('a hook reaches a server, whatever it answers, and without TLS where it has
     plain.close();
   }
   const agent = 'kube-lifecycle/1.37';
-  assert.equal(heard, [
+  assert.equal(received, [
     ['GET', agent, 'Basic eDp5', '1'],
     ['GET', agent, undefined, '1'],
   ]);

@@ -26,18 +26,18 @@ const pod = { metadata: { name: 'p' }, spec: { containers: [] } } as unknown as 
 const run = { startedAtMs: 0, attempt: 0 } as ContainerRun;
 
 /** The exit code of a runtime that could not run the command. */
-const notBegun = 255;
+const notStartedCode = 255;
 
-/** Each command waits in `underWay` for its exit code. */
+/** Each command waits in `inFlight` for its exit code. */
 function probesOf(onUnhealthy: (message: string) => void = () => {}, clock: Clock = systemClock) {
-  const told: string[] = [];
-  const underWay: ((exitCode: number) => void)[] = [];
+  const reported: string[] = [];
+  const inFlight: ((exitCode: number) => void)[] = [];
   const commands = { commandFor: async (_id: string, ...args: string[]) => ({ command: 'x', args }) };
   const executor = {
     run: (_command: string, args: string[]) =>
       new Promise((resolve) => {
-        underWay.push((exitCode) => {
-          if (exitCode !== notBegun) writeFileSync(args[args.indexOf('--pid-file') + 1]!, '0');
+        inFlight.push((exitCode) => {
+          if (exitCode !== notStartedCode) writeFileSync(args[args.indexOf('--pid-file') + 1]!, '0');
           resolve({ exitCode, stdout: '', stderr: exitCode === 0 ? '' : 'why' });
         });
       }),
@@ -45,7 +45,7 @@ function probesOf(onUnhealthy: (message: string) => void = () => {}, clock: Cloc
   const exec: PodRuntime['exec'] = (target, argv, options) => execIn(commands, executor, target, argv, options);
   const parts = {
     clock,
-    events: { record: (_pod: Pod, _type: string, reason: string, message: string) => told.push(`${reason}: ${message}`) },
+    events: { record: (_pod: Pod, _type: string, reason: string, message: string) => reported.push(`${reason}: ${message}`) },
     runtime: { exec },
   } as unknown as ProbeParts;
   const paths = { bundle: () => bundle } as unknown as PodPaths;
@@ -56,7 +56,7 @@ function probesOf(onUnhealthy: (message: string) => void = () => {}, clock: Cloc
     onChange: () => {},
     onUnhealthy: (_container, _run, _probe, { message }) => onUnhealthy(message),
   });
-  return { probes, underWay, told };
+  return { probes, underWay: inFlight, told: reported };
 }
 
 test('commands of probes wait for each other when there are many, and each has its turn', async () => {
@@ -77,9 +77,9 @@ test('commands of probes wait for each other when there are many, and each has i
 });
 
 test('a probe begins after its delay, is tried each period, and counts up to its thresholds', async () => {
-  const said: string[] = [];
+  const messages: string[] = [];
   const clock = new ManualClock();
-  const { probes, underWay } = probesOf((message) => said.push(message), clock);
+  const { probes, underWay } = probesOf((message) => messages.push(message), clock);
   const timing = { exec: { command: ['x'] }, initialDelaySeconds: 5, periodSeconds: 3, failureThreshold: 2 };
   const begin = (more: Partial<Container>) =>
     probes.begin(pod, { name: 'c', ...more } as Container, { ...run, startedAtMs: clock.wallMs() }, { adopted: false });
@@ -90,7 +90,7 @@ test('a probe begins after its delay, is tried each period, and counts up to its
     await clock.advance(1);
     await until('it is asked', () => underWay.length === 1);
     underWay.pop()!(exitCode);
-    await until('the answer is heard', () => clock.timers > 0 || said.length > 0);
+    await until('the answer is heard', () => clock.timers > 0 || messages.length > 0);
     return probes.ready('c');
   };
   begin({ readinessProbe: { ...timing, successThreshold: 2 } });
@@ -100,23 +100,23 @@ test('a probe begins after its delay, is tried each period, and counts up to its
   begin({ livenessProbe: timing });
   await tried(5_000, 1);
   for (const exitCode of [0, 1]) await tried(3_000, exitCode);
-  assert.equal(said, [], 'one success makes good for what failed before');
+  assert.equal(messages, [], 'one success makes good for what failed before');
   await tried(3_000, 1);
-  assert.equal(said, ['Container c failed liveness probe, will be restarted']);
+  assert.equal(messages, ['Container c failed liveness probe, will be restarted']);
   probes.stopAll();
 });
 
 test('a command that could not be run does not count against the container', async () => {
-  const said: string[] = [];
-  const { probes, underWay, told } = probesOf((message) => said.push(message));
+  const messages: string[] = [];
+  const { probes, underWay, told } = probesOf((message) => messages.push(message));
   const livenessProbe = { exec: { command: ['x'] }, periodSeconds: 0, failureThreshold: 1 };
   probes.begin(pod, { name: 'c', livenessProbe } as Container, run, { adopted: false });
-  for (const exitCode of [notBegun, notBegun, 1]) {
-    assert.equal(said, []);
+  for (const exitCode of [notStartedCode, notStartedCode, 1]) {
+    assert.equal(messages, []);
     await until('it is asked', () => underWay.length === 1);
     underWay.pop()!(exitCode);
   }
-  await until('it is restarted', () => said.length === 1);
+  await until('it is restarted', () => messages.length === 1);
   const unknown = 'Unhealthy: Liveness probe errored and resulted in unknown state: why';
   assert.equal(told, [unknown, unknown, 'Unhealthy: Liveness probe failed: why']);
 });
@@ -143,8 +143,8 @@ test('a ready container stays ready across an agent restart, until a probe fails
 });
 
 test('a container of a pod that goes is not restarted for a startup probe either', async () => {
-  const said: string[] = [];
-  const { probes, underWay } = probesOf((message) => said.push(message));
+  const messages: string[] = [];
+  const { probes, underWay } = probesOf((message) => messages.push(message));
   const startupProbe = { exec: { command: ['x'] }, failureThreshold: 1 };
   const failing = async (name: string) => {
     probes.begin(pod, { name, startupProbe } as Container, run, { adopted: false });
@@ -156,13 +156,13 @@ test('a container of a pod that goes is not restarted for a startup probe either
   // The same steps, started later: once they are done, so are the earlier ones.
   await failing('stays');
   underWay.pop()!(1);
-  await until('one is unhealthy', () => said.some((message) => message.includes('stays')));
+  await until('one is unhealthy', () => messages.some((message) => message.includes('stays')));
   const side = { name: 'side', restartPolicy: 'Always', startupProbe } as Container;
   probes.begin({ ...pod, spec: { ...pod.spec, initContainers: [side] } } as Pod, side, run, { adopted: false });
   await until('it is asked', () => underWay.length === 1);
   underWay.pop()!(1);
-  await until('the sidecar is unhealthy', () => said.length === 2);
-  assert.equal(said, ['Container stays failed startup probe, will be restarted', 'Init container side failed startup probe']);
+  await until('the sidecar is unhealthy', () => messages.length === 2);
+  assert.equal(messages, ['Container stays failed startup probe, will be restarted', 'Init container side failed startup probe']);
   probes.stopAll();
 });
 

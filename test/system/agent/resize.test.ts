@@ -90,14 +90,18 @@ test('a memory limit below current usage is rejected, and nothing is killed', as
   assert.equal(limits(refused, id)[1], mebi(64));
   await lab.stopAgent();
   await lab.startAgent();
-  const look = { name: 'look', image, command: ['sleep', '1000'] };
-  await lab.api.patch(pods, 'full', 'strategic', { spec: { ephemeralContainers: [look] } }, { namespace: 'default' });
-  const looked = await lab.podUntil(
+  const debugContainer = { name: 'look', image, command: ['sleep', '1000'] };
+  await lab.api.patch(pods, 'full', 'strategic', { spec: { ephemeralContainers: [debugContainer] } }, { namespace: 'default' });
+  const debuggedPod = await lab.podUntil(
     'full',
     'can be looked at',
     (status) => status.ephemeralContainerStatuses?.[0]?.state?.running,
   );
-  assert.equal([idOf(looked), limits(looked)[1]], [id, mebi(64)], 'a new agent and a new container leave it its memory');
+  assert.equal(
+    [idOf(debuggedPod), limits(debuggedPod)[1]],
+    [id, mebi(64)],
+    'a new agent and a new container leave it its memory',
+  );
   await resize('full', both('96Mi'));
   const pod = await lab.podUntil('full', 'has more', (_status, now) => {
     return mainOf(now).resources?.limits?.memory === '96Mi' && !inProgress(now);

@@ -17,7 +17,7 @@ let driver: TestClaimDriver;
 
 test.before(async () => {
   lab = await Lab.open({ cdiDirs: [cdi] });
-  const claim = (place: { name: string }) => lab.api.get(resourceClaims, place.name, { namespace });
+  const claim = (reference: { name: string }) => lab.api.get(resourceClaims, reference.name, { namespace });
   driver = new TestClaimDriver({ name, kubelet: join(lab.dataDir, 'kubelet'), claim, cdi });
 });
 test.after(async () => {

@@ -91,14 +91,14 @@ test('a profile that cannot be had is refused, never left out', async () => {
 });
 
 test('a pod that needs what the host lacks is rejected with the reason; what a kubelet ignores is ignored', () => {
-  const said = (spec: object, pause = true) => unsupported({ containers: [{ name: 'c' }], ...spec } as PodSpec, { pause });
+  const reasonFor = (spec: object, pause = true) => unsupported({ containers: [{ name: 'c' }], ...spec } as PodSpec, { pause });
   const onWindows = { runAsUserName: 'ContainerUser' };
-  assert.is(said({ securityContext: { seLinuxOptions: { level: 's0' }, windowsOptions: onWindows } }), undefined);
+  assert.is(reasonFor({ securityContext: { seLinuxOptions: { level: 's0' }, windowsOptions: onWindows } }), undefined);
   const device = { containers: [{ name: 'c', volumeDevices: [{ name: 'd', devicePath: '/dev/x' }] }] };
-  assert.is(said(device), undefined, 'it waits for its volume');
-  assert.is(said({ os: { name: 'windows' } })?.reason, 'PodOSNotSupported');
-  assert.is(said({ resourceClaims: [{ name: 'gpu' }] }), undefined, 'it waits for its devices');
-  assert.ok(said({ shareProcessNamespace: true }, false));
+  assert.is(reasonFor(device), undefined, 'it waits for its volume');
+  assert.is(reasonFor({ os: { name: 'windows' } })?.reason, 'PodOSNotSupported');
+  assert.is(reasonFor({ resourceClaims: [{ name: 'gpu' }] }), undefined, 'it waits for its devices');
+  assert.ok(reasonFor({ shareProcessNamespace: true }, false));
 });
 
 test('without the profile loader AppArmor confines nothing, and the package to install is logged once', async () => {
@@ -115,11 +115,15 @@ test('without the profile loader AppArmor confines nothing, and the package to i
 
 test('a pod that wants to be confined by AppArmor waits where that is off', () => {
   const confined = (type: string) => ({ securityContext: { appArmorProfile: { type } } });
-  const said = (spec: object, apparmor = false) => blocked({ containers: [{ name: 'c' }], ...spec } as PodSpec, { apparmor });
-  assert.equal([said({}), said(confined('Unconfined')), said(confined('Localhost'), true)], [undefined, undefined, undefined]);
+  const reasonFor = (spec: object, apparmor = false) =>
+    blocked({ containers: [{ name: 'c' }], ...spec } as PodSpec, { apparmor });
+  assert.equal(
+    [reasonFor({}), reasonFor(confined('Unconfined')), reasonFor(confined('Localhost'), true)],
+    [undefined, undefined, undefined],
+  );
   const refusal = { reason: 'AppArmor', message: 'Cannot enforce AppArmor: AppArmor is not enabled on the host' };
-  assert.equal(said(confined('RuntimeDefault')), refusal);
-  assert.equal(said({ containers: [{ name: 'c', ...confined('Localhost') }] }), refusal);
+  assert.equal(reasonFor(confined('RuntimeDefault')), refusal);
+  assert.equal(reasonFor({ containers: [{ name: 'c', ...confined('Localhost') }] }), refusal);
 });
 
 test('containers run under RuntimeDefault unless they specify otherwise', async () => {

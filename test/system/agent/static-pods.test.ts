@@ -45,7 +45,7 @@ function put(text: string): void {
   renameSync(join(dir, '.new'), file);
 }
 const idOf = (pod: Pod) => pod.status?.containerStatuses?.[0]?.containerID;
-const says = (word: string) =>
+const waitForLog = (word: string) =>
   until(`it says ${word}`, async () => {
     const { code, text } = await getText(lab.options.agentSocket, `/logs/default/${name}/main`).catch(() => ({
       code: 0,
@@ -74,14 +74,14 @@ test('it runs, and its mirror pod shows it and is recreated after deletion', asy
     ({ phase }, { metadata }) => phase === 'Running' && metadata.uid !== mirror.metadata.uid && !metadata.deletionTimestamp,
   );
   assert.is(idOf(next), idOf(mirror), 'the container has not noticed');
-  await says('one');
+  await waitForLog('one');
 });
 
 test('without the API a changed file is another pod, and a broken one changes nothing', async () => {
   const before = await lab.running(name);
   lab.api.setAway(true);
   put(manifest('two'));
-  await says('two');
+  await waitForLog('two');
   put('kind: {');
   lab.api.setAway(false);
   await until('the Node tells of the broken file', async () =>
@@ -141,7 +141,7 @@ test('without its file it ends, and its mirror with it', async () => {
   );
 });
 
-const place = { file: '/f.yaml', nodeName: 'n', nowMs: 0 };
+const origin = { file: '/f.yaml', nodeName: 'n', nowMs: 0 };
 
 test('a manifest means the same as for kubectl, however it was saved', () => {
   const written = `apiVersion: v1
@@ -167,14 +167,14 @@ kind: Service
     'in UTF-16 without a mark, the other way round': Buffer.from(written, 'utf16le').swap16(),
   };
   for (const [how, content] of Object.entries(saved)) {
-    const { pod, warnings } = podOfManifest(content, place);
+    const { pod, warnings } = podOfManifest(content, origin);
     assert.is(pod.spec?.hostNetwork, true, how);
     assert.is(pod.spec?.containers[0]?.image, 'b', how);
     const { defaultMode, items } = pod.spec?.volumes?.[0]?.downwardAPI ?? {};
     assert.equal([defaultMode, items?.[0]?.mode], [0o440, 0o400], how);
     assert.equal(warnings, ['unknown field "x-common"', 'only the first document of a file is read'], how);
   }
-  assert.throws(() => podOfManifest(Buffer.from('kind: Pod\n# M\u00fcller\n', 'latin1'), place), /line 2: invalid UTF-8/);
+  assert.throws(() => podOfManifest(Buffer.from('kind: Pod\n# M\u00fcller\n', 'latin1'), origin), /line 2: invalid UTF-8/);
 });
 
 const spec = '{containers: [{name: a, image: b}]';
@@ -193,7 +193,7 @@ const refusals: [text: string, why: RegExp][] = [
 ];
 for (const [text, why] of refusals) {
   test(`a manifest that is none: ${why}`, () => {
-    assert.throws(() => podOfManifest(text, place), why);
+    assert.throws(() => podOfManifest(text, origin), why);
   });
 }
 
@@ -206,7 +206,7 @@ test('a directory keeps the last valid version of a file, and skips invalid ones
     writeFileSync(join(path, '.hidden'), manifest('x'));
     writeFileSync(join(path, 'large'), `${manifest('x')}#${' '.repeat(2 ** 20)}`);
     writeFileSync(join(path, 'a.yaml'), manifest('one'));
-    writeFileSync(join(path, 'b.json'), JSON.stringify({ ...podOfManifest(manifest('two'), place).pod, status: undefined }));
+    writeFileSync(join(path, 'b.json'), JSON.stringify({ ...podOfManifest(manifest('two'), origin).pod, status: undefined }));
     writeFileSync(join(path, 'c.yaml'), manifest('also one'));
     const first = await dir.read();
     assert.equal(
@@ -233,7 +233,7 @@ test('a directory keeps the last valid version of a file, and skips invalid ones
 
 test('the uid is a function of node, file and text', () => {
   const text = manifest('x');
-  const uid = (more: object = {}, wanted = text) => podOfManifest(wanted, { ...place, ...more }).pod.metadata.uid;
+  const uid = (more: object = {}, wanted = text) => podOfManifest(wanted, { ...origin, ...more }).pod.metadata.uid;
   assert.is(uid(), uid({ nowMs: 5 }));
   const others = [uid({ nodeName: 'm' }), uid({ file: '/g.yaml' }), uid({}, manifest('y'))];
   assert.is(new Set([uid(), ...others]).size, 4);

@@ -12,25 +12,25 @@ import { image, Lab, until } from './support/lab.ts';
 const ownedBy = (kind: string): OwnerReference[] => [{ apiVersion: 'apps/v1', kind, name: 'o', uid: 'u', controller: true }];
 
 test('a pod moves if its owner replaces it and a node can take it; one that must not run twice is marked Failed', () => {
-  const fate = (restartPolicy: PodSpec['restartPolicy'], kind: string | undefined, othersTakePods = true) =>
+  const outcomeOf = (restartPolicy: PodSpec['restartPolicy'], kind: string | undefined, othersTakePods = true) =>
     shutdownActionOf(
       { metadata: { name: 'p', ...(kind && { ownerReferences: ownedBy(kind) }) }, spec: { containers: [], restartPolicy } },
       othersTakePods,
     );
-  assert.is(fate('Always', 'ReplicaSet'), 'moves');
-  assert.is(fate('Always', 'StatefulSet'), 'moves');
-  assert.is(fate('Always', 'ReplicaSet', false), 'returns', 'a cluster of one machine');
-  assert.is(fate('Always', 'DaemonSet'), 'returns');
-  assert.is(fate('Always', undefined), 'returns');
-  assert.is(fate('OnFailure', undefined), 'returns');
-  assert.is(fate('Never', 'Job'), 'fails');
+  assert.is(outcomeOf('Always', 'ReplicaSet'), 'moves');
+  assert.is(outcomeOf('Always', 'StatefulSet'), 'moves');
+  assert.is(outcomeOf('Always', 'ReplicaSet', false), 'returns', 'a cluster of one machine');
+  assert.is(outcomeOf('Always', 'DaemonSet'), 'returns');
+  assert.is(outcomeOf('Always', undefined), 'returns');
+  assert.is(outcomeOf('OnFailure', undefined), 'returns');
+  assert.is(outcomeOf('Never', 'Job'), 'fails');
 });
 
 test('hooks and signals come first, critical pods end last, and who ignores the signal ends within the bound', async () => {
   const lab = await Lab.open({ switchOffGrace: { totalMs: 4_000, criticalMs: 2_000 } });
-  const told = mkdtempSync(join(tmpdir(), 'kontiki-told-'));
+  const reportDir = mkdtempSync(join(tmpdir(), 'kontiki-told-'));
   try {
-    const tells = (name: string): Pick<PodSpec, 'containers' | 'volumes'> & { containers: [Container] } => ({
+    const reportingSpec = (name: string): Pick<PodSpec, 'containers' | 'volumes'> & { containers: [Container] } => ({
       containers: [
         {
           ...{ name: 'main', image },
@@ -39,15 +39,15 @@ test('hooks and signals come first, critical pods end last, and who ignores the 
           volumeMounts: [{ name: 'told', mountPath: '/told' }],
         },
       ],
-      volumes: [{ name: 'told', hostPath: { path: told } }],
+      volumes: [{ name: 'told', hostPath: { path: reportDir } }],
     });
     const deaf = { name: 'main', image, command: ['sh', '-c', "trap '' TERM; echo set; sleep 1000 & wait; wait"] };
     await lab.api.create(nodes, {
       metadata: { name: 'other' },
       status: { conditions: [{ type: 'Ready', status: 'True' }] },
     });
-    await lab.createPod('critical', { ...tells('critical'), priorityClassName: 'system-node-critical' });
-    await lab.createPod('ordinary', { ...tells('ordinary'), restartPolicy: 'OnFailure' });
+    await lab.createPod('critical', { ...reportingSpec('critical'), priorityClassName: 'system-node-critical' });
+    await lab.createPod('ordinary', { ...reportingSpec('ordinary'), restartPolicy: 'OnFailure' });
     await lab.createPod('deaf', { containers: [deaf], terminationGracePeriodSeconds: 1_000_000 });
     await lab.createPod('once', { containers: [{ ...deaf, command: ['sleep', '1000'] }], restartPolicy: 'Never' });
     await lab.createPod(
@@ -59,7 +59,7 @@ test('hooks and signals come first, critical pods end last, and who ignores the 
     for (const name of ['once', 'replica']) await lab.running(name);
 
     await lab.endPods();
-    const lines = readFileSync(join(told, 'all'), 'utf8').trim().split('\n');
+    const lines = readFileSync(join(reportDir, 'all'), 'utf8').trim().split('\n');
     assert.equal(lines, ['ordinary is warned', 'ordinary ends', 'critical is warned', 'critical ends']);
     const node = await lab.api.get(nodes, lab.options.nodeName);
     assert.is(node.status?.conditions?.find(({ type }) => type === 'Ready')?.message, 'node is shutting down');
@@ -71,7 +71,7 @@ test('hooks and signals come first, critical pods end last, and who ignores the 
       'was killed',
       ({ containerStatuses }) => containerStatuses?.[0]?.state?.terminated?.exitCode === 137,
     );
-    await lab.createPod('late', tells('late'));
+    await lab.createPod('late', reportingSpec('late'));
     await lab.podUntil(
       'late',
       'waits',
@@ -90,7 +90,7 @@ test('hooks and signals come first, critical pods end last, and who ignores the 
     });
   } finally {
     await lab.close();
-    rmSync(told, { recursive: true });
+    rmSync(reportDir, { recursive: true });
   }
 });
 

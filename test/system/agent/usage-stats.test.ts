@@ -91,7 +91,7 @@ function sampleAt(ms: number, podNanos: number, containerNanos: number | undefin
     metadata: { name: 'web', namespace: 'shop', uid: 'u1' },
     spec: { containers: [] },
   };
-  const place = {
+  const podState = {
     uid: 'u1',
     paths: podPaths('/d', 'u1'),
     record: { containers: {}, startTime: '1970-01-01T00:00:00Z', ended: false },
@@ -114,7 +114,7 @@ function sampleAt(ms: number, podNanos: number, containerNanos: number | undefin
     monotonicMs: ms,
     machine: node,
     groups,
-    pods: [{ place, usage: usage(podNanos), containers, interfaces: undefined }],
+    pods: [{ place: podState, usage: usage(podNanos), containers, interfaces: undefined }],
   };
 }
 

@@ -75,9 +75,9 @@ async function round(cluster: VolumeCluster, number: number): Promise<void> {
 
   const volume = (await cluster.volumeOf(used))!.metadata.name;
   const copied = cluster.claim(named('copy'), '72Mi', 'one', { dataSource: { kind: 'PersistentVolumeClaim', name: used } });
-  const move = async (...places: NodeName[]) => {
+  const move = async (...destinations: NodeName[]) => {
     const { name } = (await cluster.volumeOf(mover))!.metadata;
-    for (const to of places) {
+    for (const to of destinations) {
       await client.patch(r.persistentVolumes, name, 'merge', { metadata: { annotations: { [moveTarget]: to } } });
       await until(`moved to ${to}`, async () => localVolumeOf((await cluster.volumeOf(mover))!)?.node === to);
     }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { debianFiles } from '../../../scripts/package/debian-files.ts';
-import { type NamespaceNode, NodeRoom } from '../package/namespace-machine.ts';
+import { type NamespaceHost, NamespaceHosts } from '../package/namespace-machine.ts';
 import { everywhere } from './everywhere.ts';
 
 const say = (program: string, ...words: string[]) => execFileSync(program, words, { encoding: 'utf8' }).trim();
@@ -34,17 +34,17 @@ function makeTools(dir: string, work: string, packages: readonly string[]): void
   for (const name of Object.values(tools).flat()) {
     const [program = ''] = globSync(`{usr/,}{s,}bin/${name}`, { cwd: join(dir, 'opt/tools') });
     // Not through the loader's command line: dropbear re-executes itself for each connection.
-    const places = ['--set-interpreter', loader, '--force-rpath', '--set-rpath', libraries.join(':')];
-    say('patchelf', ...places, join(dir, 'opt/tools', program));
+    const patchelfArgs = ['--set-interpreter', loader, '--force-rpath', '--set-rpath', libraries.join(':')];
+    say('patchelf', ...patchelfArgs, join(dir, 'opt/tools', program));
     symlinkSync(`/opt/tools/${program}`, join(dir, 'usr/local/bin', name));
   }
 }
 
-export class FileCluster {
+export class SingleBinaryCluster {
   readonly #program: string;
   readonly #dir = mkdtempSync(join(tmpdir(), 'kontiki-anywhere-'));
-  readonly #room = new NodeRoom();
-  #first: NamespaceNode | undefined;
+  readonly #hosts = new NamespaceHosts();
+  #first: NamespaceHost | undefined;
   readonly #witnesses: string[] = [];
 
   /** `program`: built by `npm run package`. `packages`: Debian packages that the hosts get in /opt/packages. */
@@ -56,9 +56,9 @@ export class FileCluster {
   }
 
   /** `root` is a distribution's root file system; `first` runs before Kontiki is installed. Resolves when the node is Ready. */
-  async add(name: string, root: string, first = ':'): Promise<NamespaceNode> {
+  async add(name: string, root: string, first = ':'): Promise<NamespaceHost> {
     const node = await this.#prepare(name, root, first);
-    if (this.#first) await this.#first.run(`kontiki member add root@${this.#room.addressOf(node)}`);
+    if (this.#first) await this.#first.run(`kontiki member add root@${this.#hosts.addressOf(node)}`);
     else await this.#found(node);
     await node.run('kontiki image import image.tar');
     return node;
@@ -67,11 +67,11 @@ export class FileCluster {
   async addWitness(name: string, root: string): Promise<void> {
     const node = await this.#prepare(name, root);
     this.#witnesses.push(name);
-    await this.run(`kontiki member add --witness root@${this.#room.addressOf(node)}`);
+    await this.run(`kontiki member add --witness root@${this.#hosts.addressOf(node)}`);
   }
 
-  async #prepare(name: string, root: string, first = ':'): Promise<NamespaceNode> {
-    const node = await this.#room.add(name, `${root}:${join(this.#dir, 'tools')}`);
+  async #prepare(name: string, root: string, first = ':'): Promise<NamespaceHost> {
+    const node = await this.#hosts.add(name, `${root}:${join(this.#dir, 'tools')}`);
     for (const file of ['image.tar', 'key.pub']) node.give(join(this.#dir, file));
     await node.run(`mkdir -p .ssh; mv key.pub .ssh/authorized_keys; chmod 700 .ssh /root
       ${first}
@@ -80,7 +80,7 @@ export class FileCluster {
     return node;
   }
 
-  async #found(node: NamespaceNode): Promise<void> {
+  async #found(node: NamespaceHost): Promise<void> {
     node.give(this.#program, 'kontiki');
     node.give(join(this.#dir, 'key'));
     node.give(realpathSync(say('sh', '-c', 'command -v kubectl')), 'kubectl');
@@ -99,7 +99,7 @@ export class FileCluster {
 
   /** All hosts, in order. */
   get all(): string[] {
-    return this.#room.machines.map(({ name }) => name).sort();
+    return this.#hosts.machines.map(({ name }) => name).sort();
   }
 
   /** Resolves when pods with volumes, a Service, an Ingress and DNS work on all nodes. Throws otherwise. */
@@ -110,8 +110,8 @@ export class FileCluster {
     const nodes = await this.kubectl("get pods -l app=everywhere -o jsonpath='{.items[*].spec.nodeName}'");
     assert.equal(nodes.split(' ').sort(), names);
     // Not every distribution has a client for this request.
-    for (const node of this.#room.machines.filter(({ name }) => names.includes(name)))
-      await this.run(`until [ "$(wget -q -O - http://${this.#room.addressOf(node)}/ 2>/dev/null)" = well ]; do sleep 0.2; done`);
+    for (const node of this.#hosts.machines.filter(({ name }) => names.includes(name)))
+      await this.run(`until [ "$(wget -q -O - http://${this.#hosts.addressOf(node)}/ 2>/dev/null)" = well ]; do sleep 0.2; done`);
   }
 
   /** `words` are parsed by a shell. */
@@ -121,7 +121,7 @@ export class FileCluster {
 
   /** Imports an image on this node only. */
   async importImage(archive: string, name: string): Promise<void> {
-    const node = this.#room.machines.find((one) => one.name === name);
+    const node = this.#hosts.machines.find((one) => one.name === name);
     node?.give(archive, 'archive.tar');
     await node?.run('kontiki image import archive.tar; rm archive.tar');
   }
@@ -134,7 +134,7 @@ export class FileCluster {
   }
 
   async close(): Promise<void> {
-    await this.#room.close();
+    await this.#hosts.close();
     rmSync(this.#dir, { recursive: true });
   }
 }

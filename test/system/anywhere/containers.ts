@@ -10,7 +10,7 @@ import { Switch } from '../../support/switch.ts';
 const commandMs = 120_000;
 const pollMs = 100;
 
-export class ContainerRoom {
+export class PodmanHosts {
   /** Not below /tmp, which may be in memory: overlays need a real disk. */
   readonly #dir = mkdtempSync('/var/tmp/ktk-podman-');
   readonly #switch = new Switch(basename(this.#dir));

@@ -6,14 +6,14 @@ import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeBusyboxRoot } from './busybox-root.ts';
-import { FileCluster, openRcPackages, startOpenRc } from './cluster.ts';
+import { openRcPackages, SingleBinaryCluster, startOpenRc } from './cluster.ts';
 import { upgrades } from './upgrades.ts';
 
 const [cache = ''] = process.argv.slice(2);
 /** Not below /tmp, which may be in memory: overlays need a real disk. */
 const dir = mkdtempSync('/var/tmp/kontiki-anywhere-');
 const program = 'packages/amd64/kontiki';
-const cluster = new FileCluster(program, openRcPackages);
+const cluster = new SingleBinaryCluster(program, openRcPackages);
 try {
   await cluster.add('musl', join(cache, 'musl/root'));
   console.log('ok   a machine with musl and busybox alone founds a cluster');

@@ -7,7 +7,7 @@ import { busyboxImage, programFiles, writeImageArchive } from '../../../scripts/
 import { makeExecutable } from '../../../scripts/package/executable.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import type { UpgradeReport } from '../../../src/machinery/upgrade-report.ts';
-import type { FileCluster } from './cluster.ts';
+import type { SingleBinaryCluster } from './cluster.ts';
 
 /** A busy host needs minutes for each node. */
 const endMs = 2_400_000;
@@ -43,7 +43,7 @@ const web = {
 };
 
 /** `tree`: the build that the nodes run. `dir` is a scratch directory. */
-export async function upgrades(cluster: FileCluster, tree: string, dir: string): Promise<void> {
+export async function upgrades(cluster: SingleBinaryCluster, tree: string, dir: string): Promise<void> {
   const { names } = cluster;
   // The second to be upgraded, unless it is the leader: the first must roll back with it.
   const [first = '', , bad = ''] = names;
@@ -70,7 +70,7 @@ export async function upgrades(cluster: FileCluster, tree: string, dir: string):
 }
 
 /** Starts asker.ts on each of these nodes. */
-async function startAskers(cluster: FileCluster, names: readonly string[], dir: string): Promise<void> {
+async function startAskers(cluster: SingleBinaryCluster, names: readonly string[], dir: string): Promise<void> {
   const archive = join(dir, 'asker.tar');
   const program = { 'asker.ts': { text: readFileSync('test/system/anywhere/asker.ts', 'utf8') } };
   writeImageArchive(archive, busyboxImage('asker:1', { files: { ...program, ...programFiles(process.execPath) } }));
@@ -86,7 +86,7 @@ async function startAskers(cluster: FileCluster, names: readonly string[], dir: 
   await cluster.kubectl(`wait --for=condition=Ready ${pods} --timeout=240s`);
 }
 
-async function hasLostNothing(cluster: FileCluster, name: string): Promise<void> {
+async function hasLostNothing(cluster: SingleBinaryCluster, name: string): Promise<void> {
   const text = await cluster.kubectl(`exec asks-on-${name} -- wget -q -O - http://127.0.0.1:8000/`);
   const { asked, lost } = JSON.parse(text) as { asked: Record<string, number>; lost: string[] };
   console.log(
@@ -108,7 +108,7 @@ function make(tree: string, file: string, before: string): string {
 }
 
 /** `as`: the user who requests the upgrade. */
-async function upgraded(cluster: FileCluster, file: string, as = ''): Promise<UpgradeReport> {
+async function upgraded(cluster: SingleBinaryCluster, file: string, as = ''): Promise<UpgradeReport> {
   const name = file.slice(file.lastIndexOf('/') + 1);
   await cluster.run(`${as} kontiki upgrade ${name}; rm ${name}`, file);
   const timeout = AbortSignal.timeout(endMs);

@@ -24,10 +24,10 @@ export interface Application {
   /** Compares the application's data with what it acknowledged and returns a short summary. Throws if data is missing. */
   check(site: Site): Promise<string>;
   /** For tests that verify the data repeatedly and restore lost volumes from backups. */
-  allocator?: Book;
+  allocator?: DataRecord;
 }
 
-export interface Book {
+export interface DataRecord {
   ledger: Ledger;
   /** The numbers currently stored. */
   numbers(site: Site): Promise<number[]>;
@@ -90,8 +90,8 @@ export class Site {
   /** The address of a live node, round-robin. */
   async machine(): Promise<string> {
     const peers = await this.lab.status();
-    const living = this.machines.filter((_, index) => peers[index]?.alive);
-    return living[this.#asked++ % living.length] as string;
+    const liveAddresses = this.machines.filter((_, index) => peers[index]?.alive);
+    return liveAddresses[this.#asked++ % liveAddresses.length] as string;
   }
   #asked = 0;
 }

@@ -96,8 +96,8 @@ function layer(script: string, variables: Record<string, string>): string {
     .update(JSON.stringify([script, variables]))
     .digest('hex')
     .slice(0, 16);
-  const place = join(cache, name);
-  if (existsSync(place)) return place;
+  const cachedDir = join(cache, name);
+  if (existsSync(cachedDir)) return cachedDir;
   mkdirSync(cache, { recursive: true });
   // Another process may be building the same layer.
   const out = mkdtempSync(join(cache, 'new-'));
@@ -109,11 +109,11 @@ function layer(script: string, variables: Record<string, string>): string {
       maxBuffer: 1 << 28,
     });
     execFileSync('tar', ['-C', join(out, 'up'), '--sort=name', '--numeric-owner', '-cf', join(out, 'layer.tar'), '.']);
-    if (!existsSync(place)) renameSync(out, place);
+    if (!existsSync(cachedDir)) renameSync(out, cachedDir);
   } finally {
     rmSync(out, { recursive: true, force: true });
   }
-  return place;
+  return cachedDir;
 }
 
 /** The directories of its layers, lowest first. */

@@ -6,7 +6,7 @@
 import { parseArgs } from 'node:util';
 import { Lab } from '../../support/lab.ts';
 import { applications } from './all.ts';
-import { live } from './season.ts';
+import { runFailureScenario } from './season.ts';
 
 const { values, positionals } = parseArgs({
   options: {
@@ -34,7 +34,7 @@ for (let first = 0; first < chosen.length; first += atOnce) {
   try {
     await lab.up();
     const season = { usesMin: 3, phaseMs: (minutes * 60_000) / 3, victim, say };
-    const results = await live(lab, { applications: chosen.slice(first, first + atOnce), ...season });
+    const results = await runFailureScenario(lab, { applications: chosen.slice(first, first + atOnce), ...season });
     for (const [name, result] of results) {
       if ('error' in result) failed++;
       say(`${name}: ${'found' in result ? `${result.found}, all there` : `FAILED: ${result.error}`}`);

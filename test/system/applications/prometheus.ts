@@ -16,13 +16,13 @@ import { execute, type Lab } from '../../support/lab.ts';
 const timeoutMs = 400_000;
 
 /** Unpacked, not installed: the package would start a service on the host. */
-function prometheusImage(place: string): string {
-  execFileSync('apt-get', ['download', '-q', '-o', 'APT::Sandbox::User=root', 'prometheus'], { cwd: place, stdio: 'ignore' });
+function prometheusImage(workDir: string): string {
+  execFileSync('apt-get', ['download', '-q', '-o', 'APT::Sandbox::User=root', 'prometheus'], { cwd: workDir, stdio: 'ignore' });
   // Stops decompressing after the binary.
   const unpack = 'dpkg-deb --fsys-tarfile "$0" 2>/dev/null | tar -x --occurrence=1 -C "$1" ./usr/bin/prometheus';
-  execFileSync('sh', ['-c', unpack, globSync(join(place, '*.deb'))[0]!, place]);
-  const from = join(place, 'usr/bin/prometheus');
-  const archive = join(place, 'image.tar');
+  execFileSync('sh', ['-c', unpack, globSync(join(workDir, '*.deb'))[0]!, workDir]);
+  const from = join(workDir, 'usr/bin/prometheus');
+  const archive = join(workDir, 'image.tar');
   writeImageArchive(archive, busyboxImage('prometheus:1', { files: { ...programFiles(from), 'bin/prometheus': { from } } }));
   return archive;
 }
@@ -69,15 +69,15 @@ const manifest = (node: string, target: string) => {
 
 /** Runs on any cluster: the pod and its targets are on the first node. */
 export function addPrometheusTest(test: Test, lab: Lab): void {
-  const place = mkdtempSync(join(tmpdir(), 'kontiki-prometheus-'));
-  test.after(() => rmSync(place, { recursive: true }));
+  const workDir = mkdtempSync(join(tmpdir(), 'kontiki-prometheus-'));
+  test.after(() => rmSync(workDir, { recursive: true }));
 
   const proxied = '/api/v1/namespaces/default/pods/prometheus:9090/proxy/api/v1';
   const ask = async (path: string) => JSON.parse(await lab.ok(['get', '--raw', `${proxied}/${path}`])).data;
 
   test('a pod with the permission nodes/metrics reads what dashboards show', async () => {
     const { name, configFile } = lab.state.peers[0]!;
-    const imported = await execute('./kontiki', ['image', 'import', prometheusImage(place), '--config', configFile]);
+    const imported = await execute('./kontiki', ['image', 'import', prometheusImage(workDir), '--config', configFile]);
     assert.is(imported.code, 0, imported.stderr);
     const { status } = await lab.ask((client) => client.get(nodes, name));
     const port = status?.daemonEndpoints?.kubeletEndpoint?.Port;

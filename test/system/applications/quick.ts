@@ -4,7 +4,7 @@ import type { Lab } from '../../support/lab.ts';
 import { dnsmasq } from './cases/dnsmasq.ts';
 import { gitServer } from './cases/git.ts';
 import { wireguard } from './cases/wireguard.ts';
-import { live, type Outcomes } from './season.ts';
+import { type Outcomes, runFailureScenario } from './season.ts';
 
 /** What the Debian package's maintainer script would do. */
 const sshServer = 'cp /usr/share/openssh/sshd_config /etc/ssh/; useradd --system --home-dir /run/sshd --no-create-home sshd';
@@ -24,7 +24,7 @@ export function addQuickApplications(test: Test, lab: Lab): void {
 
   for (const { name } of applications) {
     test(`${name} serves its clients while a machine dies, and keeps its data`, async () => {
-      outcomes ??= live(lab, { applications, usesMin: 3, phaseMs: 0, victim: 2, say: () => undefined });
+      outcomes ??= runFailureScenario(lab, { applications, usesMin: 3, phaseMs: 0, victim: 2, say: () => undefined });
       const outcome = (await outcomes).get(name);
       if (!outcome || 'error' in outcome) throw outcome?.error ?? new Error('it was not tried');
     });

@@ -4,7 +4,7 @@ import type { Application } from './application.ts';
 import { writeDebianImages } from './debian-images.ts';
 import { install, type User } from './user.ts';
 
-export interface Season {
+export interface FailureScenario {
   applications: readonly Application[];
   /** Successful uses required of each application before the node dies, during the outage if it tolerates one, and afterwards. */
   usesMin: number;
@@ -18,8 +18,8 @@ export interface Season {
 /** Each application's data summary or error, by name. */
 export type Outcomes = Map<string, { found: string } | { error: unknown }>;
 
-export async function live(lab: Lab, season: Season): Promise<Outcomes> {
-  const { applications, say } = season;
+export async function runFailureScenario(lab: Lab, scenario: FailureScenario): Promise<Outcomes> {
+  const { applications, say } = scenario;
   const archive = `${lab.dir}/applications.tar`;
   await writeDebianImages(
     archive,
@@ -46,11 +46,11 @@ export async function live(lab: Lab, season: Season): Promise<Outcomes> {
     for (const user of users) user.goOn();
     await event();
     say(what);
-    const untilMs = performance.now() + season.phaseMs;
-    const uses = ({ application }: User) => (allServe || application.outlivesMachine ? season.usesMin : 0);
+    const untilMs = performance.now() + scenario.phaseMs;
+    const uses = ({ application }: User) => (allServe || application.outlivesMachine ? scenario.usesMin : 0);
     await Promise.all(users.map((user) => user.succeeds(uses(user), untilMs).then(() => user.rest())));
   };
-  const victim = String(season.victim);
+  const victim = String(scenario.victim);
   await after(async () => undefined, 'all machines are there', true);
   await after(() => lab.dev('kill', victim), `peer-${victim} is dead`, false);
   await after(() => lab.startPeer(victim), `peer-${victim} is back`, true);

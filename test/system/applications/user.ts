@@ -5,12 +5,12 @@ import { type Application, Site } from './application.ts';
 /** Longer than any application needs to recover on a busy host. */
 export const timeoutMs = 600_000;
 
-export interface Habits {
+export interface UserOptions {
   say(text: string): void;
   pauseMs: number;
 }
 
-export async function install(lab: Lab, application: Application, habits: Habits): Promise<User> {
+export async function install(lab: Lab, application: Application, habits: UserOptions): Promise<User> {
   const site = new Site(lab, application.name);
   await lab.ok(['create', 'namespace', application.name]);
   await application.secrets?.(site);
@@ -30,7 +30,7 @@ export async function install(lab: Lab, application: Application, habits: Habits
 export class User {
   readonly application: Application;
   readonly site: Site;
-  readonly #habits: Habits;
+  readonly #habits: UserOptions;
   #successes = 0;
   /** The failures since the last success. */
   #failures = 0;
@@ -39,7 +39,7 @@ export class User {
   #rest: PromiseWithResolvers<void> | undefined;
   #work: Promise<void> | undefined;
 
-  constructor(application: Application, site: Site, habits: Habits) {
+  constructor(application: Application, site: Site, habits: UserOptions) {
     this.application = application;
     this.site = site;
     this.#habits = habits;

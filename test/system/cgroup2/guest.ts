@@ -124,8 +124,8 @@ const checks: Record<string, () => Promise<void>> = {
       const nothing = 'busybox mknod /tmp/nothing c 1 3 && (: < /tmp/nothing) && echo nothing opened';
       const limit = 'cat /sys/fs/cgroup/memory.max; (echo 1 > /sys/fs/cgroup/memory.max) 2>/dev/null || echo no change';
       const busy = 'until grep -q "nr_throttled [1-9]" /sys/fs/cgroup/cpu.stat; do :; done; echo held back';
-      const said = await exec('guaranteed', `${limit}; ${terminal}; ${nothing}; ${busy}`);
-      assert.is(said, `${64 * mi}\nno change\nno terminal\nnothing opened\nheld back\n`);
+      const output = await exec('guaranteed', `${limit}; ${terminal}; ${nothing}; ${busy}`);
+      assert.is(output, `${64 * mi}\nno change\nno terminal\nnothing opened\nheld back\n`);
     },
 
   'usage and what is left of memory are told': async () => {

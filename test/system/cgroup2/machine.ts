@@ -79,7 +79,7 @@ function kernelFiles(): { image: string; modules: string[] } | undefined {
  * Boots a VM built in `dir`, runs the bundle of `entry` in it, and passes each console line to `onLine`. Resolves when the VM
  * exits; rejects if it cannot start or is killed by the signal.
  */
-export async function runInNode(entry: string, dir: string, signal: AbortSignal, onLine: (line: string) => void): Promise<void> {
+export async function runInVm(entry: string, dir: string, signal: AbortSignal, onLine: (line: string) => void): Promise<void> {
   const kernel = kernelFiles();
   if (!kernel) throw new Error(`there is no kernel in ${kernelDir}: npm run test:long -- cgroup2 brings it`);
   const root = join(dir, 'initramfs', 'machine');
@@ -89,8 +89,8 @@ export async function runInNode(entry: string, dir: string, signal: AbortSignal,
   const image = join(dir, 'initramfs.cpio');
   pack(dirname(root), image);
   // An old CPU model: programs would use newer instructions, which are slow under emulation.
-  const nodeOptions = '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 1536 -display none -serial stdio -no-reboot';
-  const options = [...nodeOptions.split(' '), '-nic', 'none'];
+  const vmOptions = '-M pc -accel tcg,thread=multi -cpu Nehalem -smp 2 -m 1536 -display none -serial stdio -no-reboot';
+  const options = [...vmOptions.split(' '), '-nic', 'none'];
   const boot = [
     '-kernel',
     kernel.image,

@@ -37,7 +37,7 @@ const timeoutMs = 180_000;
 /** The pause between two conditions, so that one is not blamed for the other's effects. */
 const restMs = 15_000;
 const sliceMs = 5 * 60_000;
-const stallLookMs = 100;
+const stallPollMs = 100;
 /** A stall of this length triggers elections. */
 const stallMs = 400;
 /** More than one leader change in this time is excessive. */
@@ -112,10 +112,10 @@ function historyProblems(calls: readonly Call[]): string[] {
 class Stalls {
   readonly #timer: NodeJS.Timeout;
   #found: string[] = [];
-  #lookedMs = performance.now();
+  #polledMs = performance.now();
 
   constructor() {
-    this.#timer = setInterval(() => this.#check(), stallLookMs);
+    this.#timer = setInterval(() => this.#check(), stallPollMs);
   }
 
   /** The stalls since the last call. */
@@ -129,8 +129,8 @@ class Stalls {
 
   #check(): void {
     const nowMs = performance.now();
-    const lateMs = Math.round(nowMs - this.#lookedMs - stallLookMs);
-    this.#lookedMs = nowMs;
+    const lateMs = Math.round(nowMs - this.#polledMs - stallPollMs);
+    this.#polledMs = nowMs;
     if (lateMs > stallMs) this.#found.push(`${lateMs} ms until ${new Date().toISOString().slice(11, 19)}`);
   }
 }

@@ -36,15 +36,15 @@ const whoOf = ({ kind, key, client, peer, calledMs, answeredMs, answer }: Call) 
 /** Revisions grow with real time across all keys: a call never sees a revision older than a response that preceded it. */
 export function realTimeOrder(calls: readonly Call[]): string[] {
   const problems: string[] = [];
-  const told = calls.flatMap((call) => {
+  const observed = calls.flatMap((call) => {
     const writes = call.outcome === 'done' && (call.kind === 'create' || call.kind === 'update');
     const revision = writes ? call.found?.get(call.key)?.revision : call.revision;
     return revision === undefined ? [] : [{ call, writes, revision }];
   });
-  const byAnswer = [...told].sort((a, b) => a.call.answeredAt - b.call.answeredAt);
+  const byAnswer = [...observed].sort((a, b) => a.call.answeredAt - b.call.answeredAt);
   let answered = 0;
-  let newest: (typeof told)[number] | undefined;
-  for (const one of [...told].sort((a, b) => a.call.calledAt - b.call.calledAt)) {
+  let newest: (typeof observed)[number] | undefined;
+  for (const one of [...observed].sort((a, b) => a.call.calledAt - b.call.calledAt)) {
     for (let next = byAnswer[answered]; next && next.call.answeredAt < one.call.calledAt; next = byAnswer[++answered]) {
       if (!newest || next.revision > newest.revision) newest = next;
     }

@@ -36,11 +36,11 @@ export class Caller {
   #client: number;
   #writes = 0;
 
-  constructor(recorder: Recorder, api: ApiClient, place: { group: number; peer: number }) {
+  constructor(recorder: Recorder, api: ApiClient, target: { group: number; peer: number }) {
     this.#recorder = recorder;
     this.#api = api;
-    this.#group = place.group;
-    this.#peer = place.peer;
+    this.#group = target.group;
+    this.#peer = target.peer;
     this.#client = recorder.newClient();
   }
 

@@ -11,16 +11,16 @@ const flapMs = 700;
 /** Sync latencies below and above the threshold for a leadership transfer. */
 const slowSyncMs = { little: 100, much: 700 };
 /** The timeout for repair steps that may need retries; far longer than they take. */
-const mendTimeoutMs = 180_000;
+const repairTimeoutMs = 180_000;
 
 /** Resolves with the affected peer once the fault is repaired. Throws if a daemon does not start or a member cannot be replaced. */
-export async function carryOut(lab: Lab, fault: PlannedFault, say: (line: string) => void): Promise<number> {
+export async function executeFault(lab: Lab, fault: PlannedFault, say: (line: string) => void): Promise<number> {
   const victim = (fault.aimed ? await leaderNow(lab) : undefined) ?? fault.peer;
-  await hurtAndMend(lab, fault, victim, say);
+  await injectAndRepair(lab, fault, victim, say);
   return victim;
 }
 
-async function hurtAndMend(lab: Lab, fault: PlannedFault, victim: number, say: (line: string) => void): Promise<void> {
+async function injectAndRepair(lab: Lab, fault: PlannedFault, victim: number, say: (line: string) => void): Promise<void> {
   const { peers, id } = lab.state;
   const network = new LabNetwork(id);
   const partition = partitionOf(fault, victim, peers.length);
@@ -99,7 +99,7 @@ async function start(lab: Lab, number: number): Promise<void> {
     const [reason = ''] = failure.split('\n---');
     return failure && (isAlive(peer) || /\block\b/i.test(reason)) ? undefined : { failure };
   };
-  const { failure } = await lab.eventually(`the start of ${peer.name}`, attempt, mendTimeoutMs);
+  const { failure } = await lab.eventually(`the start of ${peer.name}`, attempt, repairTimeoutMs);
   if (failure) throw new Error(failure);
 }
 
@@ -128,7 +128,7 @@ async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> 
       await on(lost, 'reset', '--yes');
       return true;
     },
-    mendTimeoutMs,
+    repairTimeoutMs,
   );
   await lab.eventually(
     `${name} removed`,
@@ -138,7 +138,7 @@ async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> 
       await on(by, 'member', 'remove', name, '--force');
       return undefined;
     },
-    mendTimeoutMs,
+    repairTimeoutMs,
   );
   await lab.eventually(
     `${name} joined anew`,
@@ -149,7 +149,7 @@ async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> 
       await lab.startPeer(String(lost), offer);
       return true;
     },
-    mendTimeoutMs,
+    repairTimeoutMs,
   );
 }
 

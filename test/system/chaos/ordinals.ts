@@ -20,7 +20,7 @@ exec sleep 1000000`;
 export class Ordinals {
   readonly #lab: Lab;
   readonly #dir: string;
-  #firstLives = 0;
+  #initialStarts = 0;
 
   constructor(lab: Lab) {
     this.#lab = lab;
@@ -52,7 +52,7 @@ export class Ordinals {
     const set = { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { name: 'ordinal' }, spec };
     await create(this.#lab, set);
     await this.comeToRest(timeoutMs);
-    this.#firstLives = this.#lines('all').length;
+    this.#initialStarts = this.#lines('all').length;
   }
 
   /** Newly joined nodes lack the image. */
@@ -70,7 +70,7 @@ export class Ordinals {
 
   /** The number of replacement containers. */
   get lives(): number {
-    return this.#lines('all').length - this.#firstLives;
+    return this.#lines('all').length - this.#initialStarts;
   }
 
   get problems(): string[] {

@@ -28,13 +28,13 @@ export class Revisions {
 
   /** The changes with from < revision <= to. */
   between(from: number, to: number): readonly Change[] {
-    return this.all.slice(this.#place(from), this.#place(to));
+    return this.all.slice(this.#countUpTo(from), this.#countUpTo(to));
   }
 
   /** The state at a revision. */
   at(revision: number): Map<string, Found> {
     const state = new Map<string, Found>();
-    for (const { key, value, revision: changed } of this.all.slice(0, this.#place(revision))) {
+    for (const { key, value, revision: changed } of this.all.slice(0, this.#countUpTo(revision))) {
       if (value === '') state.delete(key);
       else state.set(key, { value, revision: changed });
     }
@@ -42,7 +42,7 @@ export class Revisions {
   }
 
   /** The number of changes up to and including this revision. */
-  #place(revision: number): number {
+  #countUpTo(revision: number): number {
     let [low, high] = [0, this.all.length];
     while (low < high) {
       const middle = (low + high) >> 1;
@@ -83,8 +83,8 @@ function unseenDeletions(known: readonly Change[], calls: readonly Call[], sessi
     const [after, before] = [Math.max(expected.revision, ...present), Math.min(...absent)];
     if (after >= before) continue;
     const ends = sessions.map(({ notices }) => (notices.at(-1)?.revision ?? 0) + 0.5);
-    const places = [before - 0.5, after + 0.5, ...ends].filter((place) => place > after && place < before);
-    const revision = places.find((place) => !sessions.some((session) => looksAt(session, place))) ?? before - 0.5;
+    const candidates = [before - 0.5, after + 0.5, ...ends].filter((candidate) => candidate > after && candidate < before);
+    const revision = candidates.find((candidate) => !sessions.some((session) => covers(session, candidate))) ?? before - 0.5;
     deletions.set(`${key} ${expected.revision}`, { revision, key, value: '' });
   }
   return [...deletions.values()];
@@ -113,7 +113,7 @@ function initialState({ after, notices }: WatchSession): KnownState[] {
 }
 
 /** Whether the watch would have delivered a change at that revision. */
-function looksAt({ after, notices }: WatchSession, revision: number): boolean {
+function covers({ after, notices }: WatchSession, revision: number): boolean {
   const from = after ?? notices.find(({ type }) => type === 'INITIAL_END')?.revision;
   const last = notices.at(-1)?.revision;
   return from !== undefined && last !== undefined && from < revision && revision < last;

@@ -9,7 +9,7 @@ import { Lab } from '../../support/lab.ts';
 import { checkHistory } from './checks.ts';
 import { Caller, keysPerGroup, namespaceOf, runClient } from './clients.ts';
 import { checkLogs, statesDiffer, unexpectedlyDead } from './cluster-checks.ts';
-import { carryOut } from './faults.ts';
+import { executeFault } from './faults.ts';
 import { Recorder } from './history.ts';
 import { ApiClient, identityOf } from './http.ts';
 import { Ordinals } from './ordinals.ts';
@@ -131,7 +131,7 @@ class Run {
       await delay(systemClock, Math.max(0, fault.atMs - sinceMs()));
       if (sinceMs() + fault.holdMs > durationMs || this.problems.length > 0) break;
       this.problems.push(...unexpectedlyDead(this.#lab));
-      const victim = await carryOut(this.#lab, fault, (line) => {
+      const victim = await executeFault(this.#lab, fault, (line) => {
         const text = `${(sinceMs() / 1000).toFixed(1).padStart(6)} s  ${line}`;
         this.#faults.push(text);
         this.#options.say(text);

@@ -43,7 +43,7 @@ export class Watcher {
       const streamed = how === 0;
       if (this.#position === undefined && !streamed) await this.#list(peer);
       else if (how === 60) this.#position = undefined;
-      else await this.#follow(peer, streamed);
+      else await this.#watchOnce(peer, streamed);
     }
   }
 
@@ -53,7 +53,7 @@ export class Watcher {
     else await this.#pause();
   }
 
-  async #follow(peer: number, streamed: boolean): Promise<void> {
+  async #watchOnce(peer: number, streamed: boolean): Promise<void> {
     const { name, group, recorder, random, peers, stop } = this.#options;
     const seconds = sessionSeconds.least + random.int(sessionSeconds.spread);
     const session: WatchSession = {

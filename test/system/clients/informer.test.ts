@@ -45,7 +45,7 @@ class Ledger {
   }
 }
 
-function follow(cluster: TestCluster) {
+function startInformer(cluster: TestCluster) {
   const core = cluster.config.makeApiClient(CoreV1Api);
   const path = `/api/v1/namespaces/${namespace}/configmaps`;
   const ledger = new Ledger();
@@ -86,7 +86,7 @@ function follow(cluster: TestCluster) {
 }
 
 test('the watch resumes where it was after a server restart', async ({ cluster }) => {
-  const follower = follow(cluster);
+  const follower = startInformer(cluster);
   const { core, ledger, informer, agrees } = follower;
   await informer.start();
   for (const name of ['a', 'b']) await core.createNamespacedConfigMap({ namespace, body: { metadata: { name } } });
@@ -108,7 +108,7 @@ test('the watch resumes where it was after a server restart', async ({ cluster }
 });
 
 test('a watch whose start is compacted starts over, and delivers nothing twice', async ({ cluster }) => {
-  const follower = follow(cluster);
+  const follower = startInformer(cluster);
   const { core, ledger, informer, agrees } = follower;
   await informer.start();
   for (const name of ['keeps', 'changes', 'goes'])

@@ -142,8 +142,8 @@ test('a watch delivers events, and ends on request', async ({ core, cluster }) =
   const ended = Promise.withResolvers<unknown>();
   const query = { resourceVersion: metadata?.resourceVersion, labelSelector: 'watched=yes' };
   const path = `/api/v1/namespaces/${namespace}/configmaps`;
-  const tell = (type: string, { metadata: { name } }: { metadata: { name: string } }) => seen.push(`${type} ${name}`);
-  const watch = await new Watch(cluster.config).watch(path, query, tell, (error) => ended.resolve(error));
+  const recordEvent = (type: string, { metadata: { name } }: { metadata: { name: string } }) => seen.push(`${type} ${name}`);
+  const watch = await new Watch(cluster.config).watch(path, query, recordEvent, (error) => ended.resolve(error));
   const body = { metadata: { name: 'seen', labels: { watched: 'yes' } } };
   await core.createNamespacedConfigMap({ namespace, body });
   await core.createNamespacedConfigMap({ namespace, body: { metadata: { name: 'unseen' } } });

@@ -21,7 +21,7 @@ test.after(async () => {
 });
 
 /** Retries until there is a response. A create or delete whose response was lost may have succeeded. */
-async function insist<T>(what: string, ask: () => Promise<T>, done: number[] = []): Promise<T | undefined> {
+async function retryUntilAnswered<T>(what: string, ask: () => Promise<T>, done: number[] = []): Promise<T | undefined> {
   return (
     await lab.eventually(what, async () => {
       try {
@@ -37,12 +37,12 @@ async function insist<T>(what: string, ask: () => Promise<T>, done: number[] = [
 test('it misses no event when the leader dies, and converges to the desired state', async () => {
   const shelves = new Shelves(config);
   const core = config.makeApiClient(CoreV1Api);
-  await insist(
+  await retryUntilAnswered(
     'the definition',
     () => config.makeApiClient(ApiextensionsV1Api).createCustomResourceDefinition({ body: definition }),
     [409],
   );
-  await insist('shelves are served', () => shelves.list());
+  await retryUntilAnswered('shelves are served', () => shelves.list());
   const running = new Operator(config);
   operator = running;
   await running.start();
@@ -52,26 +52,31 @@ test('it misses no event when the leader dies, and converges to the desired stat
     if (version !== undefined) written.push(version);
   };
   const names = ['a', 'b', 'c', 'd'];
-  for (const name of names) note(await insist(`shelf ${name}`, () => shelves.create(name, { books: 3, color: 'red' }), [409]));
+  for (const name of names)
+    note(await retryUntilAnswered(`shelf ${name}`, () => shelves.create(name, { books: 3, color: 'red' }), [409]));
   const leader = await lab.leader();
   const killed = lab.dev('kill', String(leader));
   for (let round = 0; round < 6; round++) {
     for (const name of names) {
-      note(await insist(`change ${name}`, () => shelves.change(name, { books: (round * 7) % 5, color: `color-${round}` })));
+      note(
+        await retryUntilAnswered(`change ${name}`, () =>
+          shelves.change(name, { books: (round * 7) % 5, color: `color-${round}` }),
+        ),
+      );
     }
   }
   await killed;
   for (const name of ['e', 'f'])
-    note(await insist(`shelf ${name}`, () => shelves.create(name, { books: 2, color: 'blue' }), [409]));
+    note(await retryUntilAnswered(`shelf ${name}`, () => shelves.create(name, { books: 2, color: 'blue' }), [409]));
   // Otherwise it may be gone before the operator sees it, and there is nothing to note.
   await lab.eventually('the finalizer of e', async () => {
     const { items } = await shelves.list();
     return items.find(({ metadata }) => metadata.name === 'e')?.metadata.finalizers?.length ? true : undefined;
   });
-  for (const name of ['a', 'e']) await insist(`remove ${name}`, () => shelves.remove(name), [404]);
+  for (const name of ['a', 'e']) await retryUntilAnswered(`remove ${name}`, () => shelves.remove(name), [404]);
   await lab.startPeer(String(leader));
   for (const name of ['b', 'c', 'd', 'f'])
-    note(await insist(`last ${name}`, () => shelves.change(name, { books: 4, color: 'green' })));
+    note(await retryUntilAnswered(`last ${name}`, () => shelves.change(name, { books: 4, color: 'green' })));
 
   const left = await lab.eventually('shelves as they should be', async () => {
     const { items } = await shelves.list();
@@ -98,13 +103,13 @@ test('it misses no event when the leader dies, and converges to the desired stat
     const gone = running.told.filter(({ type }) => type === 'delete').map(({ name }) => name);
     return gone.sort().join() === 'a,e' ? true : undefined;
   });
-  const heard = running.told.filter(({ type }) => type !== 'delete').map(({ version }) => version);
+  const observedVersions = running.told.filter(({ type }) => type !== 'delete').map(({ version }) => version);
   assert.equal(
-    written.filter((version) => !heard.includes(version)),
+    written.filter((version) => !observedVersions.includes(version)),
     [],
     'writes that the operator never heard of',
   );
-  assert.is(new Set(heard).size, heard.length, 'something was told twice');
+  assert.is(new Set(observedVersions).size, observedVersions.length, 'something was told twice');
   assert.ok(written.length >= 20, `only ${written.length} writes were acknowledged`);
 });
 

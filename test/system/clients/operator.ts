@@ -94,14 +94,14 @@ export class Shelves {
 const versionOf = (object: Shelf) => object.metadata.resourceVersion ?? '';
 
 /** An informer event, as received. */
-export interface Told {
+export interface InformerEvent {
   type: 'add' | 'update' | 'delete';
   name: string;
   version: string;
 }
 
 export class Operator {
-  readonly told: Told[] = [];
+  readonly told: InformerEvent[] = [];
   restarts = 0;
   readonly #core: CoreV1Api;
   readonly #custom: CustomObjectsApi;

@@ -2,7 +2,7 @@
 import { chromium } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { alone } from '../../support/browser.ts';
+import { offlineFlags } from '../../support/browser.ts';
 import { startProvider } from '../../support/open-id-provider.ts';
 import { listeningApi } from '../../unit/api/listening.ts';
 
@@ -12,7 +12,7 @@ test("a user signs in with their organization's account, and out again", async (
   const settings = { clientId: 'kubernetes', usernameClaim: 'sub', groupsPrefix: '', requiredClaims: {} };
   const api = await listeningApi({ openId: { issuerUrl, ca: () => ca, ...settings } });
   // The browser is in the host's network, and can resolve only these two servers.
-  const args = [...alone, '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1'];
+  const args = [...offlineFlags, '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1'];
   const browser = await chromium.launch({ executablePath: '/usr/bin/chromium-headless-shell', args });
   try {
     const page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage();

@@ -8,17 +8,17 @@ import type { AddTest } from './lanes.ts';
 
 const diskBytes = 12 << 20;
 
-export function addBackupPlaceTests(test: AddTest, lab: Lab): void {
+export function addBackupTargetTests(test: AddTest, lab: Lab): void {
   test('a backup target that is full, read-only or hung is reported, and delays nothing else', async () => {
     const [disk, mounted] = [join(lab.dir, 'nas.disk'), join(lab.dir, 'nas')];
-    const place = join(mounted, 'kontiki');
+    const targetDir = join(mounted, 'kontiki');
     const { configFile } = lab.state.peers[(await lab.leader()) - 1]!;
     const save = () => execute(resolve('kontiki'), ['backup', 'create', '--config', configFile], { env: process.env });
     /** The daemon sees the new target a moment later, and its own backup may be in progress. */
     const saves = () => lab.eventually('a backup', async () => ((await save()).code === 0 ? true : undefined));
     const isRefused = (why: string) =>
       lab.eventually(`"${why}"`, async () => ((await save()).stderr.includes(why) ? true : undefined));
-    const setPlace = (to: string | null) =>
+    const setTarget = (to: string | null) =>
       lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup: { to } } })]);
     const run = (program: string, ...words: string[]) => execFileSync(program, words, { stdio: ['ignore', 'ignore', 'inherit'] });
 
@@ -28,8 +28,8 @@ export function addBackupPlaceTests(test: AddTest, lab: Lab): void {
     mkdirSync(mounted);
     run('mount', '-o', 'loop', disk, mounted);
     try {
-      mkdirSync(place);
-      await setPlace(place);
+      mkdirSync(targetDir);
+      await setTarget(targetDir);
       await saves();
 
       run('sh', '-c', `! dd if=/dev/zero of=${mounted}/others bs=64k 2>/dev/null`);
@@ -50,7 +50,7 @@ export function addBackupPlaceTests(test: AddTest, lab: Lab): void {
       const { code, stderr } = await hanging;
       assert.is(code, 0, stderr);
     } finally {
-      await setPlace(null);
+      await setTarget(null);
       run('umount', '--lazy', mounted);
     }
   });

@@ -9,7 +9,7 @@ import { busyboxImage, nginxImage, writeImageArchive } from '../../../scripts/im
 import type { Finding } from '../../../src/doctor/finding.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { addAccessTests } from './access.ts';
-import { addBackupPlaceTests } from './backup-targets.ts';
+import { addBackupTargetTests } from './backup-targets.ts';
 import { addConfigurationTests } from './configuration.ts';
 import { addDrainTests } from './drain.ts';
 import { addHistoryTests } from './history.ts';
@@ -104,8 +104,8 @@ test('kontiki doctor finds nothing wrong on a peer, nor on its ways to the other
   await lab.ok(['delete', 'namespace', 'shared', '--wait=false']);
   const hints = findings.filter(({ state }) => state === 'hint').map(({ message }) => message);
   assert.match(hints.join('\n'), /create privileged pods in shared .*\n.*administrators, ada can access/);
-  const ways = findings.map(({ about }) => about).filter((about) => about.startsWith('way to'));
-  assert.equal(ways, ['way to peer-2', 'way to peer-3']);
+  const paths = findings.map(({ about }) => about).filter((about) => about.startsWith('way to'));
+  assert.equal(paths, ['way to peer-2', 'way to peer-3']);
 });
 
 test("a member's network that overlaps the pod CIDR is reported with both ranges", async () => {
@@ -190,7 +190,7 @@ addLanes(
 addLaterPageTests(test, lab);
 addLaterWhyTests(test, lab);
 addManifestTests(test, lab);
-addBackupPlaceTests(test, lab);
+addBackupTargetTests(test, lab);
 addSettingsTests(test, lab);
 addSharedAddressTests(test, lab);
 addNodeLabelTests(test, lab);

@@ -50,18 +50,18 @@ export function addHistoryTests(test: AddTest, lab: Lab): void {
   };
 
   test('each peer serves the history, and a deleted namespace is restored as it was', async () => {
-    const inPast = (...words: string[]) => ['-n', 'past', ...words];
+    const inNamespace = (...words: string[]) => ['-n', 'past', ...words];
     await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(objects) });
-    const then = await lab.ok(inPast('get', 'secret', 'word', '-o', 'jsonpath={.metadata.resourceVersion}'));
-    await lab.ok(inPast('patch', 'configmap', 'conf', '-p', '{"data":{"a":"now"}}'));
+    const then = await lab.ok(inNamespace('get', 'secret', 'word', '-o', 'jsonpath={.metadata.resourceVersion}'));
+    await lab.ok(inNamespace('patch', 'configmap', 'conf', '-p', '{"data":{"a":"now"}}'));
     await lab.ok(['delete', 'namespace', 'past']);
     for (const peer of [1, 2, 3]) {
-      const told = JSON.parse(
+      const reported = JSON.parse(
         await lab.ok(['get', '--raw', '/kontiki/history?of=cm/conf&namespace=past'], { peer }),
       ) as ObjectHistory;
       assert.equal(
         // The tests' kubectl has its version in its name.
-        told.changes.map(({ type, program, fields }) => [type, program.split('.')[0], fields]),
+        reported.changes.map(({ type, program, fields }) => [type, program.split('.')[0], fields]),
         [
           ['deleted', 'kontiki', []],
           ['changed', 'kubectl', [{ path: 'data.a', before: 'then', after: 'now' }]],
@@ -75,7 +75,7 @@ export function addHistoryTests(test: AddTest, lab: Lab): void {
       await restore('namespace/past', then),
       /create namespaces\/past\n {2}create secrets\/word\n {2}create configmaps\/conf\n/,
     );
-    assert.is(await lab.ok(inPast('get', 'configmap', 'conf', '-o', 'jsonpath={.data.a}')), 'then');
+    assert.is(await lab.ok(inNamespace('get', 'configmap', 'conf', '-o', 'jsonpath={.data.a}')), 'then');
     await lab.ok(['delete', 'namespace', 'past', '--wait=false']);
   });
 

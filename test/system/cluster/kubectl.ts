@@ -33,8 +33,8 @@ export function addKubectlTests(test: AddTest, lab: Lab): void {
       );
       // Events are recorded after the fact.
       await lab.eventually('the story of both pods', async () => {
-        const told = await ok(['describe', 'pod', '-l', `app=${name}`]);
-        return told.match(/Successfully assigned default\/[\s\S]*?Started container main/g)?.length === 2 || undefined;
+        const description = await ok(['describe', 'pod', '-l', `app=${name}`]);
+        return description.match(/Successfully assigned default\/[\s\S]*?Started container main/g)?.length === 2 || undefined;
       });
       assert.match(await ok(['describe', 'node', 'peer-1']), /Allocated resources/);
       // New pods were missing from the nodes' last sample, and one node restarted a moment ago.

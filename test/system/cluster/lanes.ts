@@ -23,7 +23,7 @@ export function addLanes(test: AddTest, ...lanes: ((test: AddTest) => void)[]): 
   const begin = () => {
     if (isBegun) return;
     isBegun = true;
-    for (const steps of stepsOf) void follow(steps);
+    for (const steps of stepsOf) void runLane(steps);
   };
   for (const { name, outcome } of stepsOf.flat()) {
     test(name, () => {
@@ -33,7 +33,7 @@ export function addLanes(test: AddTest, ...lanes: ((test: AddTest) => void)[]): 
   }
 }
 
-async function follow(steps: readonly Step[]): Promise<void> {
+async function runLane(steps: readonly Step[]): Promise<void> {
   for (const { run, outcome } of steps) {
     outcome.promise.catch(() => undefined); // Its test reports the failure.
     await run().then(outcome.resolve, outcome.reject);

@@ -17,8 +17,8 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     lab.prints(value, ['get', 'configmap', name, '-n', namespace, '-o', 'jsonpath={.data.value}'], { peer });
   const status = async (peer: number): Promise<ManifestStatus[]> => {
     const { configFile } = lab.state.peers[peer - 1]!;
-    const told = await lab.on(String(peer), resolve('kontiki'), 'status', '--config', configFile, '-o', 'json');
-    return (JSON.parse(told) as { manifests: ManifestStatus[] }).manifests;
+    const statusOutput = await lab.on(String(peer), resolve('kontiki'), 'status', '--config', configFile, '-o', 'json');
+    return (JSON.parse(statusOutput) as { manifests: ManifestStatus[] }).manifests;
   };
 
   test('a directory and a repository are synced under any leader, and are pruned after confirmation', async () => {
@@ -60,12 +60,12 @@ export function addManifestTests(test: AddTest, lab: Lab): void {
     const next = await lab.leader();
     await has('git-map', 'two', next);
     writeFileSync(join(dir, 'shop.yaml'), `${map('of-file', 'two')}${home}---\nkind: Nothing\n`);
-    const told = await lab.eventually('the mistake', async () => {
+    const statusOutput = await lab.eventually('the mistake', async () => {
       const all = await status(holder);
       return all.some(({ problems }) => problems.length > 0) ? all : undefined;
     });
     assert.equal(
-      told.map(({ name, problems, title }) => [name, title, problems]),
+      statusOutput.map(({ name, problems, title }) => [name, title, problems]),
       [
         ['shop.yaml', undefined, ['shop.yaml:10: this Nothing has no apiVersion']],
         ['home', `main ${latest} (Say two)`, []],

@@ -123,11 +123,11 @@ export function addPageTests(test: AddTest, lab: Lab): void {
   });
 
   test('a list, an object, its log and its YAML; a change that the server refuses is explained and not made', async () => {
-    const follows = page.waitForRequest(/\/api\/v1\/pods\?watch=true/);
+    const watchRequest = page.waitForRequest(/\/api\/v1\/pods\?watch=true/);
     await page.getByRole('link', { name: 'Pods' }).click();
     await page.getByRole('link', { name: /^page-talks-/ }).waitFor();
     await isAccessible('a list');
-    const watch = await follows;
+    const watch = await watchRequest;
     const isClosed = page.waitForEvent('requestfailed', (request) => request === watch);
     await page.getByRole('link', { name: 'Applications' }).click();
     await isClosed;

@@ -222,10 +222,10 @@ export function addPodTests(test: AddTest, lab: Lab): void {
     const command = 'trap "echo bye; exit 0" TERM; echo up; while true; do sleep 0.1; done';
     await runPod(lab, 'polite', { command, spec });
     await podsReady(lab, 'polite');
-    const follow = lab.start(['logs', '-f', 'polite']);
-    await follow.until('up\n');
+    const logStream = lab.start(['logs', '-f', 'polite']);
+    await logStream.until('up\n');
     await lab.ok(['delete', 'pod', 'polite']);
-    await follow.until('up\nbye\n');
+    await logStream.until('up\nbye\n');
     await runPod(lab, 'stubborn', {
       command: 'trap "" TERM; while true; do sleep 0.1; done',
       spec: { terminationGracePeriodSeconds: 1 },

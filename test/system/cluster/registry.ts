@@ -14,7 +14,7 @@ import { sharedHosts } from './shared-images.ts';
 /** The registry is on loopback in the peer's own network namespace. */
 const host = '127.0.0.1:5000';
 /** Also on the peer's loopback. */
-const followedHost = '127.0.0.1:5001';
+const autoUpdateHost = '127.0.0.1:5001';
 
 export function addRestartTests(test: AddTest, lab: Lab): void {
   test('containers outlive a restart of the daemon, which a new configuration needs, and are adopted again', async () => {
@@ -66,14 +66,14 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
   test('a Deployment rolls out when its tag or ConfigMap changes, and why reports the cause', async () => {
     const peer = lab.state.peers.at(-1)!;
     const { netnsFile } = new LabNetwork(lab.state.id).peer(peer.number);
-    const registry = await startRegistry(lab, { netnsFile, host: followedHost, dir: `${lab.dir}/followed-registry` });
+    const registry = await startRegistry(lab, { netnsFile, host: autoUpdateHost, dir: `${lab.dir}/followed-registry` });
     const push = async (version: string) => {
       const archive = `${lab.dir}/followed-${version}.tar`;
       writeImageArchive(archive, busyboxImage('followed:1', { files: { version: { text: version } } }));
       await registry.push(archive, 'team/followed:1');
     };
     const labels = { app: 'followed' };
-    const image = `${followedHost}/team/followed:1`;
+    const image = `${autoUpdateHost}/team/followed:1`;
     const command = ['sh', '-c', 'echo $(cat /version) $colour; exec sleep 1000'];
     const container = {
       name: 'main',
@@ -83,8 +83,8 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
       envFrom: [{ configMapRef: { name: 'followed' } }],
     };
     const spec = { nodeName: peer.name, terminationGracePeriodSeconds: 1, containers: [container] };
-    const says = (wanted: string) => lab.prints(wanted, ['logs', '-l', 'app=followed', '--tail=1']);
-    const isTold = (changed: string) =>
+    const waitForLog = (wanted: string) => lab.prints(wanted, ['logs', '-l', 'app=followed', '--tail=1']);
+    const waitForCause = (changed: string) =>
       lab.eventually(`${changed} as the cause`, async () => {
         const { stdout } = await execute('./kontiki', ['why', 'deploy/followed'], { env: lab.asAdministrator });
         return stdout.includes(`its pods were last replaced because ${changed} has changed`) ? true : undefined;
@@ -103,16 +103,16 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
           spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
         } as KubeObject,
       );
-      await says('first red\n');
+      await waitForLog('first red\n');
       await push('second');
       await annotate({ 'kontiki.io/follow-image': '10m', 'kontiki.io/restart-on-change': 'true' });
-      await says('second red\n');
-      await isTold(`image ${image}`);
+      await waitForLog('second red\n');
+      await waitForCause(`image ${image}`);
       await lab.ask((client) =>
         client.patch(configMaps, 'followed', 'merge', { data: { colour: 'blue' } }, { namespace: 'default' }),
       );
-      await says('second blue\n');
-      await isTold('ConfigMap followed');
+      await waitForLog('second blue\n');
+      await waitForCause('ConfigMap followed');
       await lab.ask((client) => client.delete(deployments, 'followed', { namespace: 'default' }));
     } finally {
       await registry.stop();

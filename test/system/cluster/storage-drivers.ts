@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import type { PersistentVolumeClaim } from '../../../src/machinery/kind-types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { podsReady, when } from '../../support/by-request.ts';
-import { Books, CsiDriver } from '../../support/csi-driver.ts';
+import { BackendState, CsiDriver } from '../../support/csi-driver.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
@@ -61,10 +61,10 @@ spec:
 export function addStorageDriverTests(test: AddTest, lab: Lab): void {
   test('a volume of a storage driver is made, moves with its pod, grows, changes, and goes with its claim', async () => {
     const store = mkdtempSync(join(tmpdir(), 'kontiki-store-'));
-    const books = new Books();
+    const backendState = new BackendState();
     const drivers = lab.state.peers.slice(0, 2).map((peer) => {
       const kubelet = join(peer.dataDir, 'agent', 'kubelet');
-      return new CsiDriver({ name, nodeId: `id-${peer.name}`, kubelet, store, books });
+      return new CsiDriver({ name, nodeId: `id-${peer.name}`, kubelet, store, books: backendState });
     });
     for (const driver of drivers) await driver.start();
     const run = async (node: string) => {
@@ -88,7 +88,7 @@ export function addStorageDriverTests(test: AddTest, lab: Lab): void {
     assert.ok(drivers[1]?.log.includes('NodeExpandVolume'));
     await patch({ volumeAttributesClassName: 'gold' });
     const changed = await claimWhen((claim) => claim?.status?.currentVolumeAttributesClassName === 'gold');
-    assert.equal([...books.volumes.values()][0]?.mutable, { iops: '4000' });
+    assert.equal([...backendState.volumes.values()][0]?.mutable, { iops: '4000' });
     await lab.ok(['delete', 'pod/on-peer-2', 'pvc/moving', 'storageclass/folders', 'vac/gold']);
     await when(lab, persistentVolumes, changed?.spec?.volumeName ?? '', (volume) => !volume);
     assert.equal(readdirSync(store), []);

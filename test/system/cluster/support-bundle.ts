@@ -16,9 +16,9 @@ import type { AddTest } from './lanes.ts';
 /** It restarts peer-1 and stops the others for a moment, so it cannot share the cluster with a lane. Needs the image busybox:1. */
 export function addSupportBundleTests(test: AddTest, lab: Lab): void {
   const markers = new Map<string, string>();
-  const marker = (place: string) => {
-    if (!markers.has(place)) markers.set(place, `m${randomBytes(12).toString('hex')}`);
-    return markers.get(place) as string;
+  const marker = (location: string) => {
+    if (!markers.has(location)) markers.set(location, `m${randomBytes(12).toString('hex')}`);
+    return markers.get(location) as string;
   };
   const node = () => peerOf(lab.state, '1');
   const changeSettings = (spec: object) =>
@@ -47,7 +47,7 @@ export function addSupportBundleTests(test: AddTest, lab: Lab): void {
     const leaks = [...unpacked, ['stdout', stdout] as const].flatMap(([name, content]) =>
       [...markers]
         .filter(([, value]) => formsOf(value).some((form) => content.includes(form)))
-        .map(([place]) => `${place} in ${name}`),
+        .map(([location]) => `${location} in ${name}`),
     );
     assert.equal(leaks, []);
     const { missing } = JSON.parse(stdout) as { missing: { file: string }[] };
@@ -56,13 +56,13 @@ export function addSupportBundleTests(test: AddTest, lab: Lab): void {
 
   async function plantInSettings(): Promise<void> {
     // Nothing listens on this port of the node's own network namespace.
-    const url = (place: string) => `http://user:${marker(`${place} password`)}@127.0.0.1:9`;
-    const receiver = (place: string) => ({
+    const url = (location: string) => `http://user:${marker(`${location} password`)}@127.0.0.1:9`;
+    const receiver = (location: string) => ({
       type: 'webhook',
-      url: `${url(place)}/${marker(`${place} path`)}`,
-      token: marker(place),
+      url: `${url(location)}/${marker(`${location} path`)}`,
+      token: marker(location),
     });
-    const s3 = (place: string) => ({ accessKeyId: marker(`${place} id`), secretAccessKey: marker(`${place} key`) });
+    const s3 = (location: string) => ({ accessKeyId: marker(`${location} id`), secretAccessKey: marker(`${location} key`) });
     originalConfig = readFileSync(node().configFile, 'utf8');
     await changeSettings({
       alerts: { receivers: [receiver('cluster receiver')] },

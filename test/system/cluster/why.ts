@@ -37,7 +37,7 @@ async function text(lab: Lab, of: string, peer = 1): Promise<string> {
   }
 }
 
-const told = (lab: Lab, pattern: RegExp, ask: () => Promise<string>): Promise<string> =>
+const waitForMatch = (lab: Lab, pattern: RegExp, ask: () => Promise<string>): Promise<string> =>
   lab.eventually(String(pattern), async () => {
     const found = await ask();
     if (!pattern.test(found)) throw new Error(found);
@@ -58,14 +58,16 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
     const template = { spec: { containers: [{ name: 'c', image: '127.0.0.1:1/nothing:1' }] } };
     const patch = JSON.stringify({ spec: { progressDeadlineSeconds: 1, template } });
     await lab.ok(['patch', 'deployment', 'rolling', '-p', patch]);
-    await told(lab, /Pending\n {2}3 nodes checked: all lack memory \(it requests 3.9 TiB, the largest has/, () =>
+    await waitForMatch(lab, /Pending\n {2}3 nodes checked: all lack memory \(it requests 3.9 TiB, the largest has/, () =>
       text(lab, 'pod/vast'),
     );
-    await told(lab, /CrashLoopBackOff\n.*exit code 3[\s\S]*Decisions:[\s\S]*scheduled on peer-\d[\s\S]*\(restart 1\)/, () =>
-      text(lab, 'po/crashing'),
+    await waitForMatch(
+      lab,
+      /CrashLoopBackOff\n.*exit code 3[\s\S]*Decisions:[\s\S]*scheduled on peer-\d[\s\S]*\(restart 1\)/,
+      () => text(lab, 'po/crashing'),
     );
     // On a busy host the deadline passes before the node has tried to pull the image.
-    const rollout = await told(
+    const rollout = await waitForMatch(
       lab,
       /rollout stuck, 2 of 2 available[\s\S]*the image 127.0.0.1:1\/nothing:1 of container c is not available[\s\S]*the rollout of revision 2 is stuck/,
       () => text(lab, 'deploy/rolling'),
@@ -75,8 +77,8 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
     const { state, decisions } = JSON.parse(await why('pod/vast', '-o', 'json')) as Answer;
     assert.equal([state, decisions[0]?.decision.type], ['Pending', 'unplaced']);
     assert.is(await why('pod/nobody'), 'kontiki: pods "nobody" not found\n');
-    const asNobody = await lab.kubectl(['get', '--raw', '/kontiki/why?of=pod/vast', '--as=nobody']);
-    assert.match(asNobody.stderr, 'pods "vast" is forbidden: User "nobody" cannot get');
+    const asUnprivileged = await lab.kubectl(['get', '--raw', '/kontiki/why?of=pod/vast', '--as=nobody']);
+    assert.match(asUnprivileged.stderr, 'pods "vast" is forbidden: User "nobody" cannot get');
   });
 }
 
@@ -86,7 +88,7 @@ export function addLaterWhyTests(test: AddTest, lab: Lab): void {
     const alive = lab.state.peers.filter(isAlive);
     assert.is(alive.length, 2);
     for (const { number } of alive) {
-      await told(lab, /scaled from 1 to 2 pods[\s\S]*the rollout of revision 2 is stuck/, () =>
+      await waitForMatch(lab, /scaled from 1 to 2 pods[\s\S]*the rollout of revision 2 is stuck/, () =>
         text(lab, 'deployment/rolling', number),
       );
     }

@@ -356,7 +356,7 @@ function settingsOf(model: Json, service: string, { objects }: Converted): Setti
 
 /** Each mount as its target, what is mounted there, and how. A read-only copy with the same bytes counts as the file. */
 function mountsOf(model: Json, docker: Json, pod: Pod, name: string, objects: Converted['objects']) {
-  const place = (path: string) => posix.resolve('/', path);
+  const absolute = (path: string) => posix.resolve('/', path);
   const contentOf = (kind: string, object: string | undefined) => {
     const { data, binaryData } = (objects.find((one) => one.kind === kind && one.metadata.name === object) ?? {}) as ConfigMap &
       Secret;
@@ -374,22 +374,23 @@ function mountsOf(model: Json, docker: Json, pod: Pod, name: string, objects: Co
     const source = volume.startsWith('anonymous-')
       ? 'anonymous'
       : (hostPath?.path ?? persistentVolumeClaim?.claimName ?? (nfs && 'nfs') ?? (emptyDir && 'tmpfs'));
-    return [place(mountPath), source ?? [copy, mode], readOnly, mountPropagation];
+    return [absolute(mountPath), source ?? [copy, mode], readOnly, mountPropagation];
   });
-  const isCopied = (target: string) => ours.some(([path, source]) => path === place(target) && Array.isArray(source));
+  const isCopied = (target: string) => ours.some(([path, source]) => path === absolute(target) && Array.isArray(source));
   const volumes = (docker.volumes ?? []).map(({ type, source, target, read_only = false, bind }: Json) => {
     const { name: full, external, driver_opts: { type: fileSystem, device } = {} as Json } = model.volumes?.[source] ?? {};
     const claim = () => objectName(external || full !== `${model.name}_${source}` ? full : source);
-    const named = () => (/^nfs/.test(fileSystem) ? 'nfs' : fileSystem === 'tmpfs' ? 'tmpfs' : device ? place(device) : claim());
+    const named = () =>
+      /^nfs/.test(fileSystem) ? 'nfs' : fileSystem === 'tmpfs' ? 'tmpfs' : device ? absolute(device) : claim();
     const file = () => [readFileSync(source).toString('base64'), sourcesHere.find(source)?.mode];
-    const bound = () => (read_only && isCopied(target) ? file() : place(source));
+    const bound = () => (read_only && isCopied(target) ? file() : absolute(source));
     const propagation = /shared/.test(bind?.propagation)
       ? 'Bidirectional'
       : /slave/.test(bind?.propagation)
         ? 'HostToContainer'
         : undefined;
     return [
-      place(target),
+      absolute(target),
       type === 'bind' ? bound() : type === 'volume' ? (source ? named() : 'anonymous') : type,
       read_only,
       propagation,
@@ -408,7 +409,7 @@ function mountsOf(model: Json, docker: Json, pod: Pod, name: string, objects: Co
     }),
   );
   const memory = [...(docker.tmpfs ?? []), ...(docker.shm_size ? ['/dev/shm'] : [])].map((one) => [
-    place(one.split(':')[0]),
+    absolute(one.split(':')[0]),
     'tmpfs',
     false,
     undefined,

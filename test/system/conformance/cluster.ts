@@ -123,7 +123,7 @@ async function startApi(agents: AgentWorld, ca: Ca, store?: MemoryCluster) {
  * The initial state of each cluster: built-in kinds, default objects and the node. Building it costs as much CPU as several
  * commands, so it is built once and copied.
  */
-async function furnish() {
+async function buildInitialState() {
   const agents = await startWorld();
   const ca = await testCa();
   const it = await startApi(agents, ca);
@@ -139,7 +139,7 @@ async function furnish() {
   return { authority: ca, store: it.store };
 }
 /** Built by the first cluster. */
-let beginning: ReturnType<typeof furnish> | undefined;
+let initialState: ReturnType<typeof buildInitialState> | undefined;
 
 async function furnished(client: Client): Promise<void> {
   await until('the controllers have furnished the namespace and seen the machine', async () => {
@@ -157,8 +157,8 @@ async function furnished(client: Client): Promise<void> {
 }
 
 export async function startCluster(podDir: string) {
-  beginning ??= furnish();
-  const { authority, store } = await beginning;
+  initialState ??= buildInitialState();
+  const { authority, store } = await initialState;
   const agents = await startWorld();
   agents.onSession = (session) => runInPod(session, podDir).catch(() => void session.socket.destroy());
   const it = await startApi(agents, authority, await store.copy());

@@ -8,7 +8,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { deferred } from '../../../src/lib/deferred.ts';
 import { programs, readTable, runTable, spread, tableNames } from './run.ts';
-import { expectedOf, matches, onlyLooks, parseTable, tellingVersions } from './transcript.ts';
+import { expectedOf, isReadOnly, matches, parseTable, representativeVersions } from './transcript.ts';
 
 const test = suite('conformance');
 const atOnce = 4;
@@ -16,7 +16,7 @@ const isWhole = process.env.KUBECTL === 'all';
 
 const runs = tableNames.flatMap((name) => {
   const rows = parseTable(readTable(name));
-  const versions = isWhole ? programs : tellingVersions(rows, programs);
+  const versions = isWhole ? programs : representativeVersions(rows, programs);
   return versions.map((version) => ({ name, version, rows, texts: deferred<(string | undefined)[]>() }));
 });
 
@@ -24,7 +24,7 @@ test.before(() => {
   void spread(runs, atOnce, async ({ rows, version, texts }) => {
     texts.promise.catch(() => undefined); // Its test reports the failure.
     const isWanted = isWhole || version === programs[0] || version === programs.at(-1);
-    await runTable(rows, version, (row) => isWanted || !onlyLooks(row)).then(texts.resolve, texts.reject);
+    await runTable(rows, version, (row) => isWanted || !isReadOnly(row)).then(texts.resolve, texts.reject);
   });
 });
 

@@ -82,16 +82,16 @@ async function live(kind: KindDefinition): Promise<void> {
   const [version] = kind.versions;
   const group = groupOf(kind, version);
   const root = group ? `/apis/${group}/${version.name}` : `/api/${version.name}`;
-  const place = `${root}${kind.namespaced ? '/namespaces/default' : ''}/${kind.plural}`;
+  const collectionPath = `${root}${kind.namespaced ? '/namespaces/default' : ''}/${kind.plural}`;
   const { name = 'example', fields } = examples[kind.kind]!;
-  const path = `${place}/${name}`;
+  const path = `${collectionPath}/${name}`;
   const labels = { life: kind.plural };
   const selection = `?labelSelector=life%3D${kind.plural}`;
   const listed = async () => {
     const { items } = await ask<{ items: Loose[] }>('GET', `${root}/${kind.plural}${selection}`);
     return items.map(({ metadata }) => metadata.name);
   };
-  const watch = await it.open(`${place}${selection}&watch=true&resourceVersion=${it.store.revision}`);
+  const watch = await it.open(`${collectionPath}${selection}&watch=true&resourceVersion=${it.store.revision}`);
   const lines = createInterface({ input: watch })[Symbol.asyncIterator]();
   const eventsOfLife = async () => {
     const types: string[] = [];
@@ -99,7 +99,7 @@ async function live(kind: KindDefinition): Promise<void> {
     return types;
   };
 
-  const made = await ask('POST', place, { ...fields, metadata: { name, labels } });
+  const made = await ask('POST', collectionPath, { ...fields, metadata: { name, labels } });
   assert.is((await ask('GET', path)).metadata.uid, made.metadata.uid);
   assert.equal(await listed(), [name]);
   await patch(path, made, 'metadata/labels', { patched: 'yes' });
@@ -130,12 +130,12 @@ async function live(kind: KindDefinition): Promise<void> {
   watch.destroy();
 
   if (kind.verbs) return; // Namespaces have no deletecollection.
-  await ask('POST', place, { ...fields, metadata: { name, labels } });
+  await ask('POST', collectionPath, { ...fields, metadata: { name, labels } });
   // Where any name is allowed, an object without the label must survive.
-  const other = examples[kind.kind]!.name ? undefined : `${place}/other`;
-  if (other) await ask('POST', place, { ...fields, metadata: { name: 'other' } });
-  await ask('DELETE', `${place}${selection}`);
-  for (const left of await listed()) await merge(`${place}/${left}`, { metadata: { finalizers: null } });
+  const other = examples[kind.kind]!.name ? undefined : `${collectionPath}/other`;
+  if (other) await ask('POST', collectionPath, { ...fields, metadata: { name: 'other' } });
+  await ask('DELETE', `${collectionPath}${selection}`);
+  for (const left of await listed()) await merge(`${collectionPath}/${left}`, { metadata: { finalizers: null } });
   assert.equal(await listed(), []);
   if (other) await remove(other);
 }

@@ -1,7 +1,7 @@
 /** The table format: parsing and matching. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { expectedOf, matches, onlyLooks, parseTable, shown, tellingVersions } from './transcript.ts';
+import { expectedOf, isReadOnly, matches, parseTable, representativeVersions, shown } from './transcript.ts';
 
 const table = `# Two commands.
 
@@ -34,26 +34,26 @@ test('a row has an outcome for each version, and none means silence', () => {
 });
 
 test('a row is read-only if it changes nothing and prints the same for all versions', () => {
-  const looks = (text: string) => onlyLooks(parseTable(text)[0]!);
-  assert.ok(looks("$ kubectl get cm -o jsonpath='{.data}' | sort\n  a"));
-  assert.ok(looks('$ kubectl auth can-i get pods\n  yes'));
+  const isReadOnlyText = (text: string) => isReadOnly(parseTable(text)[0]!);
+  assert.ok(isReadOnlyText("$ kubectl get cm -o jsonpath='{.data}' | sort\n  a"));
+  assert.ok(isReadOnlyText('$ kubectl auth can-i get pods\n  yes'));
   for (const text of [
     '$ kubectl get cm\n  a\n@ 1.27\n  b',
     '$ kubectl get cm > file',
     '$ kubectl auth reconcile -f a',
     '$ kubectl create cm a',
   ]) {
-    assert.not.ok(looks(text), text);
+    assert.not.ok(isReadOnlyText(text), text);
   }
 });
 
 test('a table runs with the ends, and with one version of each group in between that prints something else', () => {
   const versions = ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32'];
-  const telling = (text: string) => tellingVersions(parseTable(text), versions).join(' ');
-  assert.is(telling('$ a\n  b'), '1.27 1.32');
-  assert.is(telling('$ a\n  b\n@ 1.27 1.28\n  old'), '1.27 1.32');
-  assert.is(telling('$ a\n  b\n@ 1.28 1.29\n  odd\n$ c\n@ 1.31'), '1.27 1.29 1.31 1.32');
-  assert.is(tellingVersions(parseTable('$ a'), ['1.33']).join(), '1.33');
+  const versionsOf = (text: string) => representativeVersions(parseTable(text), versions).join(' ');
+  assert.is(versionsOf('$ a\n  b'), '1.27 1.32');
+  assert.is(versionsOf('$ a\n  b\n@ 1.27 1.28\n  old'), '1.27 1.32');
+  assert.is(versionsOf('$ a\n  b\n@ 1.28 1.29\n  odd\n$ c\n@ 1.31'), '1.27 1.29 1.31 1.32');
+  assert.is(representativeVersions(parseTable('$ a'), ['1.33']).join(), '1.33');
 });
 
 test('only what is named may vary, and how wide columns are', () => {

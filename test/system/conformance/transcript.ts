@@ -37,21 +37,21 @@ const anything = '…';
 /** Throws with the line on a syntax error. */
 export function parseTable(text: string): Row[] {
   const rows: Row[] = [];
-  let lead: string[] = [];
+  let preamble: string[] = [];
   for (const [index, line] of text.trimEnd().split('\n').entries()) {
     const row = rows.at(-1);
     if (line.startsWith('$ ')) {
-      rows.push({ line: index + 1, lead, command: line.slice(2), expected: [] });
-      lead = [];
-    } else if (line === '' || line.startsWith('#')) lead.push(line);
+      rows.push({ line: index + 1, lead: preamble, command: line.slice(2), expected: [] });
+      preamble = [];
+    } else if (line === '' || line.startsWith('#')) preamble.push(line);
     else if (row && line.startsWith('@ ')) {
       row.expected.push({ versions: line.slice(2).split(' '), text: '' });
-      lead = [];
-    } else if (row && /^( {2}|! |…$|= \d+$)/.test(line) && !lead.some((before) => before !== '')) {
+      preamble = [];
+    } else if (row && /^( {2}|! |…$|= \d+$)/.test(line) && !preamble.some((before) => before !== '')) {
       if (row.expected.length === 0) row.expected.push({ versions: [], text: '' });
       // Empty lines belong to the output when more of it follows.
-      (row.expected.at(-1) as Expectation).text += [...lead, line, ''].join('\n');
-      lead = [];
+      (row.expected.at(-1) as Expectation).text += [...preamble, line, ''].join('\n');
+      preamble = [];
     } else throw new Error(`line ${index + 1}: "${line}" is neither a command nor output of one`);
   }
   for (const { expected } of rows) if (expected.length === 0) expected.push({ versions: [], text: '' });
@@ -77,20 +77,20 @@ export function expectedOf({ expected }: Row, version: string): string | undefin
  * The versions to test, oldest first: the first, the last, and the latest of each other group with identical expectations. So
  * every version-specific output is covered.
  */
-export function tellingVersions(rows: readonly Row[], versions: readonly string[]): string[] {
+export function representativeVersions(rows: readonly Row[], versions: readonly string[]): string[] {
   const ends = new Set([versions[0], versions.at(-1)]);
   const groups = Map.groupBy(versions, (version) => rows.map((row) => expectedOf(row, version) ?? 'not for it').join('\0'));
   const between = [...groups.values()].filter((group) => !group.some((version) => ends.has(version)));
-  const telling = new Set([...ends, ...between.map((group) => group.at(-1))]);
-  return versions.filter((version) => telling.has(version));
+  const chosen = new Set([...ends, ...between.map((group) => group.at(-1))]);
+  return versions.filter((version) => chosen.has(version));
 }
 
-const looking =
+const readOnlyCommand =
   /^kubectl (get|describe|explain|events|top|logs|diff|kustomize|api-resources|api-versions|auth (can-i|whoami)|rollout history)\b[^>&;]*$/;
 
 /** The command changes nothing, and every version prints the same. */
-export function onlyLooks({ command, expected }: Row): boolean {
-  return looking.test(command) && expected.length === 1;
+export function isReadOnly({ command, expected }: Row): boolean {
+  return readOnlyCommand.test(command) && expected.length === 1;
 }
 
 /** Ignores column widths, which depend on the longest value and may vary. */

@@ -64,7 +64,7 @@ const badTimes = [
 const fixed = /^(apiVersion|kind|metadata\.(?!labels|annotations|finalizers|ownerReferences).*)$/;
 const depthMax = 4;
 
-interface Place {
+interface Slot {
   path: Path;
   schema: Json;
   value: Json;
@@ -89,13 +89,13 @@ export class ChangeGenerator {
 
   /** `within` limits the change to a top-level field. */
   change(object: Json, schema: Json, { damage, within }: { damage: boolean; within?: string | undefined }): Change {
-    const all = [...this.#places(object, schema, [])].filter(({ path }) => !fixed.test(path.join('.')));
+    const all = [...this.#slots(object, schema, [])].filter(({ path }) => !fixed.test(path.join('.')));
     const inScope = all.filter(({ path }) => (within ? path[0] === within : path[0] !== 'status' || this.chance(0.05)));
     const present = inScope.filter(({ value }) => value !== undefined);
-    const place = this.pick((damage || this.chance(0.2)) && present.length > 0 ? present : inScope.length > 0 ? inScope : all);
-    const { path } = place;
+    const slot = this.pick((damage || this.chance(0.2)) && present.length > 0 ? present : inScope.length > 0 ? inScope : all);
+    const { path } = slot;
     if (path.join() === 'metadata') return { path: [...path, 'misspelled'], value: 'a' };
-    return damage ? this.#damaged(place) : { path, value: this.#value(place.schema, nameOf(path), 0) };
+    return damage ? this.#damaged(slot) : { path, value: this.#value(slot.schema, nameOf(path), 0) };
   }
 
   #resolved(schema: Json): Json {
@@ -106,7 +106,7 @@ export class ChangeGenerator {
   }
 
   /** All values below `value`, and the positions where one could be added. */
-  *#places(value: Json, unresolved: Json, path: Path): Iterable<Place> {
+  *#slots(value: Json, unresolved: Json, path: Path): Iterable<Slot> {
     const { properties, items, additionalProperties: member } = this.#resolved(unresolved);
     const below: [string | number, Json][] = [];
     if (Array.isArray(value) && items) for (let index = 0; index <= value.length; index++) below.push([index, items]);
@@ -116,7 +116,7 @@ export class ChangeGenerator {
     for (const [step, schema] of below) {
       if (step === 'managedFields') continue;
       yield { path: [...path, step], schema, value: value[step] };
-      yield* this.#places(value[step], schema, [...path, step]);
+      yield* this.#slots(value[step], schema, [...path, step]);
     }
   }
 
@@ -155,7 +155,7 @@ export class ChangeGenerator {
     return Object.fromEntries(chosen.map((name) => [name, this.#value(properties[name], name, depth + 1)]));
   }
 
-  #damaged({ path, schema, value }: Place): Change {
+  #damaged({ path, schema, value }: Slot): Change {
     const oneOf = (values: readonly Json[]) => ({ path, value: this.pick(values) });
     if (this.chance(0.25)) return oneOf([undefined, undefined, null]);
     if (this.chance(0.08)) return oneOf([7, 'text', true, ['a'], { a: 'b' }]);

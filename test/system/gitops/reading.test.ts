@@ -255,8 +255,8 @@ test('a SOPS file that was changed or has no key is refused, and no error shows 
   }
   assert.match(await refusal(read({ 's.yaml': file }, '', [otherKey.secret])), 'no age key');
   const patch = sops('p.yaml', '{apiVersion: v1, kind: Secret, metadata: {name: hunter2}}\n');
-  const told = await refusal(read({ 'kustomization.yaml': 'patches: [{path: p.yaml}]\n', 'p.yaml': patch }));
-  assert.ok(told.includes('***') && !told.includes('hunter2'), told);
+  const message = await refusal(read({ 'kustomization.yaml': 'patches: [{path: p.yaml}]\n', 'p.yaml': patch }));
+  assert.ok(message.includes('***') && !message.includes('hunter2'), message);
 });
 
 test.run();

@@ -228,20 +228,20 @@ test('when the executor process dies, its commands fail typed and are gone, and 
 
 test('an unresponsive executor is reported with its commands, and replaced', async () => {
   const clock = new ManualClock();
-  const told: Record<string, unknown>[] = [];
-  const logger = { ...silentLogger, error: (fields: Record<string, unknown>) => void told.push(fields) };
+  const logEntries: Record<string, unknown>[] = [];
+  const logger = { ...silentLogger, error: (fields: Record<string, unknown>) => void logEntries.push(fields) };
   const watched = await createExecutor({ logger, clock });
   try {
     await watched.run('true', []);
-    const underWay = failure(watched.run('sleep', ['1000']));
+    const inFlight = failure(watched.run('sleep', ['1000']));
     // Once this command has finished, the other one has started.
     await watched.run('true', []);
     const { pid } = watched;
     process.kill(pid!, 'SIGSTOP');
     await until(async () => / T /.test(await readFile(`/proc/${pid}/stat`, 'utf8')));
     await clock.advance(silenceMsMax + 2_000);
-    assert.is((await underWay).code, 'ExecutorLost');
-    assert.equal(told, [{ pid, state: 'was stopped by a signal', commands: ['sleep 1000'] }]);
+    assert.is((await inFlight).code, 'ExecutorLost');
+    assert.equal(logEntries, [{ pid, state: 'was stopped by a signal', commands: ['sleep 1000'] }]);
     assert.is((await watched.run('echo', ['well'])).stdout, 'well\n');
     assert.is.not(watched.pid, pid);
   } finally {
@@ -255,13 +255,13 @@ test('it reports listening sockets, as ss does', async () => {
   await Promise.all([once(server, 'listening'), once(socket, 'listening')]);
   const ports = [(server.address() as AddressInfo).port, socket.address().port];
   try {
-    const told = async (processes: boolean) =>
+    const logEntries = async (processes: boolean) =>
       (await readListeners(executor, { processes }))
         .filter(({ port }) => ports.includes(port))
         .map(({ protocol, ip, port }) => `${protocol} ${ip} ${port}`)
         .sort();
-    assert.equal(await told(false), [`TCP 127.0.0.1 ${ports[0]}`, `UDP ::1 ${ports[1]}`]);
-    assert.equal(await told(false), await told(true));
+    assert.equal(await logEntries(false), [`TCP 127.0.0.1 ${ports[0]}`, `UDP ::1 ${ports[1]}`]);
+    assert.equal(await logEntries(false), await logEntries(true));
   } finally {
     server.close();
     socket.close();

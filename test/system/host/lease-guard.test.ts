@@ -179,13 +179,13 @@ test('a guard whose directory was force-removed still pauses between polls', asy
   const lease = await serveLease(() => lefts.shift() ?? 0);
   await guardOf();
   rmSync(join(dir, 'leased'), { recursive: true });
-  let looks = 0;
-  server?.on('request', () => looks++);
+  let polls = 0;
+  server?.on('request', () => polls++);
   const startMs = systemClock.monotonicMs();
   await delay(systemClock, 1_500);
   await lease.asked();
-  const looksMax = (systemClock.monotonicMs() - startMs) / 250 + 2;
-  assert.ok(looks <= looksMax, `${looks} looks`);
+  const pollsMax = (systemClock.monotonicMs() - startMs) / 250 + 2;
+  assert.ok(polls <= pollsMax, `${polls} looks`);
 });
 
 test.run();

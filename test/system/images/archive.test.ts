@@ -94,9 +94,9 @@ test('layers whose zstd begins with a frame to skip, and images without a layer'
 
 test('a layer in a directory whose name is cut after its slash, and an error that names the file', async () => {
   const [content] = built.layers as [Buffer];
-  const place = `${'n'.repeat(97)}/layer.tar`;
-  const manifest = JSON.stringify([{ Config: 'config', RepoTags: ['long:1'], Layers: [place] }]);
-  pack(archive(), { 'manifest.json': manifest, config: built.config, [place]: content });
+  const layerPath = `${'n'.repeat(97)}/layer.tar`;
+  const manifest = JSON.stringify([{ Config: 'config', RepoTags: ['long:1'], Layers: [layerPath] }]);
+  pack(archive(), { 'manifest.json': manifest, config: built.config, [layerPath]: content });
   const [imported] = await store.importArchive(archive(), never);
   assert.is(imported?.id, built.id);
   const whole = layer(entry('first', 'x'), entry('second', 'y'));

@@ -121,19 +121,19 @@ test('a name that means the same still costs one HEAD, which no registry counts;
 
 test('a tag is resolved without pulling, also on registries without HEAD', async () => {
   const name = `${registry.host}/team/app:1`;
-  const look = () => store.tagDigest(name, undefined, never);
+  const resolveTag = () => store.tagDigest(name, undefined, never);
   const first = registry.add('1', built);
-  assert.is(await look(), `${registry.host}/team/app@${first}`);
+  assert.is(await resolveTag(), `${registry.host}/team/app@${first}`);
   assert.equal(registry.requests, ['HEAD /v2/team/app/manifests/1']);
   const second = registry.add('1', image([layer(entry('app', 'newer'))]));
   registry.before = ({ method }, response) => {
     if (method === 'HEAD') response.writeHead(405).end();
     return method === 'HEAD';
   };
-  assert.is(await look(), `${registry.host}/team/app@${second}`);
+  assert.is(await resolveTag(), `${registry.host}/team/app@${second}`);
   assert.equal(await store.list(), []);
   registry.tags.delete('1');
-  assert.match(await fails('ImagePull', look()), 'not found');
+  assert.match(await fails('ImagePull', resolveTag()), 'not found');
 });
 
 test('pulls of one image at once share the work', async () => {
@@ -269,8 +269,8 @@ test("a registry's error is reported verbatim, and its requested delay is honore
   registry.before = (_, response) => refuse(response, 429, { 'retry-after': '3600' });
   const limited = await store.pull(`${registry.host}/team/app:2`, undefined, never).catch((error: AgentError) => error);
   assert.instance(limited, AgentError);
-  const said = `http://${registry.host} returned status 429 (You have reached your pull rate limit.)`;
-  assert.equal([(limited as AgentError).message, (limited as AgentError).fields.retryAfterMs], [said, 3_600_000]);
+  const expectedMessage = `http://${registry.host} returned status 429 (You have reached your pull rate limit.)`;
+  assert.equal([(limited as AgentError).message, (limited as AgentError).fields.retryAfterMs], [expectedMessage, 3_600_000]);
   assert.is(registry.requests.length, 1, 'nobody is asked again before');
   registry.before = (_, response) => refuse(response, 404);
   assert.match(await fails('ImagePull', pull(':2')), /app:2: not found \(You have reached/);

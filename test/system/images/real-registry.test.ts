@@ -76,8 +76,10 @@ test('a short name is pulled through the mirror of Docker Hub, and the policy Al
       execFileSync('skopeo', ['copy', '--quiet', '--dest-tls-verify=false', `docker-archive:${file}`, to]);
       return built.id;
     };
-    const told: string[] = [];
-    const events = { record: (_pod: unknown, _type: string, reason: string, text: string) => told.push(`${reason}: ${text}`) };
+    const reported: string[] = [];
+    const events = {
+      record: (_pod: unknown, _type: string, reason: string, text: string) => reported.push(`${reason}: ${text}`),
+    };
     const puller = new ImagePuller({ images: store, secret: () => undefined, events, clock: systemClock });
     const pod = { metadata: { name: 'p', namespace: 'default' } } as Pod;
     const wanted = { reference: 'busybox', policy: 'Always' };
@@ -87,7 +89,7 @@ test('a short name is pulled through the mirror of Docker Hub, and the policy Al
       assert.is(pulled.id, id);
       assert.equal(pulled.references, ['docker.io/library/busybox:latest']);
       assert.match(pulled.digests[0] ?? '', /^docker\.io\/library\/busybox@sha256:/);
-      const [pulling, done] = told.splice(0);
+      const [pulling, done] = reported.splice(0);
       assert.is(pulling, 'Pulling: Pulling image "busybox"');
       const took = '[\\d.]+m?s';
       const text = `^Pulled: Successfully pulled image "busybox" in ${took} \\(${took} including waiting\\)\\. Image size: ${pulled.sizeBytes} bytes\\.$`;

@@ -67,12 +67,17 @@ export class SharingNodes {
       insecureRegistries,
       machines: nodes,
     });
-    const door = new ImageShareServer({ ...parts, socket: join(dir, 'images.sock'), images: store.lent, bytesPerSecond });
-    await door.listen();
+    const shareEndpoint = new ImageShareServer({
+      ...parts,
+      socket: join(dir, 'images.sock'),
+      images: store.lent,
+      bytesPerSecond,
+    });
+    await shareEndpoint.listen();
     const server = createServer({ allowHalfOpen: true }, (socket) => this.#pass(node, socket));
     await new Promise<void>((resolve) => server.listen(streamsSocket, resolve));
     const close = async () => {
-      await door.close();
+      await shareEndpoint.close();
       await closed(server);
     };
     const node: TestNode = {
@@ -114,23 +119,23 @@ export class SharingNodes {
       }
       const asked = this.all.find(({ id }) => id === to);
       if (!asked || asking.refuses(asked.nodeName)) return void socket.destroy();
-      const door = connect({ path: join(asked.dir, 'images.sock'), allowHalfOpen: true });
-      door.on('error', () => socket.destroy());
+      const shareEndpoint = connect({ path: join(asked.dir, 'images.sock'), allowHalfOpen: true });
+      shareEndpoint.on('error', () => socket.destroy());
       const asker: Requester = { from: asking.id, to, speaksForCluster: asking.speaksForCluster };
-      door.write(`${JSON.stringify(asker)}\n`);
-      door.write(first.subarray(end + 1));
-      socket.pipe(door);
+      shareEndpoint.write(`${JSON.stringify(asker)}\n`);
+      shareEndpoint.write(first.subarray(end + 1));
+      socket.pipe(shareEndpoint);
       let sent = 0;
-      door.on('data', (part: Buffer) => {
+      shareEndpoint.on('data', (part: Buffer) => {
         sent += part.length;
         socket.write(sent > asked.cutAfter ? part.subarray(0, part.length - (sent - asked.cutAfter)) : part);
         if (sent > asked.cutAfter) {
           socket.end();
-          door.destroy();
+          shareEndpoint.destroy();
         }
       });
-      door.on('end', () => socket.end());
-      socket.on('close', () => door.destroy());
+      shareEndpoint.on('end', () => socket.end());
+      socket.on('close', () => shareEndpoint.destroy());
     });
   }
 }

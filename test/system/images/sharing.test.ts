@@ -121,9 +121,9 @@ test('a worker without a link serves what its Node lists, and everything else to
   assert.equal((await pull(one, `@${digest}`)).origin, { machines: ['far'], fromRegistry: false });
   cluster.listing = [];
   assert.equal(registry.requests, []);
-  const isTold = (speaksForCluster: boolean) =>
+  const isDisclosed = (speaksForCluster: boolean) =>
     hasImage(linuxHost(), join(far.dir, 'images.sock'), { from: 'asker', to: far.id, speaksForCluster }, nameOf());
-  assert.equal([await isTold(true), await isTold(false)], [true, false], 'a thief learns nothing');
+  assert.equal([await isDisclosed(true), await isDisclosed(false)], [true, false], 'a thief learns nothing');
   one.isFar = true;
   answersOnly(503);
   const pulled = await pull(two, `@${digest}`);

@@ -7,15 +7,15 @@ import { realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
-export interface Place {
+export interface VmFiles {
   kernel: string;
   /** Not modified. */
   disk: string;
 }
 
 /** Runs the test files, passes each console line to `onLine`, and resolves when the VM exits. */
-export async function runInNode(
-  { kernel, disk }: Place,
+export async function runInVm(
+  { kernel, disk }: VmFiles,
   files: string[],
   dir: string,
   signal: AbortSignal,

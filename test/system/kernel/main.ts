@@ -1,7 +1,7 @@
 /** Runs the tests of `npm run test:long -- kernel`, after scripts/test-kernel.sh has installed the prerequisites. */
 import { globSync } from 'node:fs';
 import { countChecks } from '../../support/emulated-checks.ts';
-import { runInNode } from './machine.ts';
+import { runInVm } from './machine.ts';
 
 const [kernel = '', disk = '', ...suites] = process.argv.slice(2);
 const files = (suites.length > 0 ? suites : ['kernel']).flatMap((suite) => {
@@ -9,4 +9,4 @@ const files = (suites.length > 0 ? suites : ['kernel']).flatMap((suite) => {
   if (found.length === 0) throw new Error(`there are no tests at test/system/${suite}`);
   return found;
 });
-await countChecks(120, (dir, signal, onLine) => runInNode({ kernel, disk }, files, dir, signal, onLine));
+await countChecks(120, (dir, signal, onLine) => runInVm({ kernel, disk }, files, dir, signal, onLine));

@@ -69,7 +69,7 @@ const database = {
 const lastSaved = () => Number(existsSync(join(saved, 'last')) && readFileSync(join(saved, 'last'), 'utf8'));
 
 /** Resolves when the database has made further progress. */
-async function goesOn(): Promise<void> {
+async function waitForProgress(): Promise<void> {
   const before = lastSaved();
   await lab.eventually('more numbers', async () => (lastSaved() > before + 3 ? true : undefined));
 }
@@ -84,7 +84,7 @@ async function nodeOfPod(peer: number, not?: string): Promise<string> {
 }
 
 /** The nodes of the in-sync replicas, once there are two. */
-function currentCopies(peer: number): Promise<readonly string[]> {
+function inSyncReplicas(peer: number): Promise<readonly string[]> {
   return lab.eventually('two complete copies', async () => {
     const claim = await lab.ask((client) => client.get(persistentVolumeClaims, 'data-db-0', { namespace }), peer);
     const volume = await lab.ask((client) => client.get(persistentVolumes, claim.spec?.volumeName ?? ''), peer);
@@ -99,18 +99,18 @@ const otherThan = (node: string) => (numberOf(node) % 3) + 1;
 test('a database that is mirrored while it runs goes on elsewhere with every saved number', async () => {
   await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(database) });
   const first = await nodeOfPod(1);
-  await goesOn();
+  await waitForProgress();
   assert.match(await kontiki('volume', 'mirror', 'data-db-0'), /kubectl delete pod db-0/);
   await kontiki('volume', 'mirror', 'data-db-0', '--restart');
-  const [writer, copy = ''] = await currentCopies(1);
+  const [writer, copy = ''] = await inSyncReplicas(1);
   assert.is(writer, first);
-  await goesOn();
+  await waitForProgress();
 
   const contact = otherThan(first);
   await lab.dev('cut', String(numberOf(first)));
   assert.is(await nodeOfPod(contact, first), copy);
   const atLeast = lastSaved();
-  await goesOn();
+  await waitForProgress();
   const numbers = (await lab.ok(['exec', 'db-0', '--', 'cat', '/data/numbers'], { peer: contact }))
     .trim()
     .split('\n')
@@ -121,7 +121,7 @@ test('a database that is mirrored while it runs goes on elsewhere with every sav
     numbers.map((_, index) => index + 1),
   );
   await lab.dev('heal');
-  assert.equal(await currentCopies(contact), [copy, first]);
+  assert.equal(await inSyncReplicas(contact), [copy, first]);
 });
 
 test('a new mirrored volume is on two nodes before its pod writes to it', async () => {
@@ -169,13 +169,13 @@ test('a database whose volume is interrupted starts anew with every saved number
   });
   await nodeOfPod(1);
   const atLeast = lastSaved();
-  await goesOn();
+  await waitForProgress();
   const numbers = (await lab.ok(['exec', 'db-0', '--', 'cat', '/data/numbers'])).trim().split('\n');
   assert.ok(numbers.length > atLeast && numbers.every((text, index) => text === `${index + 1}`), `${numbers.length}, ${atLeast}`);
 });
 
 test('a node whose disk was wiped gets a new replica', async () => {
-  const [writer = '', copy = ''] = await currentCopies(1);
+  const [writer = '', copy = ''] = await inSyncReplicas(1);
   const contact = otherThan(copy);
   await lab.dev('stop', String(numberOf(copy)));
   process.kill(mirrorProcess(copy), 'SIGKILL');
@@ -184,7 +184,7 @@ test('a node whose disk was wiped gets a new replica', async () => {
   await lab.dev('image', 'import', archive);
   const isThere = () => existsSync(join(peerOf(lab.state, copy).dataDir, 'agent', 'volume-copies'));
   await lab.eventually('a new copy', async () => (isThere() ? true : undefined));
-  assert.equal(await currentCopies(contact), [writer, copy]);
+  assert.equal(await inSyncReplicas(contact), [writer, copy]);
 });
 
 /** A pod that runs until it is deleted, with each of these PVCs at /NAME. */
@@ -271,7 +271,7 @@ test('a raw block volume grows on all of its nodes', async () => {
 
 test('a pod releases its volume while the other replica is unreachable, and a purged volume leaves no files anywhere', async () => {
   const node = await nodeOfPod(1);
-  const [, copy = ''] = await currentCopies(1);
+  const [, copy = ''] = await inSyncReplicas(1);
   const contact = numberOf(node);
   await lab.dev('cut', String(numberOf(copy)));
   await lab.ok(['delete', 'statefulset', 'db'], { peer: contact });

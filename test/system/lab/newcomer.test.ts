@@ -112,8 +112,8 @@ test('commands print how to reach what they name, and the doctor contacts nothin
   // A busy host may respond too late.
   await lab.eventually('good ways to both others', async () => {
     const { stdout } = await execute('./kontiki', ['doctor', '-o', 'json', '--config', lab.state.peers[0]!.configFile]);
-    const ways = (JSON.parse(stdout) as { about: string; state: string }[]).filter(({ about }) => about.startsWith('way'));
-    if (ways.map(({ state }) => state).join() !== 'good,good') throw new Error(JSON.stringify(ways));
+    const paths = (JSON.parse(stdout) as { about: string; state: string }[]).filter(({ about }) => about.startsWith('way'));
+    if (paths.map(({ state }) => state).join() !== 'good,good') throw new Error(JSON.stringify(paths));
     return true;
   });
   assert.match(await lab.kontiki('dev', 'shell', '1', '--', 'kubectl', 'get', 'nodes'), 'peer-3');

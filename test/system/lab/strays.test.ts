@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 const source = new URL('../../../src/cli/lab-state/leak-guard.ts', import.meta.url).href;
 
 /** Runs the steps on a host with a default route and its own /run. `refuse` and `allow` print what the functions return. */
-function onNode(steps: string): string[] {
+function onHost(steps: string): string[] {
   const node = (call: string) =>
     `"$0" --disable-warning=ExperimentalWarning --input-type=module -e 'import * as strays from "${source}"; console.log((await strays.${call}()) ?? "done")'`;
   const script = `
@@ -23,7 +23,7 @@ function onNode(steps: string): string[] {
 }
 
 test('only traffic to the nodes, pods and Services of a local cluster is rejected, until the last cluster is gone', () => {
-  const seen = onNode(`
+  const seen = onHost(`
     touch /run/netns/ktk-one-br /run/netns/ktk-two-br
     refuse; refuse; ip rule | grep -c 10.77
     for address in 10.77.0.1 10.77.64.2 10.77.128.1 10.78.0.1 10.43.0.1; do way $address; done
@@ -34,7 +34,7 @@ test('only traffic to the nodes, pods and Services of a local cluster is rejecte
 });
 
 test("the host's own routes win, also later ones, but not a default route that is split in two", () => {
-  const seen = onNode(`
+  const seen = onHost(`
     touch /run/netns/ktk-one-br; refuse
     ip route add 0.0.0.0/1 via 192.168.7.3; way 10.77.0.1
     ip route add 10.0.0.0/8 via 192.168.7.4; way 10.77.0.1`);
@@ -42,7 +42,7 @@ test("the host's own routes win, also later ones, but not a default route that i
 });
 
 test('a host that uses a DNS server at such an address keeps its route to it, and the user is notified', () => {
-  const [told, way] = onNode('echo nameserver 10.77.3.4 > /etc/resolv.conf; refuse; way 10.77.3.4');
+  const [told, way] = onHost('echo nameserver 10.77.3.4 > /etc/resolv.conf; refuse; way 10.77.3.4');
   assert.match(told as string, /10\.77\.3\.4.*kontiki dev shell 1/);
   assert.is(way, 'via 192.168.7.1');
 });

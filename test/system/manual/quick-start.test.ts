@@ -38,7 +38,7 @@ const prints =
     assert.match(await terminal.run(command, input), pattern);
 
 /** Interrupts the command once its output passes `check`. */
-async function follow(command: string, check: (output: string) => unknown): Promise<void> {
+async function runUntil(command: string, check: (output: string) => unknown): Promise<void> {
   const running = terminal.start(command);
   await eventually(() => check(running.output())).finally(running.interrupt);
 }
@@ -71,14 +71,14 @@ const checks: Record<string, (command: string) => Promise<void>> = {
     await terminal.run('kubectl wait deployment/hello --for=jsonpath={.status.readyReplicas}=5 --timeout=120s');
   },
   'kubectl logs -f deploy/hello': (command) =>
-    follow(command, async (output) => {
+    runUntil(command, async (output) => {
       // The web server logs only requests, and any of the pods may get this one.
       await terminal.run(`curl ${printedUrl}`);
       assert.match(output, 'response:200');
     }),
   './kontiki dev status': prints(/^peer-\d .* leader /m),
   'kubectl get pods -o wide -w': (command) =>
-    follow(command, (output) => assert.is(nodesOfRunningPods(output).filter((node) => node !== 'peer-1').length, 5, output)),
+    runUntil(command, (output) => assert.is(nodesOfRunningPods(output).filter((node) => node !== 'peer-1').length, 5, output)),
   './kontiki dev shell 3': prints(/inet 10\.77\.0\.3\//, 'ip address; exit\n'),
   async './kontiki dev down'(command) {
     await terminal.run(command);

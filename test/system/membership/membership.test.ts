@@ -36,8 +36,8 @@ async function refusal(peer: number, ...args: string[]): Promise<string> {
 /** Waits until the command fails for this reason. Before the peer has heard from all members it may give another. */
 const refusesFor = (reason: RegExp, peer: number, ...args: string[]) =>
   lab.eventually(`${args.join(' ')} refused: ${reason}`, async () => {
-    const said = await refusal(peer, ...args);
-    if (!reason.test(said)) throw new Error(said);
+    const message = await refusal(peer, ...args);
+    if (!reason.test(message)) throw new Error(message);
     return true;
   });
 
@@ -79,8 +79,8 @@ addWorkerTests(test, lab);
 test('four nodes make three voters and a worker, and every peer reports the same', async () => {
   const found = await membersWhen('three voters and a worker, all alive', (by) => {
     const all = Object.values(by);
-    const places = [all.filter(votes).length, all.filter(({ role }) => role === 'client').length];
-    return places.join() === '3,1' && all.every(({ verdict }) => verdict === 'alive');
+    const roleCounts = [all.filter(votes).length, all.filter(({ role }) => role === 'client').length];
+    return roleCounts.join() === '3,1' && all.every(({ verdict }) => verdict === 'alive');
   });
   assert.ok(found.every(({ incarnation, addresses }) => (incarnation ?? 0) > 0 && addresses.length > 0));
   for (const peer of [2, 3, 4]) {
@@ -91,8 +91,8 @@ test('four nodes make three voters and a worker, and every peer reports the same
     assert.equal(votersOf(same), votersOf(found));
   }
   assert.match(await ok(2, 'member', 'list'), /^NAME +ROLE +HEALTH/);
-  const told = JSON.parse(await ok(2, 'member', 'list', '-o', 'json')) as MemberView[];
-  assert.equal(votersOf(told), votersOf(found));
+  const listed = JSON.parse(await ok(2, 'member', 'list', '-o', 'json')) as MemberView[];
+  assert.equal(votersOf(listed), votersOf(found));
   const rows = JSON.parse(await lab.kontiki('dev', 'status', '-o', 'json')) as PeerRow[];
   assert.equal(
     rows.map(({ name, role, alive }) => [name, role === 'client', alive]),

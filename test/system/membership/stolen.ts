@@ -31,7 +31,7 @@ while true; do
 done`;
 
 /** The credentials that a thief can derive from a node's files. */
-interface Loot {
+interface StolenCredentials {
   clusterKeys: Buffer[];
   /** An administrator certificate signed by the thief, with its key. */
   forged: { cert: string; key: string };
@@ -42,7 +42,7 @@ interface Loot {
 }
 
 /** Reads the disk as the daemon does. */
-async function loot(data: string, account: { uid: string }): Promise<Loot> {
+async function loot(data: string, account: { uid: string }): Promise<StolenCredentials> {
   const clusterKeys = readClusterKeys(linuxFiles, `${data}/cluster.key`);
   const local = await Store.open({ dir: `${data}/store` });
   const keys = (name: string) => clusterKeys.find((key) => namedBySecret(key).id === name);
@@ -152,7 +152,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
     const pauseMs = 300;
     const failures: string[] = [];
     let asked = 0;
-    const people = ['1.27', '1.33'].map(async (version) => {
+    const users = ['1.27', '1.33'].map(async (version) => {
       while (!stop.signal.aborted) {
         const { code, stderr } = await lab.kubectl(['get', 'secrets'], { version, peer: at });
         asked++;
@@ -162,10 +162,10 @@ export function addStolenTests(test: Test, lab: Lab): void {
     });
 
     try {
-      const said = await ok(at, 'member', 'remove', name, '--stolen');
-      assert.match(said, /no longer a member.*\n.*the cluster's keys are rotated/);
-      assert.match(said, /cluster\.key/);
-      assert.match(said, /tokens signed with the stolen keys are now rejected/);
+      const output = await ok(at, 'member', 'remove', name, '--stolen');
+      assert.match(output, /no longer a member.*\n.*the cluster's keys are rotated/);
+      assert.match(output, /cluster\.key/);
+      assert.match(output, /tokens signed with the stolen keys are now rejected/);
       assert.is(await codeFor({ token: taken.token }, '/api', at), 401, 'the token of a service account');
       for (const certificate of [taken.forged, taken.own]) {
         const { cert, key } = certificate;
@@ -188,7 +188,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
       assert.match(refused, /the join token is invalid/);
     } finally {
       stop.abort();
-      await Promise.all(people);
+      await Promise.all(users);
     }
     assert.equal(failures, []);
     assert.ok(asked > 2);

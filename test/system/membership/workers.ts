@@ -124,8 +124,8 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     await podsReady(lab, 'here');
     await lab.prints('it talks\n', ['logs', 'here'], at);
     for (const version of ['1.27', '1.33']) {
-      const heard = await lab.ok(['exec', '-i', 'here', '--', 'cat'], { ...at, version, input: 'said and heard' });
-      assert.is(heard, 'said and heard');
+      const echoed = await lab.ok(['exec', '-i', 'here', '--', 'cat'], { ...at, version, input: 'said and heard' });
+      assert.is(echoed, 'said and heard');
     }
   });
 

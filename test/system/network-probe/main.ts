@@ -44,8 +44,8 @@ try {
     const isWrong = marked && !fault.causes.some((cause) => cause === marked.reason);
     const flaw = isWrong ? 'WRONG CAUSE ' : afterMs > limitsMs[kind] ? 'TOO LATE ' : '';
     if (flaw) failures++;
-    const said = marked ? `: ${marked.reason}: ${marked.message}` : '';
-    console.log(`${round + 1}. ${fault.name} on peer-${victim}: ${flaw}${kind} after ${seconds(afterMs)}${said}`);
+    const detail = marked ? `: ${marked.reason}: ${marked.message}` : '';
+    console.log(`${round + 1}. ${fault.name} on peer-${victim}: ${flaw}${kind} after ${seconds(afterMs)}${detail}`);
     await world.run(fault, 'undo', victim);
     await world.healthy();
     if (othersMarked() > markedBefore)

@@ -90,11 +90,11 @@ export class World {
     const startedMs = performance.now();
     let result: Result | Error | undefined;
     // Two loops, since a lost request takes longer than polling the nodes.
-    const until = (look: () => Promise<Omit<Result, 'afterMs'> | Error | undefined>) =>
+    const until = (poll: () => Promise<Omit<Result, 'afterMs'> | Error | undefined>) =>
       this.lab.eventually(
         `traffic or a condition after "${fault.name}" on peer-${victim}`,
         async () => {
-          const found = result ?? (await look());
+          const found = result ?? (await poll());
           result ??= found instanceof Error ? found : found && { ...found, afterMs: performance.now() - startedMs };
           return result;
         },

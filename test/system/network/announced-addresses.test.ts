@@ -6,11 +6,11 @@ import { VipAssigner } from '../../../src/cluster/vip/linux/assigner.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
-import { Speakers } from './programs.ts';
+import { EchoPeers } from './programs.ts';
 import { type TestNode, TestNodes } from './test-hosts.ts';
 
 const nodes = new TestNodes();
-const speakers = new Speakers();
+const speakers = new EchoPeers();
 let [node, client] = [] as unknown as [TestNode, TestNode];
 const [virtualIp, balancerIp] = ['10.99.0.220', '10.99.0.200'];
 

@@ -54,12 +54,12 @@ export class AvahiNode {
   /** Returns the command's output. One command at a time. */
   async run(command: string): Promise<string> {
     this.#child.stdin.write(`${command}\n`);
-    const said: string[] = [];
+    const outputLines: string[] = [];
     for (;;) {
       const { value, done } = await this.#lines.next();
-      if (done) throw new Error(`avahi's machine has ended: ${said.join('\n')}`);
-      if (value === '=done=') return said.join('\n');
-      said.push(value);
+      if (done) throw new Error(`avahi's machine has ended: ${outputLines.join('\n')}`);
+      if (value === '=done=') return outputLines.join('\n');
+      outputLines.push(value);
     }
   }
 

@@ -21,7 +21,7 @@ const exited = async (process: ChildProcess) => process.exitCode ?? process.sign
 function world() {
   const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-dns-'));
   const processes: ChildProcess[] = [];
-  const told: string[] = [];
+  const reported: string[] = [];
   let line = '';
   const executor = {
     detach: async () => {
@@ -31,21 +31,21 @@ function world() {
     },
   } as unknown as Executor;
   /** Starts it, as after a restart of the agent. */
-  const start = async (says: string, { configured = [] as string[], domain = 'cluster.local' } = {}) => {
-    line = says;
+  const start = async (processOutput: string, { configured = [] as string[], domain = 'cluster.local' } = {}) => {
+    line = processOutput;
     const dns = new ClusterDns({
       ...{ configured, dataDir, executor, logger: silentLogger, later: () => {} },
       process: { apiSocket: '', domain, resolvConf: '', hosts: {}, forward: {}, logLevel: 'info' },
       services: { get: () => service, onChange: () => {} } as unknown as Informer<Service>,
       network: {
         families: ['IPv4'],
-        setDnsAddresses: async (addresses) => void told.push(`addresses ${addresses}`),
+        setDnsAddresses: async (addresses) => void reported.push(`addresses ${addresses}`),
         setDnsListeners: async ([place]) => {
           const alive = processes.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
-          told.push(`port ${place?.udp}, ${alive.length} live`);
+          reported.push(`port ${place?.udp}, ${alive.length} live`);
         },
       },
-      warn: (message) => told.push(message),
+      warn: (message) => reported.push(message),
     });
     await dns.start();
     return dns;
@@ -55,7 +55,7 @@ function world() {
     await Promise.all(processes.map(exited));
     rmSync(dataDir, { recursive: true });
   };
-  return { start, end, told, processes };
+  return { start, end, told: reported, processes };
 }
 
 const ready = (udp: number) => `ready ${JSON.stringify([{ address, udp, tcp: 2, metrics: 3 }])}`;

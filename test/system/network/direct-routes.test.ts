@@ -15,13 +15,13 @@ test.after(async () => {
   await nodes.remove();
 });
 
-const wayTo = (podCidr: string) => one!.run('ip', 'route', 'get', podCidr.replace('0/24', '2')).split('\n')[0]!;
+const routeTo = (podCidr: string) => one!.run('ip', 'route', 'get', podCidr.replace('0/24', '2')).split('\n')[0]!;
 
 /** On a busy host the neighbor check may time out. It is then repeated, as in an agent's periodic resync. */
 async function hasPlainRoute(): Promise<void> {
   const plain = `via ${two!.nodeIp} dev eth0`;
-  for (let attempt = 0; attempt < 30 && !wayTo(two!.podCidr).includes(plain); attempt++) await one!.network.repair();
-  assert.match(wayTo(two!.podCidr), plain);
+  for (let attempt = 0; attempt < 30 && !routeTo(two!.podCidr).includes(plain); attempt++) await one!.network.repair();
+  assert.match(routeTo(two!.podCidr), plain);
 }
 
 test('neighbours that answer are reached by plain routes, others through the tunnel, and it is found out again', async () => {
@@ -42,7 +42,7 @@ test('neighbours that answer are reached by plain routes, others through the tun
   const reaches = (target: string) => run('nsenter', `--net=${a}`, 'busybox', 'ping', '-c', '1', '-W', '60', target);
 
   await hasPlainRoute();
-  assert.match(wayTo(far!.podCidr), 'dev kontiki.vx');
+  assert.match(routeTo(far!.podCidr), 'dev kontiki.vx');
   assert.match(reaches(ip), '1 packets received');
   assert.match(reaches(farIp), '1 packets received');
 
@@ -51,7 +51,7 @@ test('neighbours that answer are reached by plain routes, others through the tun
   const route = `${two!.podCidr} via ${two!.nodeIp} dev eth0 src 10.98.1.0 metric 2000 proto 242`;
   one!.run('ip', 'route', 'replace', ...route.split(' '));
   await one!.network.start(one!.podCidr, one!.nodeIp);
-  assert.match(wayTo(two!.podCidr), `via ${two!.nodeIp} dev eth0 src 10.98.1.1`, 'a new agent adopts them');
+  assert.match(routeTo(two!.podCidr), `via ${two!.nodeIp} dev eth0 src 10.98.1.1`, 'a new agent adopts them');
   await one!.network.setPeers(peers);
   await hasPlainRoute();
 
@@ -62,7 +62,7 @@ test('neighbours that answer are reached by plain routes, others through the tun
   one!.run('sh', '-c', 'ip link set eth0 up; ip route add 10.97.0.0/24 dev eth0');
   two!.run('nft', 'add table ip mute; add chain ip mute in { type filter hook input priority 0; policy drop; }');
   await one!.network.restore!(new Set(['routes']));
-  assert.match(wayTo(two!.podCidr), `via ${two!.nodeIp} dev eth0`, 'after a link flap the route is back before any answer');
+  assert.match(routeTo(two!.podCidr), `via ${two!.nodeIp} dev eth0`, 'after a link flap the route is back before any answer');
   two!.run('nft', 'delete', 'table', 'ip', 'mute');
   await hasPlainRoute();
 
@@ -70,7 +70,7 @@ test('neighbours that answer are reached by plain routes, others through the tun
   two!.run('nft', 'add table ip cloud; add chain ip cloud in { type filter hook prerouting priority -450; }');
   two!.run('nft', 'add rule ip cloud in iifname eth0 ip daddr 10.98.0.0/16 drop');
   await one!.network.repair();
-  assert.match(wayTo(two!.podCidr), 'dev kontiki.vx');
+  assert.match(routeTo(two!.podCidr), 'dev kontiki.vx');
   assert.match(reaches(ip), '1 packets received');
   two!.run('nft', 'delete', 'table', 'ip', 'cloud');
   await hasPlainRoute();

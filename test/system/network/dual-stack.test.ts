@@ -3,13 +3,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Speakers } from './programs.ts';
+import { EchoPeers } from './programs.ts';
 import { run, type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, outside]: TestNode[] = [];
 const servers: ChildProcess[] = [];
-const speakers = new Speakers();
+const speakers = new EchoPeers();
 const pods: { name: string; netnsFile: string; ips: readonly string[] }[] = [];
 const v6 = (node: TestNode) => node.nodeIp.replace('10.99.0.', 'fd99::');
 const podCidr = (node: TestNode) => `${node.podCidr},fd98:0:0:${node.name.at(-1)}::/64`;
@@ -87,7 +87,7 @@ test('the host accepts router advertisements only from its own network, not from
   send(pods[0]!.netnsFile);
   // The kernel drops advertisements until both addresses have passed duplicate detection, and may process one after the sender has
   // exited.
-  for (let looks = 0; looks < 500 && !routers().includes('eth0'); looks++) send(outside!.netnsFile);
+  for (let attempts = 0; attempts < 500 && !routers().includes('eth0'); attempts++) send(outside!.netnsFile);
   assert.match(routers(), 'dev eth0 proto ra');
   assert.not.match(routers(), 'kontiki0');
 });

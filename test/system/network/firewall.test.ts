@@ -9,11 +9,11 @@ import type { Executor } from '../../../src/agent/host/types.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { Firewalls } from '../../support/firewalls.ts';
-import { Speakers } from './programs.ts';
+import { EchoPeers } from './programs.ts';
 import { type TestNode, TestNodes } from './test-hosts.ts';
 
 const nodes = new TestNodes();
-const speakers = new Speakers();
+const speakers = new EchoPeers();
 let [one, two, client] = [] as unknown as [TestNode, TestNode, TestNode];
 let firewalls: Firewalls;
 const pods = {} as Record<'a' | 'b' | 'isolated' | 'far', { ip: string; netnsFile: string }>;

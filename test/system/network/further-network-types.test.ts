@@ -49,10 +49,10 @@ interface Connected {
 }
 
 /** A pod in a network with this configuration, named after the pod. */
-async function connect(name: string, config: object, wish: object = {}): Promise<Connected> {
+async function connect(name: string, config: object, selection: object = {}): Promise<Connected> {
   const text = JSON.stringify({ cniVersion: '1.0.0', ...config });
   await api.create(networkAttachmentDefinitions, { metadata: { name }, spec: { config: text } }, { namespace: 'default' });
-  const annotations = { [networksAnnotation]: JSON.stringify([{ name, ...wish }]) };
+  const annotations = { [networksAnnotation]: JSON.stringify([{ name, ...selection }]) };
   const pod = await api.create(pods, { metadata: { name, annotations }, spec: { containers: [] } }, { namespace: 'default' });
   const netnsFile = nodes.pod(name);
   await network.attach(pod.metadata.uid!, netnsFile, { pod });

@@ -78,8 +78,8 @@ test('a pod has a static address and its default route in the home network, and 
   await network.setServices([], ['10.97.0.0/16']);
   const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   const { ip: neighbour } = await network.attach('neighbour', b);
-  const wish = { name: 'home', ips: ['10.99.0.50/24'], mac: '02:00:00:00:00:50', 'default-route': [router!.nodeIp] };
-  const { pod } = await podWith('assistant', [wish]);
+  const selection = { name: 'home', ips: ['10.99.0.50/24'], mac: '02:00:00:00:00:50', 'default-route': [router!.nodeIp] };
+  const { pod } = await podWith('assistant', [selection]);
   const { ip } = await network.attach(pod.metadata.uid!, a, { pod });
   pings(router!.netnsFile, '10.99.0.50');
   pings(a, neighbour);
@@ -130,9 +130,9 @@ test('a DHCP server gives the address, and gets it back; a new daemon knows the 
   writeFileSync(configuration, [...lines, 'option subnet 255.255.255.0', `option router ${router!.nodeIp}`, ''].join('\n'));
   const server = spawn('nsenter', [`--net=${router!.netnsFile}`, 'busybox', 'udhcpd', '-f', configuration], { stdio: 'pipe' });
   dhcp = server;
-  let said = '';
+  let output = '';
   server.stderr.on('data', (text) => {
-    said += String(text);
+    output += String(text);
   });
   await define('leased', { cniVersion: '1.0.0', type: 'macvlan', master: 'eth0', ipam: { type: 'dhcp' } });
   const { pod, netnsFile } = await podWith('media', 'leased');
@@ -144,16 +144,16 @@ test('a DHCP server gives the address, and gets it back; a new daemon knows the 
   const daemon = () => JSON.parse(readFileSync(join(nodes.dir, 'data-1', 'cni', 'dhcp.json'), 'utf8')) as { pid: number };
   const { pid } = daemon();
   process.kill(pid, 'SIGKILL');
-  said = '';
-  const renewed = () => said.includes(`sending ACK to ${leased}`);
+  output = '';
+  const renewed = () => output.includes(`sending ACK to ${leased}`);
   while (!renewed()) {
     await network.repair();
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
   assert.is.not(daemon().pid, pid);
   await network.detach(pod.metadata.uid!);
-  const lives = (one: number) => existsSync(`/proc/${one}`);
-  for (const other = daemon().pid; lives(other); ) {
+  const isRunning = (one: number) => existsSync(`/proc/${one}`);
+  for (const other = daemon().pid; isRunning(other); ) {
     await network.repair();
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

@@ -194,7 +194,7 @@ export async function askBy(
   const command = `ip link set lo up && ip address add 10.99.0.1/32 dev lo && exec "$0" -e "$1" "$2"`;
   const args = ['--net', 'timeout', '600', 'sh', '-c', command, process.execPath, program, dir];
   const client = spawn('unshare', args, { stdio: ['ignore', 'pipe', 'inherit'] });
-  const told = await readAll(client.stdout);
+  const output = await readAll(client.stdout);
   rmSync(dir, { recursive: true });
-  return JSON.parse(told) as Answer[];
+  return JSON.parse(output) as Answer[];
 }

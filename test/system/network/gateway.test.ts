@@ -40,7 +40,7 @@ const clientsOf = (name: string) => ({
   tls: { frontend: { default: { validation: { caCertificateRefs: [{ kind: 'ConfigMap', name }] } } } },
 });
 const partner = await authority.issue('CN=partner');
-const stranger = await (await testCa()).issue('CN=partner');
+const untrustedIdentity = await (await testCa()).issue('CN=partner');
 
 const httpRoutes = [
   route(
@@ -413,7 +413,7 @@ const cases: Case[] = [
   ['GatewayFrontendClientCertificateValidation: none', { port: 8443, host: 'x.test', tls: 'x.test' }, seen, '0 - -'],
   [
     'GatewayFrontendClientCertificateValidation: another authority',
-    { port: 8443, host: 'x.test', tls: 'x.test', identity: stranger },
+    { port: 8443, host: 'x.test', tls: 'x.test', identity: untrustedIdentity },
     seen,
     '0 - -',
   ],
@@ -530,13 +530,13 @@ test('a full access log is rotated, and the earlier content is kept', async () =
 test('what comes by UDP is shared among pods by weight, in each family', () => {
   const pods: Record<string, string[]> = { a: ['10.0.0.1', 'fd00::1'], b: ['10.0.0.2', '10.0.0.3'], none: [] };
   const backend = (service: string, weight: number) => ({ namespace: 'default', service, port: 53, weight });
-  const told = (...backends: ReturnType<typeof backend>[]) =>
+  const outcomeWith = (...backends: ReturnType<typeof backend>[]) =>
     datagramFrontends([{ port: 53, backends }], ({ service }) => (pods[service] ?? []).map((ip) => ({ ip, port: 53 }))).map(
       ({ family, port, backends: places }) =>
         `${family} ${port} ${[...Map.groupBy(places, ({ ip }) => ip)].map(([ip, all]) => `${ip}*${all.length}`)}`,
     );
-  assert.equal(told(backend('b', 1), backend('none', 1)), ['IPv4 53 10.0.0.2*1,10.0.0.3*1']);
-  assert.equal(told(backend('a', 3), backend('b', 1)), ['IPv4 53 10.0.0.1*48,10.0.0.2*8,10.0.0.3*8', 'IPv6 53 fd00::1*1']);
+  assert.equal(outcomeWith(backend('b', 1), backend('none', 1)), ['IPv4 53 10.0.0.2*1,10.0.0.3*1']);
+  assert.equal(outcomeWith(backend('a', 3), backend('b', 1)), ['IPv4 53 10.0.0.1*48,10.0.0.2*8,10.0.0.3*8', 'IPv6 53 fd00::1*1']);
 });
 
 test('requests are routed by the routes, and modified by the filters', async () => {
@@ -544,8 +544,8 @@ test('requests are routed by the routes, and modified by the filters', async () 
   const requests = [...cases.map(([, request]) => request), ...weighted];
   const answers = await askAll(world, requests, ['a', 'b', 'c', 'h2c', 'tls', 'safe', 'wrong'], authority);
   const wrong = cases.flatMap(([name, , tell, expected], index) => {
-    const told = tell(answers[index] as Answer);
-    return told === expected ? [] : [`${name}: ${told}, not ${expected}`];
+    const outcomeWith = tell(answers[index] as Answer);
+    return outcomeWith === expected ? [] : [`${name}: ${outcomeWith}, not ${expected}`];
   });
   assert.equal(wrong, []);
   const counts = Map.groupBy(answers.slice(cases.length), (one) => one.seen?.service);

@@ -220,12 +220,12 @@ test('plugins and consumers may have odd texts', async () => {
 });
 
 test('browsers learn without a password that they may send one', async () => {
-  const wishes = {
+  const ingressAnnotations = {
     ...{ 'enable-cors': 'true', 'cors-allow-origin': 'https://*.a.test, capacitor://localhost', 'cors-expose-headers': '*' },
     ...{ 'auth-type': 'basic', 'auth-secret': 'users' },
   };
   const annotations = Object.fromEntries(
-    Object.entries(wishes).map(([name, value]) => [`nginx.ingress.kubernetes.io/${name}`, value]),
+    Object.entries(ingressAnnotations).map(([name, value]) => [`nginx.ingress.kubernetes.io/${name}`, value]),
   );
   const spec = { defaultBackend: { service: { name: 'web', port: { number: 80 } } } };
   const ingress = { metadata: { name: 'web', namespace: 'default', annotations }, spec };

@@ -241,7 +241,7 @@ function startAgent(): typeof agent {
   };
 }
 
-const toldPorts = async (annotation: string) => (await world.client.get(r.nodes, 'm1')).metadata.annotations?.[annotation];
+const publishedPorts = async (annotation: string) => (await world.client.get(r.nodes, 'm1')).metadata.annotations?.[annotation];
 
 test.before(async () => {
   hosts = new TestNodes();
@@ -263,7 +263,7 @@ test.after(async () => {
   const listens = () => host?.run('ss', '-Hltn', 'sport = :80').trim();
   while (listens() && clock.monotonicMs() < untilMs) await delay(clock, 50);
   assert.is(listens(), '', 'without an Ingress nobody listens');
-  assert.is(await toldPorts(servedPortsAnnotation), undefined);
+  assert.is(await publishedPorts(servedPortsAnnotation), undefined);
   await agent.stop();
   await visitor.end();
   for (const name of pods.keys()) await endPod(name);
@@ -297,7 +297,7 @@ test('hosts, wildcards and paths are routed to their Services, over every HTTP v
     const proto = request.h2 ? 'https' : 'http';
     assert.is(answers[index], `200 ${expected} ${outside?.nodeIp} ${proto}`, JSON.stringify(request).slice(0, 200));
   }
-  assert.is(await toldPorts(servedPortsAnnotation), '80,443');
+  assert.is(await publishedPorts(servedPortsAnnotation), '80,443');
   const nowhere = await ask({ host: 'two.one.example.com' }, { host: 'example.org' }, { host: 'example.com', upgrade: true });
   assert.equal(nowhere, [
     '404 No Ingress or route matches this host and path.',
@@ -340,14 +340,14 @@ test('each host shows its own certificate, a changed one at once, others the def
 
 test('annotations of ingress-nginx change paths, refuse requests, let browsers read answers and keep clients with their pod', async () => {
   const from = `${outside?.nodeIp} http`;
-  const wished = (name: string, path: string, annotations: Record<string, string>) =>
+  const createAnnotated = (name: string, path: string, annotations: Record<string, string>) =>
     world.make('Ingress', ingressOf(name, `${name}.test`, [pathTo('web', path, 'ImplementationSpecific')], {}, annotations));
-  await wished('closed', '/', { 'whitelist-source-range': '192.0.2.0/24' });
-  await wished('small', '/', { 'proxy-body-size': '10', 'proxy-read-timeout': '30' });
-  await wished('signed-in', '/', { 'proxy-buffer-size': '256k' });
-  await wished('open', '/', { 'enable-cors': 'true', 'cors-allow-origin': 'https://a.example, https://b.example' });
-  await wished('sticky', '/', { affinity: 'cookie', 'session-cookie-name': 'route' });
-  await wished('moved', '/app(/|$)(.*)', { 'rewrite-target': '/new/$2' });
+  await createAnnotated('closed', '/', { 'whitelist-source-range': '192.0.2.0/24' });
+  await createAnnotated('small', '/', { 'proxy-body-size': '10', 'proxy-read-timeout': '30' });
+  await createAnnotated('signed-in', '/', { 'proxy-buffer-size': '256k' });
+  await createAnnotated('open', '/', { 'enable-cors': 'true', 'cors-allow-origin': 'https://a.example, https://b.example' });
+  await createAnnotated('sticky', '/', { affinity: 'cookie', 'session-cookie-name': 'route' });
+  await createAnnotated('moved', '/app(/|$)(.*)', { 'rewrite-target': '/new/$2' });
   await askUntil(`200 a /new/x?y=1 ${from}`, { host: 'moved.test', path: '/app/x?y=1' });
   const origin = { origin: 'https://b.example' };
   const preflight = { method: 'OPTIONS', more: { ...origin, 'access-control-request-method': 'PUT' } };
@@ -379,12 +379,20 @@ test('users log in, a canary gets its requests, and pods may speak HTTP/2', asyn
   await world.make('Secret', { metadata: { name: 'users' }, data: { auth: Buffer.from(users).toString('base64') } });
   await world.make('Service', { metadata: { name: 'grpc' }, spec: { ports: [{ name: 'http', port: 80 }] } });
   await world.make('EndpointSlice', { ...sliceOf('grpc', ['a']), ports: [{ name: 'http', port: 8081, protocol: 'TCP' }] });
-  const wished = (name: string, host: string, service: string, annotations: Record<string, string>) =>
+  const createAnnotated = (name: string, host: string, service: string, annotations: Record<string, string>) =>
     world.make('Ingress', ingressOf(name, host, [pathTo(service)], {}, annotations));
-  await wished('grpc', 'grpc.test', 'grpc', { 'backend-protocol': 'GRPC' });
-  await wished('main', 'canary.test', 'web', {});
-  await wished('canary', 'canary.test', 'shop', { canary: 'true', 'canary-by-header': 'x-new', 'canary-by-cookie': 'new' });
-  await wished('login', 'login.test', 'web', { 'auth-type': 'basic', 'auth-secret': 'users', 'auth-realm': "Only 'us'" });
+  await createAnnotated('grpc', 'grpc.test', 'grpc', { 'backend-protocol': 'GRPC' });
+  await createAnnotated('main', 'canary.test', 'web', {});
+  await createAnnotated('canary', 'canary.test', 'shop', {
+    canary: 'true',
+    'canary-by-header': 'x-new',
+    'canary-by-cookie': 'new',
+  });
+  await createAnnotated('login', 'login.test', 'web', {
+    'auth-type': 'basic',
+    'auth-secret': 'users',
+    'auth-realm': "Only 'us'",
+  });
   await askUntil('401 Basic realm="Only \'us\'"', { host: 'login.test', show: 'www-authenticate' });
   const as = (user: string, password: string) => ({
     host: 'login.test',
@@ -446,7 +454,10 @@ test("a node's ports stay with their first user, which its Node reports", async 
     }) as Pod;
   await ports.check();
   await ports.check();
-  assert.equal([await toldPorts(takenPortsAnnotation), await toldPorts(servedPortsAnnotation)], ['8080,8472/udp', '80,443']);
+  assert.equal(
+    [await publishedPorts(takenPortsAnnotation), await publishedPorts(servedPortsAnnotation)],
+    ['8080,8472/udp', '80,443'],
+  );
   assert.equal(ports.holderOf(podWith({ hostPort: 80 })), { what: 'ingress' });
   assert.equal(ports.holderOf(podWith({ hostPort: 80 }, { hostNetwork: true })), { what: 'ingress' });
   assert.equal(ports.holderOf(podWith({ hostPort: 8080 })), { what: 'program' });
@@ -468,7 +479,7 @@ test("a node's ports stay with their first user, which its Node reports", async 
   await ports.claim([80, 443]);
   await ports.check();
   await ports.check();
-  assert.is(await toldPorts(takenPortsAnnotation), '8472/udp');
+  assert.is(await publishedPorts(takenPortsAnnotation), '8472/udp');
   assert.is(ports.holderOf(podWith({ hostPort: 8080 })), undefined);
 });
 

@@ -100,7 +100,7 @@ test('passwords, keys, groups, addresses, sizes, headers and redirects', async (
   };
   const requests = [...cases.map(([request]) => request), preflight];
   const answers = await askBy(routing, requests, ['web'], await testCa());
-  const told = answers.map(({ status, seen, headers }) => {
+  const summaries = answers.map(({ status, seen, headers }) => {
     const own = Object.entries(seen?.headers ?? {}).filter(([name]) =>
       /^x-(.|consumer-.*|credential-.*|key)$|^(apikey|authorization)$/.test(name),
     );
@@ -109,7 +109,7 @@ test('passwords, keys, groups, addresses, sizes, headers and redirects', async (
       .join(' ');
   });
   assert.equal(
-    told.slice(0, -1),
+    summaries.slice(0, -1),
     cases.map(([, wanted]) => wanted),
   );
   const last = answers.at(-1)!;

@@ -61,25 +61,25 @@ interface Shown {
   addr_info: { local: string; prefixlen: number; scope: string; dynamic?: boolean }[];
 }
 /** The interface state that must survive the move, as seen on the host or in a pod. */
-function look(name: string, within = one!.run) {
+function interfaceState(name: string, within = one!.run) {
   const [link] = JSON.parse(within('ip', '-j', 'address', 'show', 'dev', name)) as Shown[];
   const { mtu, ifalias, addr_info } = link!;
-  const lasting = addr_info.filter(({ scope, dynamic }) => scope === 'global' && !dynamic);
+  const staticAddresses = addr_info.filter(({ scope, dynamic }) => scope === 'global' && !dynamic);
   const routes = within('ip', 'route', 'show', 'table', 'all', 'dev', name, 'proto', 'boot').replaceAll(' linkdown', '');
-  return { mtu, ifalias, addresses: lasting.map(({ local, prefixlen }) => `${local}/${prefixlen}`).sort(), routes };
+  return { mtu, ifalias, addresses: staticAddresses.map(({ local, prefixlen }) => `${local}/${prefixlen}`).sort(), routes };
 }
-async function told(failing: Promise<unknown>): Promise<string> {
+async function errorOf(failing: Promise<unknown>): Promise<string> {
   const [outcome] = await Promise.allSettled([failing]);
   assert.is(outcome!.status, 'rejected');
   return (outcome as PromiseRejectedResult).reason.message;
 }
 
 test('a pod gets an interface with its static addresses, and the host gets it back unchanged', async () => {
-  const before = look('wan');
+  const before = interfaceState('wan');
   const pod = await connect('a');
   await lend('a');
   assert.match(pod('busybox', 'ping', '-c', '1', '-W', '20', '10.93.0.1'), '1 packets received');
-  const { mtu, addresses, routes } = look('net1', pod);
+  const { mtu, addresses, routes } = interfaceState('net1', pod);
   assert.equal([mtu, addresses, routes], [1400, before.addresses, '']);
   assert.not.match(one!.run('ip', '-o', 'link'), 'wan');
   assert.match(pod('ip', 'route', 'show', 'default'), 'dev eth0');
@@ -87,14 +87,14 @@ test('a pod gets an interface with its static addresses, and the host gets it ba
 
   pod('ip', 'address', 'delete', '10.93.0.10/32', 'dev', 'net1');
   await lend('a');
-  assert.is(look('net1', pod).addresses.length, 2, 'what the pod has changed stays when a container starts anew');
+  assert.is(interfaceState('net1', pod).addresses.length, 2, 'what the pod has changed stays when a container starts anew');
   pod('ip', 'link', 'set', 'net1', 'down');
   pod('ip', 'link', 'set', 'net1', 'name', 'town', 'mtu', '1300', 'address', '02:00:00:00:00:01');
   network = open();
   await network.adopt(pods);
   assert.match(pod('ip', '-o', 'link'), 'town', 'the next agent leaves it there');
   await network.detach('a');
-  assert.equal(look('wan'), before);
+  assert.equal(interfaceState('wan'), before);
   assert.not.ok(existsSync(join(nodes.dir, 'data-1/network/lent-interfaces.json')));
 });
 
@@ -102,17 +102,17 @@ test('the reason why a pod cannot have an interface is reported, with the fix', 
   await network.start(one!.podCidr, one!.nodeIp);
   for (const uid of ['a', 'b']) await connect(uid);
   const start = 'CDI device a/b=wan: /etc/cdi/a.json: ';
-  const missing = await told(lend('a', { ...wan, hostInterfaceName: 'wan#2' }));
+  const missing = await errorOf(lend('a', { ...wan, hostInterfaceName: 'wan#2' }));
   const fix = 'plug it in, or use a name that "ip link" shows';
   assert.is(missing, `${start}network interface wan#2 not found on this node: ${fix}`);
-  assert.match(await told(lend('a', { ...wan, hostInterfaceName: 'eth0' })), 'network interface eth0 carries the node IP');
-  assert.match(await told(lend('a', { ...wan, name: 'eth0' })), 'the pod already has a network interface named eth0');
-  assert.match(await told(lend('a', { ...wan, hostInterfaceName: 'lo' })), "cannot move lo into the pod's network namespace");
+  assert.match(await errorOf(lend('a', { ...wan, hostInterfaceName: 'eth0' })), 'network interface eth0 carries the node IP');
+  assert.match(await errorOf(lend('a', { ...wan, name: 'eth0' })), 'the pod already has a network interface named eth0');
+  assert.match(await errorOf(lend('a', { ...wan, hostInterfaceName: 'lo' })), "cannot move lo into the pod's network namespace");
   const atHost = network.lend(podOf('c', { containers: [], hostNetwork: true }), '/none', [wan]);
-  assert.match(await told(atHost), `${start}a pod with hostNetwork: true cannot have a dedicated network interface`);
+  assert.match(await errorOf(atHost), `${start}a pod with hostNetwork: true cannot have a dedicated network interface`);
   await lend('a', { ...wan, name: 'net%d' });
-  assert.match(await told(lend('b')), 'network interface wan is in use by pod shop/a until that pod terminates');
-  assert.match(await told(lend('a')), 'network interface wan is already in the pod as net%d');
+  assert.match(await errorOf(lend('b')), 'network interface wan is in use by pod shop/a until that pod terminates');
+  assert.match(await errorOf(lend('a')), 'network interface wan is already in the pod as net%d');
   await network.detach('a');
   await lend('b');
   await network.detach('b');
@@ -121,7 +121,7 @@ test('the reason why a pod cannot have an interface is reported, with the fix', 
 test('a crash at any step leaves an interface that the next agent can lend or give back', async () => {
   one!.run('ip', 'link', 'add', 'lan', 'type', 'veth', 'peer', 'name', 'far');
   one!.run('ip', 'address', 'add', '10.91.0.9/24', 'dev', 'lan');
-  const [before, lan] = [look('lan'), { ...wan, hostInterfaceName: 'lan' }];
+  const [before, lan] = [interfaceState('lan'), { ...wan, hostInterfaceName: 'lan' }];
   const pod = await connect('a');
   // This stub keeps the pod in the pod network.
   const own = withMethods(one!.network, { adopt: async () => undefined });
@@ -146,10 +146,10 @@ test('a crash at any step leaves an interface that the next agent can lend or gi
     async (left) => {
       if (left % 5 === 4) {
         await lend('a', lan);
-        assert.equal(look('net1', pod).addresses, before.addresses);
+        assert.equal(interfaceState('net1', pod).addresses, before.addresses);
       }
       await network.adopt(new Map());
-      assert.equal(look('lan'), before);
+      assert.equal(interfaceState('lan'), before);
     },
   );
   await lend('a', lan);
@@ -157,7 +157,7 @@ test('a crash at any step leaves an interface that the next agent can lend or gi
     (dying) => dying.adopt(new Map()),
     async () => {
       await network.adopt(new Map());
-      assert.equal(look('lan'), before);
+      assert.equal(interfaceState('lan'), before);
       await lend('a', lan);
     },
   );

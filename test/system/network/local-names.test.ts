@@ -79,11 +79,11 @@ test("where avahi runs, it announces Kontiki's names, and reports conflicts", as
   await films.next();
   await films.next();
   const names = JSON.stringify({ 'tv.local': ['10.99.0.2', 'fd99::2'], 'films.local': ['10.99.0.2'] });
-  const said = await desktop!.run(`sleep 60 | ${program.join(' ')} '${names}' > /run/said & sleep 6; cat /run/said`);
-  const told = said.split('\n').map((line) => JSON.parse(line));
-  assert.equal(told[0], { by: 'avahi' });
+  const output = await desktop!.run(`sleep 60 | ${program.join(' ')} '${names}' > /run/said & sleep 6; cat /run/said`);
+  const changes = output.split('\n').map((line) => JSON.parse(line));
+  assert.equal(changes[0], { by: 'avahi' });
   assert.equal(
-    told.slice(1).sort((a, b) => (a.name < b.name ? -1 : 1)),
+    changes.slice(1).sort((a, b) => (a.name < b.name ? -1 : 1)),
     [
       { name: 'films.local', type: 'taken' },
       { name: 'tv.local', type: 'announced' },

@@ -9,13 +9,13 @@ import * as assert from 'uvu/assert';
 import { podPath, podPathsOf } from '../../../src/machinery/network/pod-paths.ts';
 import { execute } from '../../support/lab.ts';
 import { Sites } from '../../support/sites.ts';
-import { Program, Speakers } from './programs.ts';
+import { EchoPeers, Program } from './programs.ts';
 import { type SiteNode, SiteNodes, until } from './site-nodes.ts';
 import { TestNodes } from './test-hosts.ts';
 
 const sites = new Sites();
 const nodes = new SiteNodes();
-const speakers = new Speakers();
+const speakers = new EchoPeers();
 let hosts: TestNodes;
 let [home, neighbour, office, cloud, remote]: SiteNode[] = [];
 let endDelay: () => void;

@@ -95,9 +95,9 @@ test('81 connections match the policies and `why`, and rejected ones fail at onc
         return answers.flatMap((answer, index) => {
           const to = podNames[index] as string;
           const expected = from === to || allowed(from, to) ? 'open' : 'ECONNREFUSED';
-          const told = explained(from, to, policies).state;
-          const isTold = told === (answer === 'open' ? 'passes' : 'refused');
-          return answer === expected && isTold ? [] : [`${from} → ${to}: ${answer}, told: ${told}`];
+          const verdict = explained(from, to, policies).state;
+          const isVerdictRight = verdict === (answer === 'open' ? 'passes' : 'refused');
+          return answer === expected && isVerdictRight ? [] : [`${from} → ${to}: ${answer}, told: ${verdict}`];
         });
       }),
     );
@@ -105,8 +105,8 @@ test('81 connections match the policies and `why`, and rejected ones fail at onc
   }
 });
 
-const nobody = packetCases(new Map()).filter(({ name }) => name.startsWith('nobody gets'));
-const closed = nobody.flatMap(({ policies }) => policies);
+const denyAllCases = packetCases(new Map()).filter(({ name }) => name.startsWith('nobody gets'));
+const closed = denyAllCases.flatMap(({ policies }) => policies);
 
 test('policies apply to the pod behind a Service; a pod reaches itself, and nodes reach all pods, also on other nodes', async () => {
   const backend = podOf('x/a');
@@ -150,8 +150,8 @@ test('a pod without egress reaches only its own node, and `why` reports that', a
       const isOwn = to === machine;
       assert.equal(await ask(podOf('y/a'), [[to.nodeIp, 80]]), [isOwn ? 'open' : 'ECONNREFUSED']);
       const target = { name: to.name, ip: to.nodeIp, node: to.name };
-      const told = judge({ name, pod, ip, node: machine.name }, target, { protocol: 'tcp', port: 80 }, view);
-      assert.is(told.state, isOwn ? 'passes' : 'refused');
+      const verdict = judge({ name, pod, ip, node: machine.name }, target, { protocol: 'tcp', port: 80 }, view);
+      assert.is(verdict.state, isOwn ? 'passes' : 'refused');
     }
   } finally {
     for (const server of servers) server.kill();

@@ -71,7 +71,7 @@ const answer = async (question) => {
 };`;
 
 /** A client in each namespace. Where it has ports it is also a server that responds with its name and the client's address. */
-export class Speakers {
+export class EchoPeers {
   readonly #programs = new Map<string, Program>();
 
   /** Resolves when it listens on these ports, by TCP and UDP. */

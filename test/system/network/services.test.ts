@@ -9,13 +9,13 @@ import { VipAssigner } from '../../../src/cluster/vip/linux/assigner.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
-import { Speakers } from './programs.ts';
+import { EchoPeers } from './programs.ts';
 import { type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
 let [one, two, outside]: TestNode[] = [];
 let servers: ChildProcess[] = [];
-const speakers = new Speakers();
+const speakers = new EchoPeers();
 let pods: { name: string; netnsFile: string; ip: string }[] = [];
 
 test.before(async () => {

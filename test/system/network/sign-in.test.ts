@@ -31,15 +31,15 @@ function ingress(host: string, annotations: Record<string, string> = {}, path = 
   } as unknown as Ingress;
 }
 
-const told = { 'auth-response-headers': 'X-User, X-Asked' };
+const responseHeaders = { 'auth-response-headers': 'X-User, X-Asked' };
 const page = { 'auth-signin': 'https://login.test/start?rm=$request_method' };
 const ingresses = [
-  ingress('plain.test', { 'auth-url': `${server}/verify?a=b`, ...told }),
-  ingress('page.test', { 'auth-url': `${server}/verify`, 'auth-method': 'POST', ...told, ...page }),
+  ingress('plain.test', { 'auth-url': `${server}/verify?a=b`, ...responseHeaders }),
+  ingress('page.test', { 'auth-url': `${server}/verify`, 'auth-method': 'POST', ...responseHeaders, ...page }),
   ingress('own.test', {
     'auth-url': 'https://$host/oauth2/auth',
     'auth-signin': 'https://$host/oauth2/start?rd=$escaped_request_uri',
-    ...told,
+    ...responseHeaders,
   }),
   ingress('own.test', {}, '/oauth2', 'sign-in'),
   ingress('loop.test', { 'auth-url': 'http://$host/auth' }),

@@ -6,11 +6,11 @@ import type { Executor } from '../../../src/agent/host/types.ts';
 import { createPodNetwork } from '../../../src/agent/network/pod-network.ts';
 import { lacksSocketMatch } from '../../../src/agent/network/socket-match.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { Speakers } from './programs.ts';
+import { EchoPeers } from './programs.ts';
 import { TestNodes } from './test-hosts.ts';
 
 test('a Service answers without the socket expression', async () => {
-  const [nodes, speakers] = [new TestNodes(), new Speakers()];
+  const [nodes, speakers] = [new TestNodes(), new EchoPeers()];
   try {
     const node = (await nodes.make(1))[0]!;
     assert.not.ok(await lacksSocketMatch(node.executor));

@@ -91,7 +91,7 @@ const users = {
 } as unknown as Secret;
 const login = { authorization: `Basic ${Buffer.from('ann:secret').toString('base64')}` };
 
-const told = ({ status, seen, headers, text }: Answer) =>
+const summarize = ({ status, seen, headers, text }: Answer) =>
   [status, seen ? `${seen.service} ${seen.path}` : (headers.location ?? (text?.startsWith('<') ? '' : text?.trim()))]
     .join(' ')
     .trim();
@@ -172,7 +172,7 @@ test('passwords, addresses, entry points, paths, limits and routes', async () =>
     services,
     await testCa(),
   );
-  const found = answers.map((answer, index) => [JSON.stringify(cases[index]![0]).slice(0, 200), told(answer)].join(' → '));
+  const found = answers.map((answer, index) => [JSON.stringify(cases[index]![0]).slice(0, 200), summarize(answer)].join(' → '));
   const expected = cases.map(([request, wanted]) => [JSON.stringify(request).slice(0, 200), wanted].join(' → '));
   assert.equal(found, expected);
   const answerOf = (host: string, status = 200) =>

@@ -60,7 +60,7 @@ test('forged packets of the pod tunnel arrive nowhere: only other members reach 
   assert.is(arrived(), before, 'from a machine that is no member, and from a pod');
   send(one!.netnsFile);
   // The kernel may deliver it after the sender has exited.
-  for (let looks = 0; looks < 1_000 && arrived() === before; looks++);
+  for (let polls = 0; polls < 1_000 && arrived() === before; polls++);
   assert.is(arrived(), before + 1, 'from a member');
 });
 

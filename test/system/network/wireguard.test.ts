@@ -23,17 +23,21 @@ test('pods reach each other encrypted, also when one node is behind NAT; nothing
   router!.run('sh', '-c', 'ip address add 10.97.0.3/24 dev eth0; echo 1 > /proc/sys/net/ipv4/ip_forward');
   router!.run('nft', 'add table ip nat; add chain ip nat out { type nat hook postrouting priority 100; }');
   router!.run('nft', 'add rule ip nat out ip saddr 10.97.0.0/24 ip daddr 10.99.0.0/24 masquerade');
-  const places = [
+  const nodeConfigs = [
     { machine: one!, nodeIp: one!.nodeIp, podCidr: `${one!.podCidr},fd98:0:0:1::/64` },
     { machine: hidden!, nodeIp: '10.97.0.2', podCidr: `${hidden!.podCidr},fd98:0:0:2::/64` },
   ];
-  for (const { machine, podCidr, nodeIp } of places) {
+  for (const { machine, podCidr, nodeIp } of nodeConfigs) {
     machine.restart(0, 'wireguard');
     await machine.network.start(podCidr, nodeIp);
   }
-  const peers = places.map(({ machine, ...rest }) => ({ nodeName: machine.name, publicKey: machine.network.publicKey, ...rest }));
+  const peers = nodeConfigs.map(({ machine, ...rest }) => ({
+    nodeName: machine.name,
+    publicKey: machine.network.publicKey,
+    ...rest,
+  }));
   assert.ok(peers.every(({ publicKey }) => publicKey?.length === 44));
-  await Promise.all(places.map(({ machine }) => machine.network.setPeers(peers)));
+  await Promise.all(nodeConfigs.map(({ machine }) => machine.network.setPeers(peers)));
   const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   const first = await one!.network.attach('a', a);
   const second = await hidden!.network.attach('b', b);
@@ -66,7 +70,7 @@ test('pods reach each other encrypted, also when one node is behind NAT; nothing
 
   const key = one!.network.publicKey;
   one!.restart(0, 'wireguard');
-  await one!.network.start(places[0]!.podCidr, one!.nodeIp);
+  await one!.network.start(nodeConfigs[0]!.podCidr, one!.nodeIp);
   await one!.network.setPeers(peers);
   assert.is(one!.network.publicKey, key);
   assert.ok(reaches(a, second.ip), 'a new agent keeps the way');
@@ -77,7 +81,7 @@ test('pods reach each other encrypted, also when one node is behind NAT; nothing
   one!.run('ip', 'link', 'set', device, 'name', 'kontiki.wgold');
   one!.run('ip', 'link', 'set', 'kontiki.wgold', 'up');
   one!.restart(0, 'wireguard');
-  await one!.network.start(places[0]!.podCidr, one!.nodeIp);
+  await one!.network.start(nodeConfigs[0]!.podCidr, one!.nodeIp);
   await one!.network.setPeers(peers);
   assert.ok(reaches(a, second.ip), 'the old device gives up its port');
 });

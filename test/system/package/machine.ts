@@ -33,7 +33,7 @@ until [ -b /dev/vda ]; do /bin/busybox sleep 0.1; done
 exec /bin/busybox switch_root /root /sbin/init
 `;
 
-export interface Place {
+export interface VmTarget {
   architecture: Architecture;
   /** Has the kernel's files in root/ and the disk as disk. */
   base: string;
@@ -41,7 +41,7 @@ export interface Place {
 
 /** Passes each console line to `onLine`, and resolves when the VM exits. The disk is not modified. */
 export async function boot(
-  { architecture, base }: Place,
+  { architecture, base }: VmTarget,
   tests: string,
   dir: string,
   signal: AbortSignal,
@@ -97,14 +97,14 @@ function writeInitrd(root: string, dir: string): string {
 }
 
 /** A tar with the checks of the Debian package. */
-export const writeDebianTests = (place: Place, dir: string) =>
-  writeTests(place, dir, (tree) => {
+export const writeDebianTests = (vmTarget: VmTarget, dir: string) =>
+  writeTests(vmTarget, dir, (tree) => {
     copyFileSync('test/system/package/guest.sh', join(tree, 'guest.sh'));
-    copyFileSync(`packages/kontiki_${buildVersion()}_${place.architecture}.deb`, join(tree, 'kontiki.deb'));
+    copyFileSync(`packages/kontiki_${buildVersion()}_${vmTarget.architecture}.deb`, join(tree, 'kontiki.deb'));
   });
 
 /** A tar with what all checks use. `add` puts a guest.sh and its dependencies into the directory. */
-export async function writeTests({ architecture, base }: Place, dir: string, add: (tree: string) => void): Promise<string> {
+export async function writeTests({ architecture, base }: VmTarget, dir: string, add: (tree: string) => void): Promise<string> {
   const root = join(base, 'root');
   const tree = join(dir, 'tests');
   await build({

@@ -6,7 +6,7 @@ import { countChecks } from '../../support/emulated-checks.ts';
 import { type Architecture, boot, minutesMax, writeDebianTests } from './machine.ts';
 
 const [architecture, base] = process.argv.slice(2) as [Architecture, string];
-const place = { architecture, base };
+const vmTarget = { architecture, base };
 await countChecks(minutesMax[architecture], async (dir, signal, onLine) =>
-  boot(place, await writeDebianTests(place, dir), dir, signal, onLine),
+  boot(vmTarget, await writeDebianTests(vmTarget, dir), dir, signal, onLine),
 );

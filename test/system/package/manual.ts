@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { buildVersion } from '../../../scripts/build-version.ts';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { countChecks } from '../../support/emulated-checks.ts';
-import { type NamespaceNode, NodeRoom } from './namespace-machine.ts';
+import { type NamespaceHost, NamespaceHosts } from './namespace-machine.ts';
 
 const [root = ''] = process.argv.slice(2);
 const manual = readFileSync('docs/user/install.md', 'utf8');
@@ -28,7 +28,7 @@ const traces = `while ip -6 address show tentative | grep .; do sleep 0.1; done 
   find /sys/fs/cgroup -maxdepth 2 -name '*kontiki*'`;
 
 /** Records its termination in root's home. */
-const podThatTells = (nodeName: string) => ({
+const reportingPod = (nodeName: string) => ({
   apiVersion: 'v1',
   kind: 'Pod',
   metadata: { name: 'telling' },
@@ -48,15 +48,15 @@ const podThatTells = (nodeName: string) => ({
 
 /** Needs three new hosts, since the page gives their IP addresses. */
 async function joinOverSsh(kubectl: string): Promise<void> {
-  const room = new NodeRoom();
+  const hostPool = new NamespaceHosts();
   try {
-    const first = await room.add('node-1', root);
+    const first = await hostPool.add('node-1', root);
     first.give('packages/amd64/kontiki');
     first.give(kubectl, 'kubectl');
     const key = await first.run(`install kubectl /usr/local/bin; mkdir -p .ssh
       echo StrictHostKeyChecking accept-new >.ssh/config; ssh-keygen -q -N '' -t ed25519 -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub`);
     for (const name of ['node-2', 'node-3']) {
-      const host = await room.add(name, root);
+      const host = await hostPool.add(name, root);
       await host.run(`mkdir -p .ssh; echo '${key.trim()}' >.ssh/authorized_keys`);
     }
     // The page says to replace the first two lines.
@@ -64,7 +64,7 @@ async function joinOverSsh(kubectl: string): Promise<void> {
     await first.run(block('Join over SSH'));
     assert.is((await first.run('kubectl get nodes')).match(/^node-\d +Ready /gm)?.length, 3);
   } finally {
-    await room.close();
+    await hostPool.close();
   }
 }
 
@@ -74,12 +74,12 @@ await countChecks(30, async (dir, signal, say) => {
     await work();
     say(`ok   ${name}`);
   };
-  const room = new NodeRoom();
+  const hostPool = new NamespaceHosts();
   const image = join(dir, 'image.tar');
   writeImageArchive(image, busyboxImage('test:1'));
   const kubectl = realpathSync(execFileSync('sh', ['-c', 'command -v kubectl'], { encoding: 'utf8' }).trim());
-  const newNode = async (name: string): Promise<NamespaceNode> => {
-    const node = await room.add(name, root);
+  const newNode = async (name: string): Promise<NamespaceHost> => {
+    const node = await hostPool.add(name, root);
     node.give(`packages/kontiki_${buildVersion()}_amd64.deb`);
     node.give(image);
     return node;
@@ -101,7 +101,7 @@ await countChecks(30, async (dir, signal, say) => {
       });
     }
     await check('pods run on all three', async () => {
-      for (const node of room.machines) await node.run('kontiki image import image.tar');
+      for (const node of hostPool.machines) await node.run('kontiki image import image.tar');
       await first.run('kubectl wait --for=condition=Ready node --all --timeout=120s');
       await first.run(`kubectl create deployment web --image=test:1 --replicas=3 -- sleep 1000000`);
       await first.run('kubectl rollout status deployment web --timeout=120s');
@@ -115,7 +115,7 @@ await countChecks(30, async (dir, signal, say) => {
       const containers = () =>
         first.run("kubectl get pods -l app=web -o jsonpath='{.items[*].status.containerStatuses[*].containerID}'");
       const before = await containers();
-      await room.machines[1]?.run(`rm /etc/default/kontiki
+      await hostPool.machines[1]?.run(`rm /etc/default/kontiki
         old=$(systemctl show -P MainPID kontiki)
         apt-get install -y --reinstall ./kontiki_*.deb
         until [ "$(systemctl show -P MainPID kontiki)" != "$old" ] && systemctl is-active kontiki; do sleep 0.2; done
@@ -130,15 +130,15 @@ await countChecks(30, async (dir, signal, say) => {
       );
     });
     await check('a machine that is switched off ends its pods in order, and others run them', async () => {
-      const second = room.machines[1] as NamespaceNode;
-      await first.run(`kubectl create -f - <<< '${JSON.stringify(podThatTells('machine-2'))}'
+      const second = hostPool.machines[1] as NamespaceHost;
+      await first.run(`kubectl create -f - <<< '${JSON.stringify(reportingPod('machine-2'))}'
         kubectl wait --for=condition=Ready pod/telling --timeout=120s`);
       await second.switchOff();
       assert.is(second.read('root/told'), 'warned\nended\n');
       await first.run(`while kubectl get pods -l app=web -o wide | grep machine-2; do sleep 0.5; done
         kubectl rollout status deployment web --timeout=120s`);
     });
-    const last = room.machines[2] as NamespaceNode;
+    const last = hostPool.machines[2] as NamespaceHost;
     await check('purged, the package leaves the machine as it was', async () => {
       await last.run('apt-get -y purge kontiki; ! command -v kontiki');
       const [before, now] = [untouched, await last.run(traces)].map((text) => text.split('\n')) as [string[], string[]];
@@ -154,7 +154,7 @@ await countChecks(30, async (dir, signal, say) => {
       await last.run('until ./kontiki image list; do sleep 0.2; done; ./kontiki image import image.tar');
     });
   } finally {
-    await room.close();
+    await hostPool.close();
   }
   await check('the single binary installs, and joins two nodes over SSH', () => joinOverSsh(kubectl));
   say('guest ended with 0');

@@ -22,21 +22,21 @@ const environment = [
 ];
 
 /** Hosts on a switch. */
-export class NodeRoom {
+export class NamespaceHosts {
   /** Not below /tmp, which may be in memory: overlays need a real disk. */
   readonly #dir = mkdtempSync('/var/tmp/ktk-room-');
   readonly #switch = new Switch(basename(this.#dir));
-  readonly machines: NamespaceNode[] = [];
+  readonly machines: NamespaceHost[] = [];
 
   /** `root`: a distribution's files, which are not modified. Several directories are separated by `:`; the first takes precedence. */
-  async add(name: string, root: string): Promise<NamespaceNode> {
-    const node = new NamespaceNode(name, this.#switch.connect(), join(this.#dir, name));
+  async add(name: string, root: string): Promise<NamespaceHost> {
+    const node = new NamespaceHost(name, this.#switch.connect(), join(this.#dir, name));
     this.machines.push(node);
     await node.start(root);
     return node;
   }
 
-  addressOf = (node: NamespaceNode) => `10.0.0.${this.machines.indexOf(node) + 1}`;
+  addressOf = (node: NamespaceHost) => `10.0.0.${this.machines.indexOf(node) + 1}`;
 
   async close(): Promise<void> {
     for (const node of this.machines) await node.close();
@@ -45,7 +45,7 @@ export class NodeRoom {
   }
 }
 
-export class NamespaceNode {
+export class NamespaceHost {
   readonly name: string;
   readonly #namespace: string;
   readonly #dir: string;

@@ -116,7 +116,7 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
 
 /** Resolves when each volume has its desired number of replicas. */
 export async function healed(lab: Lab): Promise<void> {
-  const look = async () => {
+  const poll = async () => {
     const { items } = await lab.ask((client) => client.list(persistentVolumes));
     const texts = items.flatMap((volume) => {
       const copies = replicaRecordOf(volume);
@@ -126,5 +126,5 @@ export async function healed(lab: Lab): Promise<void> {
     if (texts.length > 0) throw new Error(texts.join('; '));
     return true;
   };
-  await lab.eventually('all copies of all volumes', look, healTimeoutMs);
+  await lab.eventually('all copies of all volumes', poll, healTimeoutMs);
 }

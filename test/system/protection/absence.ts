@@ -14,7 +14,7 @@ interface Verdict extends LogLine {
 /** Timings printed after the tests. They depend on the host's speed, so they are not asserted. */
 export const figures: string[] = [];
 
-export class Absence {
+export class NodeOutage {
   readonly peer: number;
   readonly #lab: Lab;
   readonly #how: 'kill' | 'pause';
@@ -34,8 +34,8 @@ export class Absence {
     this.#offsets = new Map(this.#others.map((other) => [other, lab.logged(other, 'LivenessChanged').length]));
   }
 
-  static async begin(lab: Lab, how: 'kill' | 'pause', peer: number): Promise<Absence> {
-    const absence = new Absence(lab, how, peer);
+  static async begin(lab: Lab, how: 'kill' | 'pause', peer: number): Promise<NodeOutage> {
+    const absence = new NodeOutage(lab, how, peer);
     await lab.dev(how, String(peer));
     absence.#doneMs = Date.now();
     return absence;

@@ -9,7 +9,7 @@ import { configMaps, pods } from '../../../src/machinery/resources.ts';
 import { StatusError } from '../../../src/machinery/status.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import type { Lab } from '../../support/lab.ts';
-import { Absence } from './absence.ts';
+import { NodeOutage } from './absence.ts';
 import { colourAt, damageSettings, goodColour, wrongColour } from './settings.ts';
 
 const everyone = ['1', '2', '3'];
@@ -91,7 +91,7 @@ class WriteLoad {
 }
 
 /** Tests for a three-node cluster with the image busybox:1 and a ConfigMap `settings` created a while ago. They leave it healthy. */
-export function addBlows(test: Test, lab: Lab): void {
+export function addFaultTests(test: Test, lab: Lab): void {
   const running = async (): Promise<Pod[]> => {
     const { items } = await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
     return items.filter(
@@ -117,13 +117,13 @@ export function addBlows(test: Test, lab: Lab): void {
     for (const load of loads) await load.stop();
   });
 
-  let killed: Absence;
+  let killed: NodeOutage;
   let written: WriteLoad;
 
   test('kill -9 of the leader under load: its successor declares it dead, writes continue, its pods run elsewhere', async () => {
     written = new WriteLoad(lab, 'kill');
     await written.progress(50);
-    killed = await Absence.begin(lab, 'kill', await lab.leader());
+    killed = await NodeOutage.begin(lab, 'kill', await lab.leader());
     await written.progress(50);
     written.ease();
     await killed.isFound();

@@ -4,7 +4,7 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { Lab } from '../../support/lab.ts';
 import { addRecoveryTests } from '../recovery/peers.ts';
 import { figures } from './absence.ts';
-import { addBlows } from './blows.ts';
+import { addFaultTests } from './blows.ts';
 import { addCorruptionTests } from './corruption.ts';
 import { addGossipTests } from './gossip.ts';
 import { addHurtLeaderTests } from './hurt-leader.ts';
@@ -24,7 +24,7 @@ test.after(() => void process.stdout.write(`${figures.join('\n')}\n`));
 addHurtLeaderTests(test, lab);
 addGossipTests(test, lab);
 addCorruptionTests(test, lab);
-addBlows(test, lab);
+addFaultTests(test, lab);
 addRecoveryTests(test, lab);
 test('nothing is left when the battered cluster is taken down', () => lab.vanish());
 

@@ -43,9 +43,9 @@ export function addCorruptionTests(test: Test, lab: Lab): void {
     const member = await newVoter(peer, former, founder);
     assert.is(member.id, idOf(peer));
     assert.ok(replacedIdentities(peer).includes(former));
-    const aside = readdirSync(dataDirOf(peer)).filter((name) => name.startsWith('damaged-'));
-    assert.is(aside.length, 1);
-    const kept = join(dataDirOf(peer), aside[0]!, 'raft', file.slice(raft.length + 1));
+    const quarantined = readdirSync(dataDirOf(peer)).filter((name) => name.startsWith('damaged-'));
+    assert.is(quarantined.length, 1);
+    const kept = join(dataDirOf(peer), quarantined[0]!, 'raft', file.slice(raft.length + 1));
     assert.ok(readFileSync(kept).equals(bytes), 'the damaged log is kept as it was');
     // With one of the others down, every write needs this peer's vote.
     await lab.dev('kill', String(founder));

@@ -2,25 +2,25 @@
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Lab } from '../../support/lab.ts';
-import { Absence } from './absence.ts';
+import { NodeOutage } from './absence.ts';
 import { colourAt, damageSettings, goodColour } from './settings.ts';
-import { placeSolePod, solePodMoves } from './sole-pod.ts';
+import { scheduleSolePod, solePodMoves } from './sole-pod.ts';
 
 /** Tests for a three-node cluster with a ConfigMap `settings` created a while ago. */
 export function addGossipTests(test: Test, lab: Lab): void {
   /** Kills or pauses the follower that runs the pod. Resolves when it is declared dead and the pod runs elsewhere. */
-  async function lose(how: 'kill' | 'pause'): Promise<Absence> {
+  async function lose(how: 'kill' | 'pause'): Promise<NodeOutage> {
     const peer = ((await lab.leader()) % 3) + 1;
-    await placeSolePod(lab, `peer-${peer}`);
+    await scheduleSolePod(lab, `peer-${peer}`);
     const hasMoved = solePodMoves();
     hasMoved.catch(() => undefined); // Awaited below.
-    const absence = await Absence.begin(lab, how, peer);
+    const absence = await NodeOutage.begin(lab, how, peer);
     await absence.isFound();
     await hasMoved;
     return absence;
   }
 
-  let killed: Absence;
+  let killed: NodeOutage;
 
   test('kill of a follower: it is declared dead, and its pod stops there before it runs elsewhere', async () => {
     killed = await lose('kill');

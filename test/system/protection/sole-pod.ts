@@ -10,7 +10,7 @@ const life = ['sleep', String(71_000_000 + process.pid)];
 const pollMs = 100;
 
 /** Recreates the pod until it runs on this node, which may only just have returned. It moves while the node is down. */
-export async function placeSolePod(lab: Lab, node: string): Promise<void> {
+export async function scheduleSolePod(lab: Lab, node: string): Promise<void> {
   await lab.eventually(`the pod on ${node}`, async () => {
     await makeSolePod(lab, node);
     await lab.ok(['rollout', 'status', 'statefulset/single', '--timeout=180s']);
@@ -40,19 +40,19 @@ async function makeSolePod(lab: Lab, node: string): Promise<void> {
 
 /** Resolves when a new instance runs. Throws if two ever run at once until then. */
 export async function solePodMoves(): Promise<void> {
-  const before = lives();
+  const before = runningPids();
   assert.is(before.length, 1);
   const timeout = AbortSignal.timeout(240_000);
   for (let seen = before; seen.every((pid) => before.includes(pid)); ) {
     timeout.throwIfAborted();
     await delay(systemClock, pollMs);
-    seen = lives();
+    seen = runningPids();
     assert.ok(seen.length <= 1, `it lives ${seen.length} times`);
   }
 }
 
 /** The pod's processes. */
-function lives(): number[] {
+function runningPids(): number[] {
   const isLife = (pid: number) => {
     try {
       return readFileSync(`/proc/${pid}/cmdline`, 'utf8').endsWith(`${life.join('\0')}\0`);

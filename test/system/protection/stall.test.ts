@@ -133,7 +133,7 @@ function ranThroughout(fromMs: number, toMs: number): boolean {
 }
 
 /** Asserts that leader and term are unchanged after `run`. Repeats if the reports show that the host starved the threads. */
-async function keepsItsPlace(run: () => Promise<void>): Promise<void> {
+async function assertStableLeader(run: () => Promise<void>): Promise<void> {
   for (let round = 1; ; round++) {
     const before = await agreed();
     const fromMs = Date.now();
@@ -161,16 +161,16 @@ const write = (key: string) =>
   });
 
 stall('ten seconds without any main thread cost the leader nothing: the same leader, the same term', async () => {
-  await keepsItsPlace(async () => {
-    const underWay = peers.map(({ thread }) => thread.propose(write(`/stalled/${++writes}`)));
+  await assertStableLeader(async () => {
+    const inFlight = peers.map(({ thread }) => thread.propose(write(`/stalled/${++writes}`)));
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, stallMs);
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
   });
   for (const { fatal } of peers) assert.equal(fatal, []);
 });
 
 stall('a store that takes no entries holds up neither heartbeats nor commits, and takes them all afterwards', async () => {
-  await keepsItsPlace(async () => {
+  await assertStableLeader(async () => {
     const released = Promise.withResolvers<void>();
     for (const peer of peers) peer.held = released.promise;
     const started = performance.now();

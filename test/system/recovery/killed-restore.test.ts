@@ -32,14 +32,14 @@ function killedAt(file: string, dir: string, moment: string): Promise<void> {
       resolve();
     });
     let ended = false;
-    const look = () => {
+    const poll = () => {
       if (ended) return;
       if (existsSync(join(dir, moment))) child.kill('SIGKILL');
       // Until the command starts, a busy poll would only take its CPU.
-      else if (existsSync(dir)) setImmediate(look);
-      else setTimeout(look, 1);
+      else if (existsSync(dir)) setImmediate(poll);
+      else setTimeout(poll, 1);
     };
-    look();
+    poll();
   });
 }
 

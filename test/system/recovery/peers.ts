@@ -159,9 +159,9 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     await lab.dev('stop', '1');
     const asked = await execute('./kontiki', ['quorum', 'recover', '--config', survivor.configFile]);
     assert.match(asked.stderr, /nothing was changed/);
-    const told = await kontiki('quorum', 'recover', '--config', survivor.configFile, '--yes');
-    assert.match(told, /Logs of 1 of the 3 voters are available/);
-    assert.match(told, /fenced .*peer-2 .*peer-3|fenced .*peer-3 .*peer-2/);
+    const recoverOutput = await kontiki('quorum', 'recover', '--config', survivor.configFile, '--yes');
+    assert.match(recoverOutput, /Logs of 1 of the 3 voters are available/);
+    assert.match(recoverOutput, /fenced .*peer-2 .*peer-3|fenced .*peer-3 .*peer-2/);
     await lab.startPeer('1');
     await readyNodes(['peer-1']);
     assert.equal(missing([...had], await configMapNames(1)), []);
@@ -182,8 +182,8 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
       // It may already have exited after learning that it was removed.
       await lab.dev('kill', peer.name).catch((error: Error) => assert.match(error.message, 'is not running'));
       assert.not.ok(isAlive(peer));
-      const said = await kontiki('reset', '--yes', '--config', peer.configFile);
-      assert.is(/These volumes are kept.*\n.*\npeer-2 +default\/data-db-0 +16Mi/.test(said), peer === second, said);
+      const resetOutput = await kontiki('reset', '--yes', '--config', peer.configFile);
+      assert.is(/These volumes are kept.*\n.*\npeer-2 +default\/data-db-0 +16Mi/.test(resetOutput), peer === second, resetOutput);
     }
 
     await Promise.all([second, third].map((peer) => startJoining(peer, survivor)));
@@ -254,8 +254,8 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
       [encrypted, /--recovery-key/],
     ] as const)
       assert.match((await execute('./kontiki', restore(from))).stderr, option);
-    const told = await kontiki(...restore('latest'), '--recovery-key', recoveryKey);
-    assert.match(told, /nodes removed +peer-1, peer-2, peer-3\n/);
+    const recoverOutput = await kontiki(...restore('latest'), '--recovery-key', recoveryKey);
+    assert.match(recoverOutput, /nodes removed +peer-1, peer-2, peer-3\n/);
     await lab.startPeer('1');
     // Uses the old admin kubeconfig: the CA is the same.
     await readyNodes(['fresh']);

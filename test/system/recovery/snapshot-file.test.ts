@@ -14,7 +14,7 @@ import {
   clusterRecords,
   codeOf,
   put,
-  saveOpenly,
+  saveUnencrypted,
   snapshotPieces,
   withDir,
   write,
@@ -80,7 +80,7 @@ test('a file of several chunks is verified and counted by kind', async () => {
       write(n + 2, 1, [put(`/registry/apps/deployments/default/d${n}`, 'x'.repeat(100_000))]),
     );
     const all = await snapshotPieces([write(1, 1, clusterRecords('old', ['one', 'two'])), ...large]);
-    const verified = await saveOpenly(file, async () => pieces(Buffer.concat(all), 300_000));
+    const verified = await saveUnencrypted(file, async () => pieces(Buffer.concat(all), 300_000));
     assert.equal(verified.objects, { configmaps: 1, 'deployments.apps': 30, nodes: 2 });
     assert.is(verified.records, 40);
     assert.is(verified.header.revision, 31);
@@ -102,13 +102,13 @@ test('a save that breaks off leaves the older file, and nothing else', async () 
   await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     const whole = await small();
-    await saveOpenly(file, async () => pieces(whole));
+    await saveUnencrypted(file, async () => pieces(whole));
     async function* broken() {
       yield whole.subarray(0, 200);
       throw new Error('the daemon went away');
     }
-    assert.match(await codeOf(saveOpenly(file, async () => broken())), /went away/);
-    assert.is(await codeOf(saveOpenly(file, async () => pieces(whole.subarray(0, 200)))), 'SnapshotTruncated');
+    assert.match(await codeOf(saveUnencrypted(file, async () => broken())), /went away/);
+    assert.is(await codeOf(saveUnencrypted(file, async () => pieces(whole.subarray(0, 200)))), 'SnapshotTruncated');
     assert.ok(readFileSync(file).equals(whole));
     assert.equal(readdirSync(dir), ['snapshot']);
   });
@@ -120,13 +120,13 @@ test('a snapshot is saved to a device or a pipe, checked on its way, and read fr
     const [device, pipe] = [join(dir, 'null'), join(dir, 'pipe')];
     execFileSync('mknod', [device, 'c', '1', '3']);
     execFileSync('mkfifo', [pipe]);
-    const { bytes, objects } = await saveOpenly(device, async () => pieces(whole, 100));
+    const { bytes, objects } = await saveUnencrypted(device, async () => pieces(whole, 100));
     assert.equal([bytes, objects], [whole.length, { configmaps: 1, nodes: 1 }]);
     assert.ok(statSync(device).isCharacterDevice());
-    assert.is(await codeOf(saveOpenly(device, async () => pieces(whole.subarray(0, 200)))), 'SnapshotTruncated');
+    assert.is(await codeOf(saveUnencrypted(device, async () => pieces(whole.subarray(0, 200)))), 'SnapshotTruncated');
     const dataDir = join(dir, 'data');
     const [, verified] = await Promise.all([
-      saveOpenly(pipe, async () => pieces(whole, 100)),
+      saveUnencrypted(pipe, async () => pieces(whole, 100)),
       withSnapshotFile(dataDir, pipe, async (file) => [await verifySnapshotFile(file), await verifySnapshotFile(file)]),
     ]);
     assert.equal(
@@ -135,8 +135,8 @@ test('a snapshot is saved to a device or a pipe, checked on its way, and read fr
     );
     assert.equal(readdirSync(dataDir), []);
     const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname;
-    const said = execFileSync(process.execPath, [main, 'backup', 'verify', '-'], { input: whole, encoding: 'utf8' });
-    assert.match(said, /^-: valid, checksum verified/);
+    const output = execFileSync(process.execPath, [main, 'backup', 'verify', '-'], { input: whole, encoding: 'utf8' });
+    assert.match(output, /^-: valid, checksum verified/);
   });
 });
 
@@ -144,7 +144,7 @@ test('commands take the recovery key from a file or the environment, and report 
   await withDir(async (dir) => {
     const { secret, recipient } = await newRecoveryKey();
     const [file, keyFile] = [join(dir, 'snapshot'), join(dir, 'key')];
-    await saveOpenly(file, async () => encrypted(pieces(await small(), 100), recipient));
+    await saveUnencrypted(file, async () => encrypted(pieces(await small(), 100), recipient));
     writeFileSync(keyFile, `# created: some day\n${secret}\n`);
     const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname;
     const verify = (words: string[], env = {}) =>

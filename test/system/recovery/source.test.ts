@@ -29,7 +29,7 @@ import {
   codeOf,
   configOf,
   put,
-  saveOpenly,
+  saveUnencrypted,
   withDir,
   write,
 } from '../../unit/cluster/backup/recovery/cluster-files.ts';
@@ -51,7 +51,7 @@ test('a snapshot holds what was written before the barrier, and nothing that cam
     });
     const bytes = await snapshots.open();
     store.apply([write(3, 1, [put('/registry/core/configmaps/default/after')])]);
-    const { header, objects } = await saveOpenly(join(dir, 'file'), async () => bytes);
+    const { header, objects } = await saveUnencrypted(join(dir, 'file'), async () => bytes);
     assert.equal([header.clusterId, header.revision, header.index, header.term], ['one-cluster', 2, 2, 1]);
     assert.equal(
       header.members.map(({ nodeName }) => nodeName),
@@ -68,12 +68,12 @@ test('with a recovery key a snapshot is encrypted for its owner, who needs nothi
     const { secret, recipient } = await newRecoveryKey();
     const keys = { type: 'put' as const, key: encryptionKeysKey, value: encodeKeys(firstKeys(clusterKey)) };
     store.apply([write(2, 1, [put('/kontiki/backups/key', { recipient, sinceMs: 0 }), keys])]);
-    const place = new DirectoryTarget({ dir, onRootDisk: true });
+    const backupTarget = new DirectoryTarget({ dir, onRootDisk: true });
     const name = backupName(Date.UTC(2030, 0), 'one-clus');
-    const { bytes, encrypted } = await saveBackup(place, name, await snapshots.open({ mustBeEncrypted: true }));
+    const { bytes, encrypted } = await saveBackup(backupTarget, name, await snapshots.open({ mustBeEncrypted: true }));
     const file = join(dir, name);
     assert.equal([encrypted, bytes], [true, readFileSync(file).length]);
-    const saved = await saveOpenly(join(dir, 'by-hand'), () => snapshots.open());
+    const saved = await saveUnencrypted(join(dir, 'by-hand'), () => snapshots.open());
     assert.equal(Object.keys(saved).sort(), ['bytes', 'encrypted', 'file', 'sha256']);
 
     const secrets = async () => [secret];
@@ -143,9 +143,9 @@ test('over the control socket bytes come as they are made, and a break is an err
     const socket = join(dir, 's');
     await control.listen(linuxSockets, socket);
     try {
-      const saved = await saveOpenly(join(dir, 'file'), () => requestStream(socket, 'POST /snapshot'));
+      const saved = await saveUnencrypted(join(dir, 'file'), () => requestStream(socket, 'POST /snapshot'));
       assert.is(saved.records, 7);
-      const breaks = saveOpenly(join(dir, 'other'), () => requestStream(socket, 'POST /upgrade/file'));
+      const breaks = saveUnencrypted(join(dir, 'other'), () => requestStream(socket, 'POST /upgrade/file'));
       assert.is(await codeOf(breaks), 'CommandFailed');
       assert.is(await codeOf(requestStream(socket, 'POST /past/file')), 'CommandFailed');
       assert.is(await codeOf(requestStream(join(dir, 'none'), 'POST /snapshot')), 'DaemonNotRunning');

@@ -17,8 +17,8 @@ import { makeTools } from '../../../scripts/package/tools.ts';
 import { removeNeedless } from '../../../scripts/package/tree.ts';
 import { kontikiProgram } from '../../../src/cli/program.ts';
 import { makeBusyboxRoot } from '../anywhere/busybox-root.ts';
-import { FileCluster } from '../anywhere/cluster.ts';
-import { ContainerRoom } from '../anywhere/containers.ts';
+import { SingleBinaryCluster } from '../anywhere/cluster.ts';
+import { PodmanHosts } from '../anywhere/containers.ts';
 import { checkFallbackPrograms } from './fallback-programs.ts';
 
 interface Packed {
@@ -40,8 +40,8 @@ test.after(() => rmSync(dir, { recursive: true }));
 test('the package for npm holds what runs and nothing else', () => {
   const env = { ...process.env, NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(compressLightly)}` };
   const npm = (...words: string[]) => execFileSync('npm', words, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], env });
-  const said = npm('pack', '--json', '--pack-destination', dir);
-  const [packed] = JSON.parse(said.slice(said.search(/^\[$/m))) as [Packed];
+  const packOutput = npm('pack', '--json', '--pack-destination', dir);
+  const [packed] = JSON.parse(packOutput.slice(packOutput.search(/^\[$/m))) as [Packed];
   const tops = new Set(packed.files.map(({ path }) => path.split('/')[0]));
   assert.equal([...tops].sort(), ['LICENSE', 'README.md', 'cluster-config', 'dist', 'kontiki', 'node_modules', 'package.json']);
   npm('install', '--global', '--prefix', join(dir, 'prefix'), '--prefer-offline', join(dir, packed.filename));
@@ -55,7 +55,7 @@ test('hosts that have only a shell form a cluster from the single binary', async
   makeExecutable(file, tree, 'amd64', buildVersion(), 1);
   const root = join(dir, 'root');
   makeBusyboxRoot(root);
-  const cluster = new FileCluster(file);
+  const cluster = new SingleBinaryCluster(file);
   try {
     for (const name of ['one', 'two']) await cluster.add(name, root);
     await cluster.runsPods();
@@ -94,28 +94,28 @@ test('containers of the image become a cluster, which goes on without one of the
   makeImage(image, tree, { architecture: 'amd64', version: buildVersion(), time: 0, level: 1 });
   const apps = join(dir, 'image.tar');
   writeImageArchive(apps, busyboxImage('test:1'));
-  const room = new ContainerRoom();
+  const podmanHosts = new PodmanHosts();
   try {
-    await room.podman('load', '--input', image);
-    await room.start('one', 'kontiki');
+    await podmanHosts.podman('load', '--input', image);
+    await podmanHosts.start('one', 'kontiki');
     const kubeconfig = join(dir, 'kubeconfig');
     // As an external user gets it: the container publishes this port at the same address.
-    writeFileSync(kubeconfig, await room.inside('one', 'kontiki', 'kubeconfig'));
-    const token = (await room.inside('one', 'kontiki', 'token', 'create')).trim();
+    writeFileSync(kubeconfig, await podmanHosts.inside('one', 'kontiki', 'kubeconfig'));
+    const token = (await podmanHosts.inside('one', 'kontiki', 'token', 'create')).trim();
     for (const name of ['two', 'three'])
-      await room.start(name, '--env', `KONTIKI_TOKEN=${token}`, 'kontiki', '--join', '10.0.0.1:7420');
+      await podmanHosts.start(name, '--env', `KONTIKI_TOKEN=${token}`, 'kontiki', '--join', '10.0.0.1:7420');
     for (const name of ['one', 'two', 'three']) {
-      await room.podman('cp', apps, `${name}:/tmp/image.tar`);
-      await room.inside(name, 'kontiki', 'image', 'import', '/tmp/image.tar');
+      await podmanHosts.podman('cp', apps, `${name}:/tmp/image.tar`);
+      await podmanHosts.inside(name, 'kontiki', 'image', 'import', '/tmp/image.tar');
     }
-    const kubectl = (...words: string[]) => room.kubectl('one', kubeconfig, ...words);
+    const kubectl = (...words: string[]) => podmanHosts.kubectl('one', kubeconfig, ...words);
     await kubectl('create', 'deployment', 'web', '--image=test:1', '--replicas=3', '--', 'httpd', '-f');
     await kubectl('rollout', 'status', 'deployment/web', '--timeout=240s');
-    await room.podman('kill', 'three');
+    await podmanHosts.podman('kill', 'three');
     await kubectl('wait', '--for=condition=Ready=Unknown', 'node/three', '--timeout=240s');
     await kubectl('rollout', 'status', 'deployment/web', '--timeout=240s');
   } finally {
-    await room.close();
+    await podmanHosts.close();
   }
 });
 

@@ -146,8 +146,8 @@ async function startPods(lab: Lab): Promise<string[]> {
 async function containers(lab: Lab): Promise<string[]> {
   const columns =
     '{range .items[*]}{.metadata.name} {.status.containerStatuses[0].containerID} {.status.containerStatuses[0].restartCount}{"\\n"}{end}';
-  const said = await lab.ok(['get', 'pods', '-o', `jsonpath=${columns}`]);
-  const lines = said.trim().split('\n');
+  const output = await lab.ok(['get', 'pods', '-o', `jsonpath=${columns}`]);
+  const lines = output.trim().split('\n');
   assert.is(lines.length, 4);
   return lines;
 }

@@ -72,9 +72,9 @@ export class Writers {
 
   /** Opens a session with the first peer that accepts the connection, starting at `first`. */
   async #open(first: number, signal: AbortSignal): Promise<ClientHttp2Session> {
-    for (let turn = first; ; turn++) {
+    for (let peerIndex = first; ; peerIndex++) {
       signal.throwIfAborted();
-      const port = this.#ports[turn % this.#ports.length] as number;
+      const port = this.#ports[peerIndex % this.#ports.length] as number;
       const socket = connect({ host: '127.0.0.1', port, ALPNProtocols: ['h2'], ...this.#identity });
       if (!(await isSecure(socket, signal))) continue;
       const session = http2.connect(`https://127.0.0.1:${port}`, { createConnection: () => socket });
@@ -90,12 +90,12 @@ export class Writers {
     stream.end(JSON.stringify({ metadata: { name } }));
     try {
       const [headers] = await Promise.race([once(stream, 'response'), unanswered(stream)]);
-      const said = await text(stream);
+      const responseBody = await text(stream);
       if (headers[':status'] === 201) return 'made';
       // The release may have executed a request that it postponed: 0.1.0 did so when it stopped.
       if (headers[':status'] === 409 && this.#postponed.has(name)) return 'made';
-      if (headers['retry-after'] === undefined) return `${headers[':status']} ${said}`;
-      const { message } = JSON.parse(said) as { message: string };
+      if (headers['retry-after'] === undefined) return `${headers[':status']} ${responseBody}`;
+      const { message } = JSON.parse(responseBody) as { message: string };
       this.#postponed.set(name, { message, peer, at: new Date().toISOString() });
       return 'again';
     } catch (error) {

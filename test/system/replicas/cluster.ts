@@ -9,7 +9,7 @@ import { loadConfig } from '../../../src/config/linux/load.ts';
 import { readiness } from '../../../src/controllers/node-lifecycle/plan.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { execute, Lab, type Outcome } from '../../support/lab.ts';
-import { Node as Machine } from '../../support/lab-node.ts';
+import { Node as Host } from '../../support/lab-node.ts';
 
 export const image = 'busybox:test';
 export const nodes = ['peer-1', 'peer-2', 'peer-3'] as const;
@@ -44,7 +44,7 @@ export class Cluster {
 
   /** All processes and mounts of these nodes end. They are isolated first, so that none of them reacts to the end of another. */
   async powerOff(...victims: Node[]): Promise<void> {
-    const nodes = victims.map((node) => new Machine(this.lab, node));
+    const nodes = victims.map((node) => new Host(this.lab, node));
     await Promise.all(nodes.map((node) => node.cutOff()));
     await Promise.all(nodes.map((node) => node.die()));
     await this.lab.dev('heal');

@@ -7,7 +7,7 @@ import { mirrorPort } from '../../../src/agent/mirror/mirror-process.ts';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
-import { Node as Machine } from '../../support/lab-node.ts';
+import { Node as Host } from '../../support/lab-node.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { Database } from './database.ts';
 
@@ -91,7 +91,7 @@ test('why names a blocked replication port', async () => {
 });
 
 test('a writer whose disk hangs is reported and fails over', async () => {
-  const node = new Machine(lab, 'peer-3');
+  const node = new Host(lab, 'peer-3');
   await node.slow(600_000);
   try {
     await hung.event('VolumeStalled');

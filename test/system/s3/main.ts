@@ -73,34 +73,34 @@ async function makeBucket(endpoint: string, bucket: string, isLocked: boolean): 
   if (isLocked) await put(endpoint, `/${bucket}?object-lock`, {}, lock);
 }
 
-async function keepsBackups(place: BackupTarget): Promise<void> {
+async function keepsBackups(backupTarget: BackupTarget): Promise<void> {
   const { recipient, secret } = await newRecoveryKey();
   const names = [0, 1, 2].map((each) => backupName(each * day, '01234567'));
-  for (const name of names) await saveBackup(place, name, encrypted(pieces(40 << 20), recipient));
+  for (const name of names) await saveBackup(backupTarget, name, encrypted(pieces(40 << 20), recipient));
   const broken = async function* () {
     yield* pieces(40 << 20);
     throw new Error('broken off');
   };
-  await place.write('broken', broken(), all).then(
+  await backupTarget.write('broken', broken(), all).then(
     () => assert.unreachable('it broke off'),
     ({ message }) => assert.is(message, 'broken off'),
   );
-  assert.equal(await removeOld(place, '01234567', 2), { removed: [names[0]] });
+  assert.equal(await removeOld(backupTarget, '01234567', 2), { removed: [names[0]] });
   assert.equal(
-    (await place.list('')).map(({ name }) => name),
+    (await backupTarget.list('')).map(({ name }) => name),
     names.slice(1),
   );
 
-  const archive = { place, dir: 'volumes/a/b c', id: '01234567', owner: { recipient, secret: Buffer.alloc(32) } };
+  const archive = { place: backupTarget, dir: 'volumes/a/b c', id: '01234567', owner: { recipient, secret: Buffer.alloc(32) } };
   const saved = await archiveFile(archive, 0, pieces(9, 4), {}, 4);
   const last = await archiveFile(archive, day, pieces(13, 4), {}, 4);
   await removeOldArchives(archive, 1);
   assert.not.equal(saved.name, last.name);
   const secrets = async () => [secret];
   const name = `${archive.dir}/${last.name}`;
-  const list = await openedList(await readBlockList(place, name), secrets);
-  assert.equal(await all(readArchive(place, name, list, secrets)), await all(pieces(13, 4)));
-  assert.equal([await place.folders('volumes'), await place.folders('volumes/a')], [['a'], ['b c']]);
+  const list = await openedList(await readBlockList(backupTarget, name), secrets);
+  assert.equal(await all(readArchive(backupTarget, name, list, secrets)), await all(pieces(13, 4)));
+  assert.equal([await backupTarget.folders('volumes'), await backupTarget.folders('volumes/a')], [['a'], ['b c']]);
 }
 
 for (const [name, { program, args, env, port }] of Object.entries(servers)) {

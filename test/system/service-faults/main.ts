@@ -75,7 +75,7 @@ const service = (name: string, app: string, spec: object = {}) => ({
   spec: { selector: { app }, ports: [{ port: 80 }], ...spec },
 });
 /** Logs whenever it reaches the protected pod. */
-const knock = 'while :; do wget -q -O /dev/null http://vault && echo reached; sleep 0.5; done';
+const probeVault = 'while :; do wget -q -O /dev/null http://vault && echo reached; sleep 0.5; done';
 
 async function prepare(lab: Lab): Promise<void> {
   const file = `${lab.dir}/image.tar`;
@@ -94,8 +94,8 @@ async function prepare(lab: Lab): Promise<void> {
     onlyFriends,
     workload('web', nodeCount, podOf('web', serve, answering)),
     workload('vault', 2, podOf('vault', serve, answering)),
-    workload('friend', 2, podOf('friend', knock)),
-    workload('stranger', nodeCount, podOf('stranger', knock)),
+    workload('friend', 2, podOf('friend', probeVault)),
+    workload('stranger', nodeCount, podOf('stranger', probeVault)),
     service('web', 'web'),
     service('open', 'web', { type: 'NodePort', ports: [{ port: 80, nodePort: 30_080 }] }),
     service('headless', 'web', { clusterIP: 'None' }),
@@ -143,10 +143,10 @@ async function breakThings(lab: Lab, endMs: number): Promise<Cut[]> {
   const random = seededRandom(seed);
   const cuts: Cut[] = [];
   const began = Date.now();
-  for (let turn = 0; Date.now() < endMs; turn++) {
+  for (let round = 0; Date.now() < endMs; round++) {
     const node = 1 + random.int(nodeCount);
     const holdMs = 3_000 + random.int(8_000);
-    const kind = (['replace', 'kill', 'cut', 'pause'] as const)[turn % 4] as string;
+    const kind = (['replace', 'kill', 'cut', 'pause'] as const)[round % 4] as string;
     console.log(
       `${((Date.now() - began) / 1000).toFixed(1).padStart(6)} s  ${kind}${kind === 'replace' ? ' all pods' : ` peer-${node}`}`,
     );

@@ -25,7 +25,7 @@ function reach(host: string, port: number): Promise<string> {
 
 const addressOf = async (host: string) => (isIP(host) ? host : ((await resolver.resolve4(host))[0] as string));
 
-async function follow(name: string, host: string, port: number): Promise<never> {
+async function probeForever(name: string, host: string, port: number): Promise<never> {
   let isReached = false;
   for (;;) {
     const startMs = Date.now();
@@ -43,5 +43,5 @@ async function follow(name: string, host: string, port: number): Promise<never> 
 for (const target of targets) {
   const [name = '', place = ''] = target.split('=');
   const colon = place.lastIndexOf(':');
-  void follow(name, place.slice(0, colon), Number(place.slice(colon + 1)));
+  void probeForever(name, place.slice(0, colon), Number(place.slice(colon + 1)));
 }

@@ -159,8 +159,8 @@ test('a volume is replicated from one home to the other', async () => {
   await hasAllNumbers(cloud);
 });
 
-for (const turn of ['first', 'second']) {
-  test(`the database survives the loss of the ${turn} home`, async () => {
+for (const round of ['first', 'second']) {
+  test(`the database survives the loss of the ${round} home`, async () => {
     const lost = await databaseNode();
     await sites.lose(siteOf(lost));
     const next = await databaseNode(lost);

@@ -93,10 +93,10 @@ export class Bench {
     for (const word of ['sh', '-c', script]) query.append('command', word);
     const path = `/api/v1/namespaces/${this.namespace}/pods/${name}/exec?${query}`;
     const socket = new WebSocket(`${url.replace('https', 'wss')}${path}`, 'v4.channel.k8s.io', identity);
-    const told: Buffer[][] = [[], [], [], []];
-    socket.on('message', (data: Buffer) => void told[data[0] as number]?.push(data.subarray(1)));
+    const received: Buffer[][] = [[], [], [], []];
+    socket.on('message', (data: Buffer) => void received[data[0] as number]?.push(data.subarray(1)));
     await once(socket, 'close');
-    const [, output = '', errors, end] = told.map((parts) => Buffer.concat(parts).toString());
+    const [, output = '', errors, end] = received.map((parts) => Buffer.concat(parts).toString());
     if (!end?.includes('"Success"')) throw new Error(`${script} in ${name}: ${end}${errors}${output}`);
     return output;
   }
@@ -137,8 +137,8 @@ export class Bench {
         return test(last) ? last : undefined;
       });
     } catch (error) {
-      const told = await this.#events(name);
-      throw new Error(`${(error as Error).message}\n${JSON.stringify(last?.status)}\n${told.join('\n')}`);
+      const received = await this.#events(name);
+      throw new Error(`${(error as Error).message}\n${JSON.stringify(last?.status)}\n${received.join('\n')}`);
     }
   }
 
@@ -157,9 +157,9 @@ export class Bench {
   /** Waits for an event about `name`, in the form `Reason: message`. */
   event(name: string, pattern: RegExp): Promise<string> {
     return this.lab.eventually(`${name}: event ${pattern}`, async () => {
-      const told = await this.#events(name);
-      const found = told.find((text) => pattern.test(text));
-      if (found === undefined) throw new Error(told.join('\n'));
+      const received = await this.#events(name);
+      const found = received.find((text) => pattern.test(text));
+      if (found === undefined) throw new Error(received.join('\n'));
       return found;
     });
   }

@@ -177,10 +177,10 @@ test("an inline volume passes the pod's identity to its driver, and is deleted w
   const handle = await bound('persistent');
   await attach(handle);
   await lab.createPod('refused', pod('persistent'));
-  const told = await until('told of', () =>
+  const reported = await until('told of', () =>
     lab.events.find((event) => event.pod === 'refused' && event.reason === 'FailedMount'),
   );
-  assert.match(told.message, `volume mode "Persistent" not supported by driver ${name} (only supports ["Ephemeral"])`);
+  assert.match(reported.message, `volume mode "Persistent" not supported by driver ${name} (only supports ["Ephemeral"])`);
   await lab.deletePod('refused');
   await lab.api.delete(r.csiDrivers, name);
 });
@@ -268,14 +268,14 @@ test('a process killed in the middle of a call leaves nothing that its successor
   ].map((call) => ({ ...call, volume: `${call.method}-${call.when}`.toLowerCase() }));
   let child: ChildProcess | undefined;
   const ended = Promise.withResolvers<unknown>();
-  const underWay = new Set<string>();
+  const inFlight = new Set<string>();
   const strike =
     (when: string) =>
     async ({ name: method, request }: Call) => {
       const call = calls.find(({ volume }) => request.volumeId === `id-${volume}`);
       if (!child || call?.when !== when || !method.endsWith(call.method)) return;
-      underWay.add(call.volume);
-      if (underWay.size === calls.length) child.kill('SIGKILL');
+      inFlight.add(call.volume);
+      if (inFlight.size === calls.length) child.kill('SIGKILL');
       await ended.promise;
     };
   [other.before, other.after] = [strike('before'), strike('after')];
@@ -315,15 +315,15 @@ test('a partitioned node releases attached volumes, and its pods get them back l
   await attach(handle);
   await lab.createPod('fenced', pod('fenced'));
   // If the host stalls for long, the lease expires and the pod restarts.
-  const says = (script: string, text: string) => until(script, async () => (await lab.shell('fenced', script)) === text);
-  await says('echo kept > /data/file; cat /data/file', 'kept\n');
+  const waitForOutput = (script: string, text: string) => until(script, async () => (await lab.shell('fenced', script)) === text);
+  await waitForOutput('echo kept > /data/file; cat /data/file', 'kept\n');
   const { staged } = driver.books.volumes.get(handle)!;
   await until('it is staged', () => staged.size === 1);
   remainingMs = 0;
   await until('the volume is free', () => staged.size === 0);
   await lab.podUntil('fenced', 'has stopped', ({ containerStatuses }) => !containerStatuses?.[0]?.state?.running);
   remainingMs = 3_000;
-  await says('cat /data/file', 'kept\n');
+  await waitForOutput('cat /data/file', 'kept\n');
   await end('fenced');
   const closed = once(peer, 'close');
   peer.close();

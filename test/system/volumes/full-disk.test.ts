@@ -36,12 +36,12 @@ test.after(async () => {
   rmSync(root, { recursive: true });
 });
 
-async function mounted<T>(look: (target: string) => Promise<T> | T): Promise<T> {
+async function mounted<T>(inspect: (target: string) => Promise<T> | T): Promise<T> {
   const target = join(root, 'mount');
   mkdirSync(target, { recursive: true });
   await disk.mount('db', target);
   try {
-    return await look(target);
+    return await inspect(target);
   } finally {
     execFileSync('umount', [target]);
   }

@@ -187,7 +187,7 @@ test('how much a volume holds is written to it, when that has changed', async ()
   };
   const metadata = { name: 'db', annotations: { [localSize]: String(1000 * mebibyte) } };
   await client.create<PersistentVolume>(persistentVolumes, { metadata, spec: { csi: localSource('db', 'one') } });
-  const told = () => client.find(persistentVolumes, 'db')?.metadata.annotations?.[usedSize];
+  const reportedUsage = () => client.find(persistentVolumes, 'db')?.metadata.annotations?.[usedSize];
   const stop = new AbortController();
   const parts = { client, clock, random, logger: silentLogger, events: { record: () => undefined } };
   const recipient = async () => undefined;
@@ -199,12 +199,12 @@ test('how much a volume holds is written to it, when that has changed', async ()
     nodeName: 'one',
   };
   const ended = new LocalVolumes({ ...volumes, ...parts }).start(stop.signal);
-  await clock.until(() => told() === '3Mi', 'told', 90_000);
+  await clock.until(() => reportedUsage() === '3Mi', 'told', 90_000);
   used = 5 * mebibyte;
   await clock.advance(90_000);
-  assert.is(told(), '3Mi', 'less than a hundredth');
+  assert.is(reportedUsage(), '3Mi', 'less than a hundredth');
   used = 300 * mebibyte;
-  await clock.until(() => told() === '300Mi', 'told again', 90_000);
+  await clock.until(() => reportedUsage() === '300Mi', 'told again', 90_000);
   stop.abort(new Error('end of test'));
   await ended;
 });

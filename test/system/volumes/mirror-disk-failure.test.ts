@@ -48,11 +48,11 @@ const eventually = async (what: string, holds: () => boolean) => {
 
 test('a node whose disk fails hands the volume to the other replica', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-mirror-'));
-  const place = join(dir, 'a', 'copies', file);
+  const replicaFile = join(dir, 'a', 'copies', file);
   mkdirSync(join(dir, 'a', 'copies'), { recursive: true });
-  writeFileSync(place, '');
+  writeFileSync(replicaFile, '');
   const disk = new Disk();
-  const fuse = await FuseFile.mount(place, disk, silentLogger);
+  const fuse = await FuseFile.mount(replicaFile, disk, silentLogger);
   const mirrors = new MirrorNodes(dir, file, 'a');
   try {
     for (const name of ['a', 'b']) await mirrors.start(name);
@@ -82,7 +82,7 @@ test('a node whose disk fails hands the volume to the other replica', async () =
       mirrors.kill(name);
       execFileSync('sh', ['-c', 'umount --lazy "$0" 2> /dev/null || true', join(dir, name, 'volumes', file)]);
     }
-    await fuse.remove().catch(() => execFileSync('umount', ['--lazy', place]));
+    await fuse.remove().catch(() => execFileSync('umount', ['--lazy', replicaFile]));
     rmSync(dir, { recursive: true });
   }
 });

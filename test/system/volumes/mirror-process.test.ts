@@ -27,7 +27,7 @@ test.after.each(({ dir, mirrors }) => {
   rmSync(dir, { recursive: true });
 });
 
-const unmount = (place: string) => execFileSync('sh', ['-c', 'umount --lazy "$0" 2> /dev/null || true', place]);
+const unmount = (mountPoint: string) => execFileSync('sh', ['-c', 'umount --lazy "$0" 2> /dev/null || true', mountPoint]);
 
 test('a node that has failed completely can use its volume again', async ({ dir, mirrors }) => {
   const write = async (text: string) => {
@@ -49,10 +49,10 @@ test('a node that has failed completely can use its volume again', async ({ dir,
 });
 
 test('allocating space beyond the end grows the volume', async ({ mirrors }) => {
-  const place = await mirrors.serve('a');
-  execFileSync('fallocate', ['--length', String(bytes), place]);
-  execFileSync('fallocate', ['--keep-size', '--length', String(2 * bytes), place]);
-  assert.is(statSync(place).size, bytes);
+  const mountPoint = await mirrors.serve('a');
+  execFileSync('fallocate', ['--length', String(bytes), mountPoint]);
+  execFileSync('fallocate', ['--keep-size', '--length', String(2 * bytes), mountPoint]);
+  assert.is(statSync(mountPoint).size, bytes);
 });
 
 test.run();

@@ -111,8 +111,8 @@ test('it grows under a running pod and at rest', async () => {
   await ask('48Mi');
   if (!(await readBoundingSet()).has('CAP_SYS_RESOURCE')) {
     // Then it grows only offline: the next pod finds it larger.
-    const told = () => lab.events.find(({ reason }) => reason === 'VolumeResizeFailed');
-    assert.match((await until('told of', told)).message, /^the volume will be expanded when no pod uses it: /);
+    const resizeFailedEvent = () => lab.events.find(({ reason }) => reason === 'VolumeResizeFailed');
+    assert.match((await until('told of', resizeFailedEvent)).message, /^the volume will be expanded when no pod uses it: /);
     await end('user');
     await run('user', 'growing');
   }

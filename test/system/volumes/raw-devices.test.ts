@@ -135,9 +135,9 @@ for (const runtime of ['crun', 'runc'] as const) {
       assert.is(execFileSync('head', ['-c', '5', device], { encoding: 'utf8' }), 'there');
       await bound('folder', { local: { path: host } });
       await lab.createPod('wrong', pod('folder'));
-      const told = () => lab.events.find((event) => event.pod === 'wrong' && event.reason === 'FailedMount');
+      const failedMountEvent = () => lab.events.find((event) => event.pod === 'wrong' && event.reason === 'FailedMount');
       const why = `MapVolume.SetUpDevice failed for volume "data" : path "${host}" is not a block device`;
-      assert.is((await until('told of', told)).message, why);
+      assert.is((await until('told of', failedMountEvent)).message, why);
       await end('wrong');
     } finally {
       execFileSync('losetup', ['--detach', device]);
@@ -151,10 +151,16 @@ for (const runtime of ['crun', 'runc'] as const) {
     const mounted = { volumeDevices: [], volumeMounts: [{ name: 'data', mountPath: '/data' }] };
     await lab.createPod('as-folder', pod('device', mounted));
     await lab.createPod('as-device', pod('files'));
-    const told = (name: string) =>
+    const failedMountEvent = (name: string) =>
       until('told of', () => lab.events.find((event) => event.pod === name && event.reason === 'FailedMount'));
-    assert.match((await told('as-folder')).message, 'volume data has volumeMode Block, but is specified in volumeMounts');
-    assert.match((await told('as-device')).message, 'volume data has volumeMode Filesystem, but is specified in volumeDevices');
+    assert.match(
+      (await failedMountEvent('as-folder')).message,
+      'volume data has volumeMode Block, but is specified in volumeMounts',
+    );
+    assert.match(
+      (await failedMountEvent('as-device')).message,
+      'volume data has volumeMode Filesystem, but is specified in volumeDevices',
+    );
     await end('as-folder', 'as-device');
   });
 

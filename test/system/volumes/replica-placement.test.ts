@@ -45,12 +45,12 @@ test.after.each(async ({ dir, volume }) => {
 });
 
 test('a volume that a stat makes busy just when its term should end is unmounted afterwards', async ({ dir, clock, volume }) => {
-  const look = await open(join(dir, file), pathOnly);
+  const pathHandle = await open(join(dir, file), pathOnly);
   try {
     await clock.advance(10_000);
     assert.is(await volume.rest(), false);
   } finally {
-    await look.close();
+    await pathHandle.close();
   }
   for (let left = 2_000; volume.served; left--) {
     assert.ok(left > 0, 'it is still there');

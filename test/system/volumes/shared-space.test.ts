@@ -81,8 +81,8 @@ async function fill(file: string, ...more: string[]): Promise<string> {
   const child = spawn('dd', ['if=/dev/zero', `of=${file}`, 'bs=1M', ...more], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
-  const [said] = await Promise.all([text(child.stderr), once(child, 'exit')]);
-  return said;
+  const [outputs] = await Promise.all([text(child.stderr), once(child, 'exit')]);
+  return outputs;
 }
 
 const loops = () => execFileSync('losetup', ['--list', '--noheadings', '--output', 'NAME,BACK-FILE'], { encoding: 'utf8' });
@@ -101,11 +101,11 @@ function demandHealthy(name: string): void {
 }
 
 /** The extents of a file in blocks, [start, end), as offsets in the file or in its file system. */
-function extentsOf(file: string, place: 'logical' | 'physical'): [number, number][] {
+function extentsOf(file: string, offsetKind: 'logical' | 'physical'): [number, number][] {
   const lines = execFileSync('filefrag', ['-v', '-b4096', file], { encoding: 'utf8' }).split('\n');
   return lines.flatMap((line): [number, number][] => {
     const found = /^ *\d+: *(\d+)\.\. *(\d+): *(\d+)\.\. *(\d+):/.exec(line)?.slice(1).map(Number);
-    const [from = 0, to = 0] = found?.slice(place === 'logical' ? 0 : 2) ?? [];
+    const [from = 0, to = 0] = found?.slice(offsetKind === 'logical' ? 0 : 2) ?? [];
     return found ? [[from, to + 1]] : [];
   });
 }
@@ -128,7 +128,7 @@ test('what a volume is still waiting for is not given to the others', async () =
   await stopAgent();
   const clock = new ManualClock();
   const gate = deferred<void>();
-  let underWay: Promise<unknown>[] = [];
+  let inFlight: Promise<unknown>[] = [];
   const ofOne: Promise<unknown>[] = [];
   startAgent(
     {
@@ -136,7 +136,7 @@ test('what a volume is still waiting for is not given to the others', async () =
       check: (command, args, options) => {
         const isOne = args[0] === join(root, 'volumes', 'one.ext4');
         const done = (isOne ? gate.promise : Promise.resolve()).then(() => executor.check(command, args, options));
-        (isOne ? ofOne : underWay).push(done);
+        (isOne ? ofOne : inFlight).push(done);
         return done;
       },
     },
@@ -152,14 +152,14 @@ test('what a volume is still waiting for is not given to the others', async () =
   for (let round = 0; round < 10; round++) {
     await Promise.all([writeAll('two'), writeAll('three')]);
     await clock.advance(pollIntervalMsMax);
-    await Promise.all(underWay);
-    underWay = [];
+    await Promise.all(inFlight);
+    inFlight = [];
   }
   // Written while the volume waits; the disk need not make up for this.
   await writeAll('one');
   gate.resolve();
   await stopAgent();
-  await Promise.all([...ofOne, ...underWay]);
+  await Promise.all([...ofOne, ...inFlight]);
   assert.ok(freeOf(root) > (reserve - 1) * mebibyte, `${freeOf(root) / mebibyte} MiB are free`);
   startAgent();
 });
@@ -167,8 +167,10 @@ test('what a volume is still waiting for is not given to the others', async () =
 test('writers at full speed share the disk until none can write more', async () => {
   // A fast writer can use up its volume's allocation before the agent notices.
   while (freeOf(root) > (reserve + 32) * mebibyte) {
-    const said = await Promise.all(names.map((name) => fill(join(pointOf(name), 'fill'), 'oflag=append', 'conv=notrunc,fsync')));
-    for (const each of said) assert.match(each, /No space left on device/);
+    const outputs = await Promise.all(
+      names.map((name) => fill(join(pointOf(name), 'fill'), 'oflag=append', 'conv=notrunc,fsync')),
+    );
+    for (const each of outputs) assert.match(each, /No space left on device/);
     await until('there is more to write, or nothing left', () => {
       return names.some((name) => freeOf(pointOf(name)) > mebibyte) || freeOf(root) <= (reserve + 32) * mebibyte;
     });
@@ -180,8 +182,8 @@ test('writers at full speed share the disk until none can write more', async () 
 test('others fill the disk to the last byte while no agent runs: the volumes are not hurt', async () => {
   rmSync(join(pointOf('one'), 'fill'));
   await stopAgent();
-  const said = await Promise.all([fill(join(root, 'others')), fill(join(pointOf('one'), 'fill'), 'conv=fsync')]);
-  for (const each of said) assert.match(each, /No space left on device/);
+  const outputs = await Promise.all([fill(join(root, 'others')), fill(join(pointOf('one'), 'fill'), 'conv=fsync')]);
+  for (const each of outputs) assert.match(each, /No space left on device/);
   assert.ok(freeOf(root) < mebibyte);
   names.forEach(demandHealthy);
   rmSync(join(root, 'others'));

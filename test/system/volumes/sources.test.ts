@@ -102,8 +102,8 @@ test('a hostPath must match its type, and is created if the type requests it', a
     ['file', 'BlockDevice', 'hostPath type check failed: PATH is not a block device'],
   ];
   const failures = types.map(async ([name, type, message], at) => {
-    const said = await failedMount(`type-${at}`, { name: 'host', hostPath: { path: path(name), type } });
-    assert.is(said, message.replace('PATH', path(name)));
+    const failure = await failedMount(`type-${at}`, { name: 'host', hostPath: { path: path(name), type } });
+    assert.is(failure, message.replace('PATH', path(name)));
   });
   const good: [name: string, path: string, type: string][] = [
     ['folder', path('folder'), 'Directory'],

@@ -6,7 +6,7 @@ import { pathsOf } from '../../../src/config/config.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { type LabRegistry, startRegistry } from '../../support/registry.ts';
-import type { Application, Book, Ledger } from '../applications/application.ts';
+import type { Application, DataRecord, Ledger } from '../applications/application.ts';
 import { writeDebianImages } from '../applications/debian-images.ts';
 import { install, type User } from '../applications/user.ts';
 import { Node } from './node.ts';
@@ -124,7 +124,7 @@ export class Owner {
     copyFileSync(pathsOf(on.config.dataDir).clusterKey, this.clusterKey);
     this.backups = [];
     for (const { site, application } of this.users) {
-      const { ledger, volumes, hasReplicas: isReplica = false } = application.allocator as Book;
+      const { ledger, volumes, hasReplicas: isReplica = false } = application.allocator as DataRecord;
       for (const { claim, holdsNumbers } of volumes) {
         const count = ledger.acknowledged.length;
         const file = `${this.safe}/${site.namespace}-${claim}.zst`;
@@ -152,7 +152,7 @@ export class Owner {
    */
   async replaceVolumes(...lostOn: Node[]): Promise<string> {
     const lost = (await Promise.all(lostOn.map((node) => this.volumesOf(node)))).flat();
-    const told: string[] = [];
+    const remarks: string[] = [];
     for (const { namespace, claim } of lost) {
       const command = await this.#importOf(namespace, claim);
       const others = this.backups.filter((one) => one.namespace === namespace && one.isReplica);
@@ -160,14 +160,14 @@ export class Owner {
       if (others.some((other) => !lost.some((one) => one.namespace === namespace && one.claim === other.claim))) {
         await this.kubectl('delete', 'pvc', claim, '-n', namespace, '--wait=false', '--ignore-not-found');
         await this.kubectl('delete', 'pod', claim.replace(/^data-/, ''), '-n', namespace, '--wait=false', '--ignore-not-found');
-        told.push(`${claim} begins anew`);
+        remarks.push(`${claim} begins anew`);
       } else {
         const lines = ledger?.giveUpAfter(count) ?? 0;
         await this.another().kontiki(command.replace('FILE', file).split(' '));
-        told.push(`${claim} is as it was saved${lines ? `, without ${lines} lines` : ''}`);
+        remarks.push(`${claim} is as it was saved${lines ? `, without ${lines} lines` : ''}`);
       }
     }
-    return told.join(', ');
+    return remarks.join(', ');
   }
 
   #backupOf(namespace: string, claim: string): Backup {
@@ -179,8 +179,8 @@ export class Owner {
   /** The command that replaces a lost volume from a file. */
   #importOf(namespace: string, claim: string): Promise<string> {
     return this.lab.eventually(`kontiki why says that ${namespace}/${claim} is lost`, async () => {
-      const said = await this.another().kontiki(['why', `pvc/${claim}`, '-n', namespace, '-o', 'json']);
-      return /kontiki (volume import .+? FILE [^)]*)\)/.exec(said)?.[1];
+      const whyOutput = await this.another().kontiki(['why', `pvc/${claim}`, '-n', namespace, '-o', 'json']);
+      return /kontiki (volume import .+? FILE [^)]*)\)/.exec(whyOutput)?.[1];
     });
   }
 
@@ -205,7 +205,7 @@ export class Owner {
 
   async compareBooks(): Promise<void> {
     for (const { site, application } of this.users) {
-      const { ledger, numbers } = application.allocator as Book;
+      const { ledger, numbers } = application.allocator as DataRecord;
       await this.lab.eventually(
         `an answer of ${application.name}`,
         async () => {
@@ -230,9 +230,9 @@ export class Owner {
     const expected = this.machines.map(({ name }) => name).sort();
     if (names.join() !== expected.join()) throw new Error(`the members are ${names.join(', ')}`);
     const nodes = (JSON.parse(await this.kubectl('get', 'nodes', '-o', 'json')) as { items: Conditions[] }).items;
-    const away = nodes.filter((node) => !isReady(node) || node.spec?.unschedulable);
-    if (nodes.length !== expected.length || away.length > 0)
-      throw new Error(`${nodes.length} nodes, not ready: ${away.map(({ metadata }) => metadata.name)}`);
+    const unavailable = nodes.filter((node) => !isReady(node) || node.spec?.unschedulable);
+    if (nodes.length !== expected.length || unavailable.length > 0)
+      throw new Error(`${nodes.length} nodes, not ready: ${unavailable.map(({ metadata }) => metadata.name)}`);
     const pods = (JSON.parse(await this.kubectl('get', 'pods', '-A', '-o', 'json')) as { items: Conditions[] }).items;
     const waiting = pods.filter(
       (pod) => !['Succeeded', 'Failed'].includes(pod.status?.phase ?? '') && (!isReady(pod) || pod.metadata.deletionTimestamp),

@@ -45,9 +45,9 @@ test('a seed is repeated to the last detail, and another one is another year', (
 test('docs/user has the passages that fix each event', () => {
   for (const [name, { manual }] of Object.entries(events)) {
     if (manual === 'nothing to do') continue;
-    for (const place of manual.split('; ')) {
-      const [, page = '', words = ''] = /^(\S+\.md): (.+)$/.exec(place) ?? [];
-      assert.ok(words, `${name}: ${place}`);
+    for (const reference of manual.split('; ')) {
+      const [, page = '', words = ''] = /^(\S+\.md): (.+)$/.exec(reference) ?? [];
+      assert.ok(words, `${name}: ${reference}`);
       const text = readFileSync(new URL(`../../../docs/user/${page}`, import.meta.url), 'utf8');
       assert.ok(text.includes(words), `${name}: ${page} has no longer "${words}"`);
     }

@@ -53,9 +53,9 @@ test('so do those of networks and RuntimeClasses', async () => {
       type: 'network-plugin-missing',
       plugin: 'macvlan',
     });
-    const place = join(dir, '10-home.conf');
-    writeFileSync(place, '{');
-    assert.equal(await findingIn(() => networks.first()), { type: 'network-wrong', place });
+    const confFile = join(dir, '10-home.conf');
+    writeFileSync(confFile, '{');
+    assert.equal(await findingIn(() => networks.first()), { type: 'network-wrong', place: confFile });
   } finally {
     rmSync(dir, { recursive: true });
   }
@@ -72,8 +72,8 @@ test('so do those of networks and RuntimeClasses', async () => {
 });
 
 test('the words of a container runtime are read here, also below an error of the agent', () => {
-  const said = new GrpcError('Unknown', 'failed to get sandbox image "pause:3.6": failed to pull');
-  const error = new AgentError('Sandbox', 'in other words', {}, said);
+  const runtimeError = new GrpcError('Unknown', 'failed to get sandbox image "pause:3.6": failed to pull');
+  const error = new AgentError('Sandbox', 'in other words', {}, runtimeError);
   assert.equal(findingOf(error), { type: 'sandbox-image-missing', image: 'pause:3.6' });
   assert.is(findingOf(new Error('failed to get sandbox image "pause:3.6"')), undefined, 'only those of the runtime');
 });

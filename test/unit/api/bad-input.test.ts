@@ -46,7 +46,7 @@ function stateOf({ store }: ListeningApi): string {
 }
 
 /** Server-generated UIDs, times and versions differ between runs. */
-function withoutChance(message: string): string {
+function normalizeMessage(message: string): string {
   return message
     .replace(/(\\"creationTimestamp\\":\\")[^\\]+/, '$1<time>')
     .replace(/(\\"resourceVersion\\":\\")\d+/, '$1<version>')
@@ -82,15 +82,15 @@ for (const [theme, table] of Object.entries(tables)) {
     for (const [name, { path, ...ask }, [code, reason, message, causes = []]] of table) {
       const answer = await it.request(path, ask);
       const status = answer.json() as unknown as Status;
-      const told = (status.details?.causes ?? []).map((cause) => `${cause.field ?? ''} ${cause.reason ?? ''}`.trim());
+      const actualCauses = (status.details?.causes ?? []).map((cause) => `${cause.field ?? ''} ${cause.reason ?? ''}`.trim());
       const differences = [
         [answer.code, code],
         [status.code, code],
         [status.kind, 'Status'],
         [status.status, 'Failure'],
         [status.reason, reason],
-        [withoutChance(status.message ?? ''), message],
-        [told.join(', '), causes.join(', ')],
+        [normalizeMessage(status.message ?? ''), message],
+        [actualCauses.join(', '), causes.join(', ')],
         [`${it.store.revision} ${it.store.writes}`, `${revision} ${writes}`],
       ].filter(([is, should]) => is !== should);
       for (const [is, should] of differences) wrong.push(`${name}:\n  is     ${is}\n  should ${should}`);

@@ -13,7 +13,7 @@ const seed = 0xf0_0d;
 const made = new Map<string, Promise<MemoryCluster>>();
 
 /** The store of a cluster bootstrapped at this time. `windowRevisionsMax` is passed to the store. */
-export async function foundedCluster(
+export async function bootstrappedCluster(
   startMs: number,
   {
     serviceCidr = '10.43.0.0/16',

@@ -18,7 +18,7 @@ test('owners learn why all requests are denied, and agents read only the Secrets
   const it = await definingApi();
   try {
     const client = it.api.client();
-    const look = async (is: () => Promise<unknown>, what: string) => {
+    const waitUntil = async (is: () => Promise<unknown>, what: string) => {
       const untilMs = performance.now() + 240_000;
       while (!(await is().catch(() => false))) {
         assert.ok(performance.now() < untilMs, what);
@@ -26,7 +26,7 @@ test('owners learn why all requests are denied, and agents read only the Secrets
       }
     };
     const definitions = async () => (await client.list(r.customResourceDefinitions)).items;
-    await look(async () => (await definitions()).every(isEstablished), 'all kinds are served');
+    await waitUntil(async () => (await definitions()).every(isEstablished), 'all kinds are served');
     assert.is((await definitions()).filter(({ spec }) => /^traefik\./.test(spec.group)).length, 6);
 
     const into = { namespace: 'default' };
@@ -68,7 +68,7 @@ test('owners learn why all requests are denied, and agents read only the Secrets
         .filter(({ reason }) => reason === 'AccessClosed')
         .map(({ involvedObject }) => `${involvedObject.kind}/${involvedObject.name}`)
         .sort();
-    await look(async () => (await closed()).length >= 2, 'owners are told');
+    await waitUntil(async () => (await closed()).length >= 2, 'owners are told');
     assert.equal(await closed(), ['Ingress/missing', 'IngressRoute/route']);
 
     for (const { group, version: name, kind, resource: plural } of [kongPlugins, kongConsumers]) {
@@ -78,14 +78,14 @@ test('owners learn why all requests are denied, and agents read only the Secrets
       const spec = { group, names, scope: 'Namespaced', versions };
       await client.create(r.customResourceDefinitions, { metadata: { name: `${plural}.${group}` }, spec } as never);
     }
-    await look(async () => (await definitions()).every(isEstablished), "Kong's kinds are served");
+    await waitUntil(async () => (await definitions()).every(isEstablished), "Kong's kinds are served");
     await client.create(kongPlugins, { metadata: { name: 'auth' }, plugin: 'basic-auth' } as never, into);
     await client.create(kongConsumers, { metadata: { name: 'ann' }, username: 'ann', credentials: ['other'] } as never, into);
     assert.is(await reads('other'), false, 'nobody asks for credentials');
     await ingress('shop', { 'konghq.com/plugins': 'auth' });
     assert.is(await reads('other'), true);
     const events = async () => (await client.list(r.events)).items.map(({ reason }) => reason);
-    await look(async () => (await events()).includes('UsersMissing'), 'owners are told that the Secret has no password');
+    await waitUntil(async () => (await events()).includes('UsersMissing'), 'owners are told that the Secret has no password');
 
     await client.delete(r.ingresses, 'shop', into);
     assert.is(await reads('other'), false);

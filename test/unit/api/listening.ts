@@ -12,7 +12,7 @@ import { userIn } from '../../../src/machinery/access/credentials.ts';
 import { serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { ClusterStore } from '../../../src/store/types.ts';
 import { type Identity, testCa } from './certificates.ts';
-import { foundedCluster } from './founded-cluster.ts';
+import { bootstrappedCluster } from './founded-cluster.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { TestHealth, testKinds } from './widgets.ts';
 
@@ -56,7 +56,7 @@ function ours() {
 const nowMs = systemClock.wallMs();
 
 export async function listeningApi({ store: given, authority: known, above, ...options }: Options = {}) {
-  const store = given ?? (above ? await MemoryCluster.open() : await foundedCluster(nowMs));
+  const store = given ?? (above ? await MemoryCluster.open() : await bootstrappedCluster(nowMs));
   const api = createApi({
     store: above ? await above(store) : store,
     kinds: testKinds,

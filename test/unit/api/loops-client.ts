@@ -7,7 +7,7 @@ import { ThreadRpc } from '../../../src/lib/thread-rpc.ts';
 export function loopsClient(api: Api, signal: AbortSignal) {
   const { port1, port2 } = new MessageChannel();
   api.serveThread(port1 as unknown as Worker, {}, signal);
-  const streamEvents = (told: never) => client.streamEvents(told);
+  const streamEvents = (batch: never) => client.streamEvents(batch);
   const client: ThreadClient = new ThreadClient(new ThreadRpc(port2, { streamEvents }, ['streamEvents']));
   return { client, ports: [port1, port2], close: () => port1.close() };
 }

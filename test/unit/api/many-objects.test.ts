@@ -31,14 +31,14 @@ async function withWidgets(names: string[]) {
   const resolved = cluster.registry.context.table.find('test.kontiki', 'v1', 'widgets');
   assert.ok(resolved);
   const { store } = cluster;
-  const looked = { records: 0 };
+  const scanned = { records: 0 };
   const list = store.list.bind(store);
   store.list = (prefix, options) => {
     const result = list(prefix, options);
-    looked.records += result.records.length;
+    scanned.records += result.records.length;
     return result;
   };
-  return { ...cluster, looked, target: { resolved, namespace: namespace as string | undefined, user: systemUser } };
+  return { ...cluster, looked: scanned, target: { resolved, namespace: namespace as string | undefined, user: systemUser } };
 }
 
 /** Makes each clock read advance time by more than a time slice. */
@@ -52,7 +52,7 @@ function makeSlow(clock: Clock): void {
 
 const numbered = (count: number) => Array.from({ length: count }, (_, index) => `w-${String(index).padStart(3, '0')}`);
 
-const told = (notices: (ObjectNotice | BookmarkNotice)[]) =>
+const summarize = (notices: (ObjectNotice | BookmarkNotice)[]) =>
   notices.map((notice) => (notice.type === 'BOOKMARK' ? 'BOOKMARK' : `${notice.type} ${notice.record.key.split('/').at(-1)}`));
 
 test('one name is one key: neither a list nor a watch scans its neighbours', async () => {
@@ -80,7 +80,7 @@ test('one name is one key: neither a list nor a watch scans its neighbours', asy
   await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x: '1' } } }, { namespace });
   await client.delete(widgets, 'fan2', { namespace });
   await client.delete(widgets, 'fan', { namespace });
-  assert.equal(told(notices), ['ADDED fan', 'MODIFIED fan', 'DELETED fan']);
+  assert.equal(summarize(notices), ['ADDED fan', 'MODIFIED fan', 'DELETED fan']);
   stop();
 });
 
@@ -102,7 +102,7 @@ test('of many objects only those are parsed that can match, and of those only wh
   const prepared = await registry.watch(everywhere, { fieldSelector });
   const stop = prepared.start({ onNotice: (notice) => notices.push(notice), onEnd: () => undefined });
   await put('broken-too');
-  assert.equal(told(notices), ['ADDED fan']);
+  assert.equal(summarize(notices), ['ADDED fan']);
   stop();
 });
 
@@ -156,9 +156,9 @@ test('a watch with many initial objects yields, and delivers concurrent events a
   await client.create(widgets, { metadata: { name: 'a' } }, { namespace });
   assert.ok(notices.length < names.length, 'both were written before it has told of all');
   while (notices.length < names.length + 3) await round();
-  assert.equal(told(notices), [...names.map((name) => `ADDED ${name}`), 'BOOKMARK', 'DELETED w-199', 'ADDED a']);
+  assert.equal(summarize(notices), [...names.map((name) => `ADDED ${name}`), 'BOOKMARK', 'DELETED w-199', 'ADDED a']);
   await client.create(widgets, { metadata: { name: 'b' } }, { namespace });
-  assert.is(told(notices).at(-1), 'ADDED b', 'later events come at once');
+  assert.is(summarize(notices).at(-1), 'ADDED b', 'later events come at once');
   stop();
 });
 
@@ -243,11 +243,11 @@ test('an event that many watch is written to some of them at a time, and to each
   });
   await round();
   makeSlow(clock);
-  const told = () => written.filter(Boolean).length;
+  const summarize = () => written.filter(Boolean).length;
   await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x: '1' } } }, { namespace });
-  assert.ok(told() < written.length, 'it has given way');
+  assert.ok(summarize() < written.length, 'it has given way');
   await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x: '2' } } }, { namespace });
-  while (told() < written.length) await round();
+  while (summarize() < written.length) await round();
   closing.abort();
   await Promise.all(ended);
   for (const lines of written) {
@@ -298,14 +298,14 @@ test('an event that cannot be written down ends its watch with an error, and not
 
 test('a widely shared watch gets consecutive events in batches', async () => {
   const { client, registry, target } = await withWidgets(['fan']);
-  const crowds = new WatchBatcher();
-  const batch = crowds.enter('widgets');
+  const batcher = new WatchBatcher();
+  const batch = batcher.enter('widgets');
   assert.is(batch.pauseMs(), 0, 'alone');
-  const others = Array.from({ length: 399 }, () => crowds.enter('widgets'));
+  const others = Array.from({ length: 399 }, () => batcher.enter('widgets'));
   assert.is(batch.pauseMs(), 200);
-  const nodes = Array.from({ length: 400 }, () => crowds.enter('nodes', 'nodes'));
+  const nodes = Array.from({ length: 400 }, () => batcher.enter('nodes', 'nodes'));
   assert.is(nodes[0]?.pauseMs(), 800);
-  assert.is(Array.from({ length: 60 }, () => crowds.enter('slices', 'routes'))[0]?.pauseMs(), 60);
+  assert.is(Array.from({ length: 60 }, () => batcher.enter('slices', 'routes'))[0]?.pauseMs(), 60);
   const clock = new ManualClock();
   const closing = new AbortController();
   const form: Form = {
@@ -328,21 +328,21 @@ test('a widely shared watch gets consecutive events in batches', async () => {
     await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x } } }, { namespace });
     await clock.advance(0);
   };
-  const told = () => written.map((lines) => [...lines.matchAll(/"x":"(\d)"/g)].map(([, x]) => x).join(''));
+  const summarize = () => written.map((lines) => [...lines.matchAll(/"x":"(\d)"/g)].map(([, x]) => x).join(''));
   await change('1');
-  assert.equal(told(), ['', '1'], 'what there was, and the first event, at once');
+  assert.equal(summarize(), ['', '1'], 'what there was, and the first event, at once');
   await change('2');
   await change('3');
   await clock.advance(150);
-  assert.equal(told(), ['', '1']);
+  assert.equal(summarize(), ['', '1']);
   await clock.advance(50);
-  assert.equal(told(), ['', '1', '23']);
+  assert.equal(summarize(), ['', '1', '23']);
   await clock.advance(200);
   await change('4');
-  assert.equal(told(), ['', '1', '23', '4']);
+  assert.equal(summarize(), ['', '1', '23', '4']);
   for (const other of others) other.leave();
   await change('5');
-  assert.equal(told().at(-1), '5', 'the others have gone');
+  assert.equal(summarize().at(-1), '5', 'the others have gone');
   closing.abort();
   await over;
   assert.is(clock.timers, 0);
@@ -359,7 +359,7 @@ test('gathered events of watches that share a connection leave together, and bef
     pretty: false,
     contentType: 'application/json',
   };
-  const crowd = { pauseMs: () => 200, leave: () => undefined };
+  const batchMembership = { pauseMs: () => 200, leave: () => undefined };
   const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock) };
   const gathering = new ConnectionBatch();
   const beganMs = clock.monotonicMs();
@@ -373,7 +373,7 @@ test('gathered events of watches that share a connection leave together, and bef
       prepared,
       signal: closing.signal,
       gathering,
-      batch: name === 'own' ? undefined : crowd,
+      batch: name === 'own' ? undefined : batchMembership,
       ...shared,
     });
   });

@@ -299,8 +299,8 @@ test('binding assigns a pod to its node and records that, once', async () => {
 
 test('a pod has the zone and region of its node as labels', async () => {
   const { client } = await testRegistry();
-  const place = { 'topology.kubernetes.io/region': 'north', 'topology.kubernetes.io/zone': 'a' };
-  await client.create(nodes, { metadata: { name: 'node-1', labels: { ...place, disk: 'fast' } } });
+  const topologyLabels = { 'topology.kubernetes.io/region': 'north', 'topology.kubernetes.io/zone': 'a' };
+  await client.create(nodes, { metadata: { name: 'node-1', labels: { ...topologyLabels, disk: 'fast' } } });
   await client.create(nodes, { metadata: { name: 'node-2' } });
   const labels = { app: 'p', 'topology.kubernetes.io/zone': 'mine' };
   for (const name of ['p', 'q']) await client.create(pods, { ...pod(name), metadata: { name, labels } }, inDefault);
@@ -308,9 +308,9 @@ test('a pod has the zone and region of its node as labels', async () => {
   await client.create(pods, bind('node-2'), { namespace, subresource: 'binding', name: 'q' });
   await client.create(pods, pod('placed', { nodeName: 'node-1' }), inDefault);
   const labelsOf = async (name: string) => (await client.get(pods, name, inDefault)).metadata.labels;
-  assert.equal(await labelsOf('p'), { app: 'p', ...place });
+  assert.equal(await labelsOf('p'), { app: 'p', ...topologyLabels });
   assert.equal(await labelsOf('q'), labels);
-  assert.equal(await labelsOf('placed'), place);
+  assert.equal(await labelsOf('placed'), topologyLabels);
 });
 
 test('an eviction deletes the pod with the grace it asks for', async () => {
@@ -400,38 +400,40 @@ test('an agent cannot change what keeps pods off its node', async () => {
   const { client, clientOf } = await testRegistry();
   const agent = clientOf({ name: 'system:node:n', groups: ['system:nodes'] });
   const trusted = { 'node-restriction.kubernetes.io/trusted': 'yes' };
-  const said = async (attempt: Promise<unknown>) => (await failureOf(attempt)).message.replace(/^nodes "n" is forbidden: /, '');
+  const refusalOf = async (attempt: Promise<unknown>) =>
+    (await failureOf(attempt)).message.replace(/^nodes "n" is forbidden: /, '');
   const label = 'node "n" is not allowed to set the following labels: node-restriction.kubernetes.io/trusted';
-  assert.is(await said(agent.create(nodes, { metadata: { name: 'n', labels: trusted } })), label);
+  assert.is(await refusalOf(agent.create(nodes, { metadata: { name: 'n', labels: trusted } })), label);
   await agent.create(nodes, { metadata: { name: 'n', labels: { disk: 'ssd' } } });
   await client.patch(nodes, 'n', 'merge', { spec: { taints: [{ key: 'a', effect: 'NoSchedule' }] } });
   const change = (patch: object) => agent.patch(nodes, 'n', 'merge', patch);
-  assert.is(await said(change({ spec: { taints: null } })), 'node "n" is not allowed to modify taints');
+  assert.is(await refusalOf(change({ spec: { taints: null } })), 'node "n" is not allowed to modify taints');
   const modified = 'node "n" is not allowed to modify labels: node-restriction.kubernetes.io/trusted';
-  assert.is(await said(change({ metadata: { labels: trusted } })), modified);
+  assert.is(await refusalOf(change({ metadata: { labels: trusted } })), modified);
   await change({ metadata: { labels: { disk: 'hdd' } } });
 });
 
 test('a node can set only those kubernetes.io labels that kubelets may set', async () => {
   const { clientOf } = await testRegistry();
   const agent = clientOf({ name: 'system:node:n', groups: ['system:nodes'] });
-  const said = async (attempt: Promise<unknown>) => (await failureOf(attempt)).message.replace(/^nodes "n" is forbidden: /, '');
+  const refusalOf = async (attempt: Promise<unknown>) =>
+    (await failureOf(attempt)).message.replace(/^nodes "n" is forbidden: /, '');
   const [control, other] = ['node-role.kubernetes.io/control-plane', 'example.k8s.io/a'];
   const zone = { 'topology.kubernetes.io/zone': 'a', 'node.kubernetes.io/instance-type': 'b', 'gpu.node.kubernetes.io/c': '' };
   const create = (labels: object) => agent.create(nodes, { metadata: { name: 'n', labels: labels as never } });
   assert.is(
-    await said(create({ ...zone, [control]: '', [other]: '' })),
+    await refusalOf(create({ ...zone, [control]: '', [other]: '' })),
     `node "n" is not allowed to set the following labels: ${other}, ${control}`,
   );
   await create({ ...zone, 'example.com/gpu': '1' });
   const change = (labels: object, options = {}) => agent.patch(nodes, 'n', 'merge', { metadata: { labels } } as never, options);
   for (const options of [{}, { subresource: 'status' }])
-    assert.is(await said(change({ [control]: '' }, options)), `node "n" is not allowed to modify labels: ${control}`);
+    assert.is(await refusalOf(change({ [control]: '' }, options)), `node "n" is not allowed to modify labels: ${control}`);
   await change({ 'topology.kubernetes.io/zone': 'b' });
   // The garbage collector would delete the Node, and the agent could recreate it with other taints.
   const ownerReferences = [{ apiVersion: 'v1', kind: 'Namespace', name: 'gone', uid: 'u' }];
   const owned = agent.patch(nodes, 'n', 'merge', { metadata: { ownerReferences } });
-  assert.is(await said(owned), 'node "n" is not allowed to modify ownerReferences');
+  assert.is(await refusalOf(owned), 'node "n" is not allowed to modify ownerReferences');
 });
 
 test.run();

@@ -25,7 +25,7 @@ import type { Resource } from '../../../src/machinery/resources.ts';
 import { type StatusDetails, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { KubeObject } from '../../../src/machinery/types.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { foundedCluster } from './founded-cluster.ts';
+import { bootstrappedCluster } from './founded-cluster.ts';
 import type { MemoryCluster } from './memory-cluster.ts';
 
 export interface Widget extends KubeObject {
@@ -134,7 +134,7 @@ export async function testRegistry(
   } = {},
 ) {
   const clock = new ManualClock();
-  const store = options.store ?? (await foundedCluster(clock.startMs, options));
+  const store = options.store ?? (await bootstrappedCluster(clock.startMs, options));
   const random = seededRandom(7);
   const nodeHealth = new TestHealth();
   const claims = new ServiceClaims({

@@ -56,9 +56,9 @@ test('another key opens nothing; a changed byte and a missing end are damage', a
   const file = await all(encrypted(pieces(randomBytes(3 * chunk), chunk), key.recipient));
   assert.is(await codeOf(all(decrypted(pieces(file, 1_000), [other.secret]))), 'WrongKey');
   const mistyped = key.secret.replace(/.$/, (last) => (last === 'Q' ? 'P' : 'Q'));
-  const told = await all(decrypted(pieces(file, 1_000), [mistyped])).then(() => '', inspect);
-  assert.match(told, 'invalid recovery key');
-  assert.not.match(told, mistyped.slice(20, 60));
+  const errorText = await all(decrypted(pieces(file, 1_000), [mistyped])).then(() => '', inspect);
+  assert.match(errorText, 'invalid recovery key');
+  assert.not.match(errorText, mistyped.slice(20, 60));
   const start = file.length - 3 * (chunk + 16);
   for (const at of [start - 1, start, start + chunk, file.length - 1]) {
     const changed = Buffer.from(file);

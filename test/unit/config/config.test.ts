@@ -124,15 +124,15 @@ test('what is not YAML, not a file, or not a group of keys is refused with the r
 
 test("the data directory is resolved to its real path, as in the kernel's mount table, even before it exists", () => {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'kontiki-link-')));
-  const placeOf = (dataDir: string) => parseConfig(JSON.stringify({ dataDir }), 'x').dataDir;
+  const dataDirOf = (dataDir: string) => parseConfig(JSON.stringify({ dataDir }), 'x').dataDir;
   try {
     symlinkSync('disk/kontiki', join(dir, 'link'));
-    assert.is(placeOf(`${dir}/link`), `${dir}/disk/kontiki`);
-    assert.is(placeOf(`${dir}//new/`), `${dir}/new`);
+    assert.is(dataDirOf(`${dir}/link`), `${dir}/disk/kontiki`);
+    assert.is(dataDirOf(`${dir}//new/`), `${dir}/new`);
     mkdirSync(join(dir, 'disk/kontiki'), { recursive: true });
-    assert.is(placeOf(`${dir}/link/`), `${dir}/disk/kontiki`);
+    assert.is(dataDirOf(`${dir}/link/`), `${dir}/disk/kontiki`);
     symlinkSync('a'.repeat(90), join(dir, 'far'));
-    assert.is(placeOf(`${dir}/far`), `${dir}/far`, 'sockets have no room at that place');
+    assert.is(dataDirOf(`${dir}/far`), `${dir}/far`, 'sockets have no room at that place');
   } finally {
     rmSync(dir, { recursive: true });
   }
@@ -150,18 +150,21 @@ test('the agent’s network settings must exist or be possible', () => {
 
 test('devices need a unique name and host paths, each used once', () => {
   const devicesOf = (devices: unknown) => parseConfig(JSON.stringify({ agent: { devices } }), 'x').agent.devices;
-  const stick = { name: 'home.example/zigbee', paths: ['/dev/serial/by-path/pci-0000:00:14.0:/dev/zigbee'] };
-  assert.equal(devicesOf([stick]), [{ ...stick, count: 1 }]);
+  const usbDevice = { name: 'home.example/zigbee', paths: ['/dev/serial/by-path/pci-0000:00:14.0:/dev/zigbee'] };
+  assert.equal(devicesOf([usbDevice]), [{ ...usbDevice, count: 1 }]);
   const wrong = (devices: unknown, problem: RegExp) => assert.throws(() => devicesOf(devices), problem);
   wrong(
-    [{ ...stick, name: 'zigbee' }],
+    [{ ...usbDevice, name: 'zigbee' }],
     /agent\.devices\[0\]\.name must be an extended resource name in your own domain.*; got "zigbee"/,
   );
-  wrong([{ ...stick, name: 'kubernetes.io/zigbee' }], /devices\[0\]\.name/);
-  wrong([{ name: stick.name }], /agent\.devices\[0\]\.paths is required/);
-  wrong([{ ...stick, paths: ['ttyUSB0'] }], /devices\[0\]\.paths\[0\] must be a path under \/dev.*; got "ttyUSB0"/);
-  wrong([stick, { ...stick, name: 'home.example/other' }], /devices\[1\]\.paths\[0\] is the same device as agent\.devices\[0\]/);
-  wrong([{ ...stick, count: 0 }], /devices\[0\]\.count must be an integer from 1/);
+  wrong([{ ...usbDevice, name: 'kubernetes.io/zigbee' }], /devices\[0\]\.name/);
+  wrong([{ name: usbDevice.name }], /agent\.devices\[0\]\.paths is required/);
+  wrong([{ ...usbDevice, paths: ['ttyUSB0'] }], /devices\[0\]\.paths\[0\] must be a path under \/dev.*; got "ttyUSB0"/);
+  wrong(
+    [usbDevice, { ...usbDevice, name: 'home.example/other' }],
+    /devices\[1\]\.paths\[0\] is the same device as agent\.devices\[0\]/,
+  );
+  wrong([{ ...usbDevice, count: 0 }], /devices\[0\]\.count must be an integer from 1/);
 });
 
 test('every example in cluster-config is accepted', () => {

@@ -52,8 +52,8 @@ test('a leader whose state machine is stuck refuses proposals, and stops if that
 test('a follower whose state machine is stuck keeps a bounded log while the others continue; it catches up afterwards', async () => {
   const group = cluster(options);
   const [a, , c] = await group.startVoters('a', 'b', 'c');
-  const standing = c!.machine.durable();
-  c!.machine.durable = () => standing;
+  const stuckAt = c!.machine.durable();
+  c!.machine.durable = () => stuckAt;
   await proposeAll(a!.node, 60);
   assert.ok(c!.node.status().lastIndex - c!.node.status().firstIndex < 30, 'its log grew on');
   assert.is(a!.node.status().role, 'leader');

@@ -106,14 +106,14 @@ async function killWriter(path: string, lines: number): Promise<number> {
   const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', writer, path], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
-  let told = '';
+  let printed = '';
   child.stdout.on('data', (chunk: Buffer) => {
-    told += chunk;
-    if (told.split('\n').length > lines) child.kill('SIGKILL');
+    printed += chunk;
+    if (printed.split('\n').length > lines) child.kill('SIGKILL');
   });
   const [, signal] = await once(child, 'close');
   assert.is(signal, 'SIGKILL');
-  return Number(told.split('\n').at(-2));
+  return Number(printed.split('\n').at(-2));
 }
 
 test('after kill -9 all that was confirmed is there, and at most the write that was under way', async () => {

@@ -25,10 +25,10 @@ export const entries = (from: number, to: number, term: number) =>
 export const meta = (index: number, term: number): SnapshotMeta => ({ index, term, membership: members });
 
 /** The files are in memory: nothing here depends on when the disk syncs, and it syncs thousands of times. */
-const place = '/dev/shm';
+const tmpfsRoot = '/dev/shm';
 const dirs: string[] = [];
 export function newDir(): string {
-  const made = mkdtempSync(join(place, 'kontiki-log-'));
+  const made = mkdtempSync(join(tmpfsRoot, 'kontiki-log-'));
   dirs.push(made);
   return made;
 }

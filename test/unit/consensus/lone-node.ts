@@ -48,16 +48,16 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
   await node.start();
   const report = (from: string, ...messages: WireMessage[]) => receive(from, encodeFrame(messages));
   const say = (message: RaftMessage) => report(message.from, { kind: 'raft', message });
-  const saidTo = (peer: string, type: RaftMessage['type']) =>
+  const sentTo = (peer: string, type: RaftMessage['type']) =>
     sent.some(({ to, wire }) => to === peer && wire.kind === 'raft' && wire.message.type === type);
   /** Time advances only as far as it must: a leader that hears from no peer steps down. */
   const until = (condition: () => boolean, what: string) => clock.until(condition, what, 2_000);
   /** Makes it leader with c's votes, in term 4. Its first entry has index 7. */
-  const lead = async () => {
+  const becomeLeader = async () => {
     const c = { from: 'c', to: 'b' };
-    await until(() => saidTo('c', 'preVote'), 'b asks for pre-votes');
+    await until(() => sentTo('c', 'preVote'), 'b asks for pre-votes');
     say({ ...c, type: 'preVoteResponse', term: 4, granted: true });
-    await until(() => saidTo('c', 'vote'), 'b asks for votes');
+    await until(() => sentTo('c', 'vote'), 'b asks for votes');
     say({ ...c, type: 'voteResponse', term: 4, granted: true });
     await until(() => node.status().role === 'leader', 'b leads');
     accept(7);
@@ -66,5 +66,5 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
   /** c has everything up to `index` on its disk. */
   const accept = (index: number) =>
     say({ type: 'appendResponse', from: 'c', to: 'b', term: 4, rejected: false, index, hintIndex: 0, hintTerm: 0 });
-  return { node, sent, report, say, accept, until, lead, failures, disconnect: (from: string) => disconnect(from) };
+  return { node, sent, report, say, accept, until, lead: becomeLeader, failures, disconnect: (from: string) => disconnect(from) };
 }

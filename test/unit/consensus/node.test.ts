@@ -226,12 +226,15 @@ test('a learner replicates but does not vote; it counts once promoted, and is ou
 });
 
 test('a peer knows that others vote before any of them does', async () => {
-  const told: string[] = [];
-  const noting = (who: string) => ({ beforeMembership: ({ voters }: Membership) => void told.push(`${who} ${voters.length}`) });
+  const reported: string[] = [];
+  const noting = (who: string) => ({
+    beforeMembership: ({ voters }: Membership) => void reported.push(`${who} ${voters.length}`),
+  });
   await cluster(noting('other'), noting('founder')).startVoters('a', 'b', 'c');
-  await until(() => told.includes('other 3'));
-  assert.is(told[0], 'founder 1');
-  for (const voters of [2, 3]) assert.ok(told.indexOf(`founder ${voters}`) < told.indexOf(`other ${voters}`), told.join());
+  await until(() => reported.includes('other 3'));
+  assert.is(reported[0], 'founder 1');
+  for (const voters of [2, 3])
+    assert.ok(reported.indexOf(`founder ${voters}`) < reported.indexOf(`other ${voters}`), reported.join());
 });
 
 test('a leader that removes itself transfers leadership', async () => {

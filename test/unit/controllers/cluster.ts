@@ -98,7 +98,7 @@ export class Cluster {
   readonly #abort = new AbortController();
   readonly #ended: Promise<unknown>[] = [];
   readonly #random;
-  readonly #lead: (signal: AbortSignal) => void;
+  readonly #startControllers: (signal: AbortSignal) => void;
   #term = new AbortController();
   #ips = 0;
 
@@ -117,7 +117,7 @@ export class Cluster {
     const apiAddresses = () => this.apiAddresses;
     const options = { namespacedResources, ownableResources, apiAddresses, isMember, extensionMetrics, ...drivers };
     const controllers = { ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16', options: options as never };
-    this.#lead = (signal) => {
+    this.#startControllers = (signal) => {
       const copies = new SharedInformerCaches();
       this.#ended.push(startControllers({ ...controllers, copies }, signal));
       if (scheduler) this.#ended.push(startScheduler({ ...common, copies }, signal));
@@ -134,7 +134,7 @@ export class Cluster {
   changeLeader(): void {
     this.#term.abort(new Error('another leads'));
     this.#term = new AbortController();
-    this.#lead(AbortSignal.any([this.#term.signal, this.#abort.signal]));
+    this.#startControllers(AbortSignal.any([this.#term.signal, this.#abort.signal]));
   }
 
   async stop(): Promise<void> {

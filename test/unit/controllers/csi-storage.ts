@@ -10,7 +10,7 @@ import type { Relay } from '../../../src/protocols/csi/relayed-calls.ts';
 import { driverDirs } from '../../../src/protocols/csi/volumes.ts';
 import { GrpcError } from '../../../src/protocols/grpc/grpc-error.ts';
 import { decode, encode } from '../../../src/protocols/grpc/wire.ts';
-import { Books, CsiDriver, type CsiDriverOptions } from '../../support/csi-driver.ts';
+import { BackendState, CsiDriver, type CsiDriverOptions } from '../../support/csi-driver.ts';
 import { Cluster } from './cluster.ts';
 
 export const namespace = 'default';
@@ -19,14 +19,14 @@ export const name = 'folders.example.com';
 /** Two nodes with the same driver. */
 export class Storage extends Cluster {
   readonly store!: string;
-  readonly books!: Books;
+  readonly books!: BackendState;
   readonly drivers!: Map<string, CsiDriver>;
   /** The volumes that nodes have mounted. */
   readonly mounted!: Map<string, Set<string>>;
 
   constructor(scheduler: boolean) {
     const store = mkdtempSync(join(tmpdir(), 'kontiki-store-'));
-    const books = new Books();
+    const driverState = new BackendState();
     const drivers = new Map<string, CsiDriver>();
     const mounted = new Map<string, Set<string>>();
     const callDriver: Relay = async ({ node, name: method, request }) => {
@@ -43,14 +43,14 @@ export class Storage extends Cluster {
     const driverVolumesOn = async (node: string) =>
       [...(mounted.get(node) ?? [])].map((handle) => ({ driver: name, handle, begun: true }));
     super({ scheduler, drivers: { callDriver, driverVolumesOn } });
-    Object.assign(this, { store, books, drivers, mounted });
+    Object.assign(this, { store, books: driverState, drivers, mounted });
   }
 
   /** `max`: the node's volume limit; if set, its volumes are also reachable only from this node. */
   async addDriver(
     node: string,
     max?: number,
-    room?: number,
+    capacity?: number,
     controller?: number[],
     more: Partial<CsiDriverOptions> = {},
   ): Promise<void> {
@@ -62,7 +62,7 @@ export class Storage extends Cluster {
       kubelet: '/none',
       store: this.store,
       books: this.books,
-      ...(room ? { room } : {}),
+      ...(capacity ? { room: capacity } : {}),
       ...(controller ? { controller } : {}),
       ...more,
     };

@@ -18,7 +18,7 @@ const more = 22;
 const together: Record<string, string> = { 'pods-of-a-service': 'Pod', routes: 'HTTPRoute', roles: 'ClusterRole' };
 
 /** The objects that controllers read during `work`, by kind. */
-async function lookedAt(work: () => Promise<void>): Promise<Map<string, number>> {
+async function objectsRead(work: () => Promise<void>): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   const count = <T>(objects: Iterable<T>) => {
     const all = [...objects];
@@ -61,9 +61,9 @@ for (const [title, { before = [], each }] of Object.entries(cases)) {
         await clock.advance(2_000);
       };
       await add(2);
-      const amongFew = await lookedAt(() => add(1));
+      const amongFew = await objectsRead(() => add(1));
       await add(more);
-      const amongMany = await lookedAt(() => add(1));
+      const amongMany = await objectsRead(() => add(1));
       amongMany.delete(together[title] ?? '');
       const grown = [...amongMany].filter(([kind, count]) => count >= (amongFew.get(kind) ?? 0) + more);
       assert.equal(

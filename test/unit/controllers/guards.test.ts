@@ -97,12 +97,12 @@ test('a guarded deployment gets its revision, which is no new generation of it',
   await guard(client, 'deployments@apps', 'UPDATE');
   const { metadata, spec } = deploymentNamed('web', 1);
   await client.create(r.deployments, { metadata, spec }, { namespace });
-  const told = await until('its revision', async () => {
+  const reported = await until('its revision', async () => {
     const found = await client.get(r.deployments, 'web', { namespace });
     return found.metadata.annotations?.['deployment.kubernetes.io/revision'] !== undefined && found;
   });
-  assert.equal(told.metadata.annotations?.['deployment.kubernetes.io/revision'], '1');
-  assert.is(told.metadata.generation, 1);
+  assert.equal(reported.metadata.annotations?.['deployment.kubernetes.io/revision'], '1');
+  assert.is(reported.metadata.generation, 1);
 });
 
 test('an undeletable object blocks its namespace, which reports why and is deleted once it can be', async ({ client }) => {
@@ -144,11 +144,11 @@ test('refused pods of a deployment are reported, and created once they are allow
   const end = await guard(client, 'pods', 'CREATE');
   const { metadata, spec } = deploymentNamed('web', 1);
   await client.create(r.deployments, { metadata, spec }, { namespace });
-  const told = (reason: string) => async () =>
+  const reported = (reason: string) => async () =>
     (await client.list<KubeObject & { reason?: string }>(r.events as never, { namespace })).items.some(
       (event) => event.reason === reason,
     );
-  await until('an event', told('FailedCreate'));
+  await until('an event', reported('FailedCreate'));
   await end();
   await until('a pod', async () => (await client.list(r.pods, { namespace })).items.length === 1);
 });

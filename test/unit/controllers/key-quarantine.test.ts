@@ -26,8 +26,8 @@ test('a key is passed over until its object changes, but for its status, or is g
   const object = { resource: pods, namespace: 'x', name: 'a' };
   const known = { loop: 'l', key: 'x/a', object, version: versionOf(stored), untilMs: clock.wallMs() + 100_000 };
   const { signal } = new AbortController();
-  const setAside = () => new KeyQuarantine([known], { get } as unknown as Client, clock);
-  let it = setAside();
+  const newQuarantine = () => new KeyQuarantine([known], { get } as unknown as Client, clock);
+  let it = newQuarantine();
   assert.is(await it.waitMs('l', 'x/b', signal), 0);
   assert.is(await it.waitMs('m', 'x/a', signal), 0);
   assert.is(await it.waitMs('l', 'x/a', signal), 60_000);
@@ -36,12 +36,12 @@ test('a key is passed over until its object changes, but for its status, or is g
   assert.ok(it.holds('l', 'x/a', stored));
   stored = pod({ annotations: { changed: 'yes' } });
   assert.is(await it.waitMs('l', 'x/a', signal), 0);
-  it = setAside();
+  it = newQuarantine();
   assert.not.ok(it.holds('l', 'x/a', stored));
-  it = setAside();
+  it = newQuarantine();
   stored = undefined;
   assert.is(await it.waitMs('l', 'x/a', signal), 0);
-  it = setAside();
+  it = newQuarantine();
   stored = pod();
   await clock.advance(100_000);
   assert.is(await it.waitMs('l', 'x/a', signal), 0);

@@ -185,10 +185,10 @@ test('pods that share their node’s IP address are separate endpoints, whatever
   const service = serviceNamed('svc', 'web');
   const pods = [podWith('a', { ...ready, ip: '10.0.0.1' }), podWith('b', { ip: '10.0.0.1' })];
   const { create } = planSlices(service, pods, []);
-  const told = create.flatMap(({ endpoints }) =>
+  const plannedEndpoints = create.flatMap(({ endpoints }) =>
     endpoints.map(({ targetRef, conditions }) => [targetRef?.name, conditions?.ready]),
   );
-  assert.equal(told, [
+  assert.equal(plannedEndpoints, [
     ['a', true],
     ['b', false],
   ]);
@@ -421,8 +421,8 @@ test('pods that nothing but finalizers hold are left to those', () => {
     return pod;
   });
   const is = (state: string) => (name: string) => name === state;
-  const said = { isFenced: is('fenced'), isAbandoned: is('abandoned') };
-  const node = { isMissing: is('missing'), mayRun: () => false, hasMirrored: () => false, ...said };
+  const nodeFlags = { isFenced: is('fenced'), isAbandoned: is('abandoned') };
+  const node = { isMissing: is('missing'), mayRun: () => false, hasMirrored: () => false, ...nodeFlags };
   assert.equal(planPodGc(held, node, 0), { orphaned: [], unscheduled: [], fenced: [], abandoned: [], finished: [] });
 });
 

@@ -45,9 +45,9 @@ test('the quota of a failed PVC expansion is released when the storage reports t
     await make('PersistentVolumeClaim', { metadata: { name: 'a' }, spec });
     const name = 'growing.storageclass.storage.k8s.io/requests.storage';
     await make('ResourceQuota', quota({ 'requests.storage': '10Gi', [name]: '10Gi' }));
-    const tell = (status: object) =>
+    const patchStatus = (status: object) =>
       client.patch(r.persistentVolumeClaims, 'a', 'merge', { status }, { namespace, subresource: 'status' });
-    const wish = (storage: string) =>
+    const requestStorage = (storage: string) =>
       client.patch(r.persistentVolumeClaims, 'a', 'merge', { spec: { resources: { requests: { storage } } } }, { namespace });
     const taken = async () => {
       const { status } = await client.get<ResourceQuota>(r.resourceQuotas, 'q', { namespace });
@@ -55,16 +55,16 @@ test('the quota of a failed PVC expansion is released when the storage reports t
     };
     const phase = async () => (await client.get(r.persistentVolumeClaims, 'a', { namespace })).status?.phase;
     await check(async () => (await phase()) === 'Bound', 'the claim has its volume');
-    await wish('5Gi');
+    await requestStorage('5Gi');
     assert.is(await taken(), '5Gi 5Gi');
-    await tell({ allocatedResources: { storage: '5Gi' } });
-    await wish('1500Mi');
+    await patchStatus({ allocatedResources: { storage: '5Gi' } });
+    await requestStorage('1500Mi');
     // Recalculated after the request, as the other quota shows: the volume may still be about to grow.
     await make('ResourceQuota', { ...quota({ 'requests.storage': '10Gi' }), metadata: { name: 'later' } });
     const later = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'later', { namespace })).status?.used;
     await check(async () => (await later())?.['requests.storage'] === '5Gi', 'what is allocated counts');
     assert.is(await taken(), '5Gi 5Gi');
-    await tell({ allocatedResources: { storage: '1500Mi' } });
+    await patchStatus({ allocatedResources: { storage: '1500Mi' } });
     await check(async () => (await taken()) === '1500Mi 1500Mi', 'what the storage gave up is given back');
   }));
 

@@ -119,7 +119,7 @@ test('leases are deleted like other objects, with or without their dependents; e
       await client.create(r.configMaps, { metadata: { name: 'c', ownerReferences } }, options);
       await client.delete(r.leases, 'l', options);
       let left: string[] | undefined;
-      const look = async () => {
+      const listRemaining = async () => {
         const named = [
           await client.list(r.leases, { namespace: 'default' }),
           await client.list(r.configMaps, { namespace: 'default' }),
@@ -128,7 +128,7 @@ test('leases are deleted like other objects, with or without their dependents; e
       };
       const wanted = propagationPolicy === 'Orphan' ? 'c' : '';
       await clock.until(() => {
-        void look();
+        void listRemaining();
         return left?.join() === wanted;
       }, `gone by ${propagationPolicy}`);
     }
@@ -140,10 +140,10 @@ test('the status of an admission policy reports type errors of its expressions f
     const resourceRules = [{ apiGroups: ['apps'], apiVersions: ['v1'], operations: ['CREATE'], resources: ['deployments'] }];
     const spec = { matchConstraints: { resourceRules }, validations: [{ expression: 'object.replicas > 1' }] };
     await client.create(policies, { metadata: { name: 'p' }, spec } as never);
-    const followed = new Informer({ client, clock, random: seededRandom(1), logger: silentLogger, resource: policies });
+    const policyInformer = new Informer({ client, clock, random: seededRandom(1), logger: silentLogger, resource: policies });
     const stop = new AbortController();
-    const ended = followed.start(stop.signal);
-    const status = () => followed.get(undefined, 'p')?.status;
+    const ended = policyInformer.start(stop.signal);
+    const status = () => policyInformer.get(undefined, 'p')?.status;
     await clock.until(() => status()?.observedGeneration === 1, 'checked');
     const [warning, ...others] = status()?.typeChecking?.expressionWarnings ?? [];
     assert.equal(others, []);

@@ -18,7 +18,7 @@ import { isReason, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { Deployment, Namespace, Pod } from '../../../src/machinery/types.ts';
 import { type SchedulerSettings, startScheduler } from '../../../src/scheduler/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { foundedCluster } from '../api/founded-cluster.ts';
+import { bootstrappedCluster } from '../api/founded-cluster.ts';
 import { ca } from '../api/kinds/examples.ts';
 import { loopsClient } from '../api/loops-client.ts';
 import type { MemoryCluster } from '../api/memory-cluster.ts';
@@ -77,7 +77,7 @@ export async function settledCluster(atMs: number): Promise<MemoryCluster> {
 }
 
 async function settle(atMs: number): Promise<MemoryCluster> {
-  const store = await foundedCluster(atMs - minuteMs);
+  const store = await bootstrappedCluster(atMs - minuteMs);
   // A seed that no test uses, or new objects would get the IDs of existing ones.
   await runOver(store, ({ clock }) => clock.advance(minuteMs), {
     startMs: atMs - minuteMs,
@@ -144,7 +144,7 @@ async function runOver(
     },
   };
   /** Starts a term, and returns a function that ends it. */
-  const lead = () => {
+  const startTerm = () => {
     const term = new AbortController();
     const loops = loopsClient(api, term.signal);
     for (const port of loops.ports) port.on('message', () => void steps++);
@@ -169,11 +169,11 @@ async function runOver(
   const agents = new Agents(client, clock, warnings);
   pods.onChange(({ type, object }) => type !== 'deleted' && agents.see(object));
   const ended = [pods, deployments, namespaces].map((informer) => informer.start(signal));
-  let resign = lead();
+  let resign = startTerm();
   const changeLeader = async (between?: () => Promise<unknown>) => {
     await resign();
     await between?.();
-    resign = lead();
+    resign = startTerm();
   };
   const takeAllPods = () => {
     agents.refuses = false;

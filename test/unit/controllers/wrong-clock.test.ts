@@ -78,9 +78,12 @@ test('pods count as available, evictions as done, and tolerated taints from when
   const budget = { metadata: { name: 'b' }, spec: { minAvailable: 0 }, status: { disruptedPods: { p: wrong } } };
   assert.is(planDisruptions(budget as unknown as PodDisruptionBudget, [pod], 1, nowMs).status.disruptionsAllowed, 1);
   const taint = { key: 'k', effect: 'NoExecute', timeAdded: wrong };
-  const patient = { ...pod, spec: { tolerations: [{ key: 'k', operator: 'Exists', tolerationSeconds: 300 }] } } as never as Pod;
+  const tolerating = {
+    ...pod,
+    spec: { tolerations: [{ key: 'k', operator: 'Exists', tolerationSeconds: 300 }] },
+  } as never as Pod;
   const first = datedTaints([taint], [], nowMs);
-  assert.is(evictionTimeMs(patient, datedTaints([taint], first, nowMs + 1_000), nowMs + 1_000), nowMs + 300_000);
+  assert.is(evictionTimeMs(tolerating, datedTaints([taint], first, nowMs + 1_000), nowMs + 1_000), nowMs + 300_000);
 });
 
 test('unused images can go', () => {

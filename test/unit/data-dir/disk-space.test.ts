@@ -62,10 +62,10 @@ test('a peer knows its own disk, and what the others reported about theirs', asy
   ] as const) {
     await put(memberKey(id), encodeRecord({ id, nodeName, addresses: [], apiAddress: '', apiPort: 1 }));
   }
-  const said: Record<string, boolean | undefined> = { one: false, two: true, three: undefined };
+  const reports: Record<string, boolean | undefined> = { one: false, two: true, three: undefined };
   const health = {
     get: (nodeName: string) =>
-      ({ nodeName, verdict: 'alive', agentReady: true, lastHeartbeatMs: 0, diskLow: said[nodeName] }) as never,
+      ({ nodeName, verdict: 'alive', agentReady: true, lastHeartbeatMs: 0, diskLow: reports[nodeName] }) as never,
   };
   const status = { membership: { voters: ['a', 'b', 'c', 'd'], votersOutgoing: [], learners: [] } } as unknown as ConsensusStatus;
   assert.equal(voterDisks({ status, store: store as never, health, ownId: 'a', ownLow: true }), [
@@ -79,27 +79,27 @@ test('a peer knows its own disk, and what the others reported about theirs', asy
 
 test("a disk's state is sent to the others initially and on change", async () => {
   const clock = new ManualClock();
-  const looks = [false, false, true, true, false];
-  const told: boolean[] = [];
-  const room = {
+  const samples = [false, false, true, true, false];
+  const reported: boolean[] = [];
+  const diskSpace = {
     state: { low: false, totalBytes: 1, freeBytes: 1, lowBytes: 1, reserveBytes: 0 },
     check() {
-      this.state.low = looks.shift()!;
+      this.state.low = samples.shift()!;
     },
   };
-  const peer = { setDiskLow: (low: boolean) => void told.push(low) };
-  const watch = watchDiskSpace(room as unknown as DiskSpace, { peer, clock, logger: createLogger('test', 'error') });
+  const peer = { setDiskLow: (low: boolean) => void reported.push(low) };
+  const watch = watchDiskSpace(diskSpace as unknown as DiskSpace, { peer, clock, logger: createLogger('test', 'error') });
   watch.start();
   await clock.advance(1_000);
   await watch.stop();
-  assert.equal([told, looks], [[false, true, false], []]);
+  assert.equal([reported, samples], [[false, true, false], []]);
 });
 
 test('the reserve is a real file that occupies its space', () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-room-'));
   try {
-    const room = new LinuxDiskSpace(join(dir, 'data'), createLogger('test', 'error'));
-    const { low, reserveBytes, freeBytes, totalBytes, lowBytes } = room.state;
+    const diskSpace = new LinuxDiskSpace(join(dir, 'data'), createLogger('test', 'error'));
+    const { low, reserveBytes, freeBytes, totalBytes, lowBytes } = diskSpace.state;
     assert.ok(totalBytes >= freeBytes);
     assert.is(lowBytes, lowBytesOf(totalBytes));
     // There is no reserve on a host whose own disk is full.
@@ -150,8 +150,8 @@ asRoot(test)('a disk that something else has filled is named with what helps', a
 
 test('a disk is checked before it can count as low', () => {
   const state = { totalBytes: 1e12, lowBytes: 1e9, reserveBytes: 0, low: false };
-  const looks = [2e9, 6e9, 500e9].map((freeBytes) => nextDiskCheckMs({ ...state, freeBytes }));
-  assert.equal(looks, [250, 500, 1_000]);
+  const samples = [2e9, 6e9, 500e9].map((freeBytes) => nextDiskCheckMs({ ...state, freeBytes }));
+  assert.equal(samples, [250, 500, 1_000]);
   assert.is(nextDiskCheckMs({ ...state, freeBytes: 500e9, low: true }), 250);
 });
 

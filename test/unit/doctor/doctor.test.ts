@@ -129,17 +129,18 @@ test('an unusable backup target is a problem, and an overdue backup a warning', 
     rmSync(dir, { recursive: true });
   }
   const volume = { claim: 'default/data', nodeName: 'one', isUnconfigured: false };
-  const told = (status: object) => examineBackups({ makers: [], isOverdue: false, ...status }).map(({ message }) => message);
-  assert.equal(told({}), []);
-  assert.equal(told({ isOverdue: true, overdueVolumes: [volume] }), [
+  const messagesOf = (status: object) =>
+    examineBackups({ makers: [], isOverdue: false, ...status }).map(({ message }) => message);
+  assert.equal(messagesOf({}), []);
+  assert.equal(messagesOf({ isOverdue: true, overdueVolumes: [volume] }), [
     'the cluster backup is overdue; none has been taken yet',
     'volume backups of default/data are overdue',
   ]);
 });
 
 test('addresses of members are read in both forms', () => {
-  const place = { host: '10.0.0.2', port: 7420 };
-  assert.equal([hostPortOf('/ip4/10.0.0.2/tcp/7420/p2p/12D3'), hostPortOf('10.0.0.2:7420')], [place, place]);
+  const peerAddress = { host: '10.0.0.2', port: 7420 };
+  assert.equal([hostPortOf('/ip4/10.0.0.2/tcp/7420/p2p/12D3'), hostPortOf('10.0.0.2:7420')], [peerAddress, peerAddress]);
 });
 
 test('a peer address without a listener is a problem, with a fix below its line', async () => {
@@ -170,9 +171,9 @@ test("a clock that is days ahead is reported as such, although that node's certi
   const { state, message } = await clockOf(new ManualClock(systemClock.wallMs() + 3 * 86_400_000), issuerCa);
   assert.is(state, 'warning');
   assert.match(message, /^differs from this node's clock by 2[56]\d{4} s$/);
-  const stranger = await clockOf(systemClock, await createCa(linuxHost(), 'another'));
-  assert.is(stranger.state, 'problem');
-  assert.match(stranger.message, /^the node at 127\.0\.0\.1:\d+ belongs to another cluster$/);
+  const foreignCaFindings = await clockOf(systemClock, await createCa(linuxHost(), 'another'));
+  assert.is(foreignCaFindings.state, 'problem');
+  assert.match(foreignCaFindings.message, /^the node at 127\.0\.0\.1:\d+ belongs to another cluster$/);
 });
 
 test.run();

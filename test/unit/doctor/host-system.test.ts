@@ -4,7 +4,7 @@ import { parseConfig } from '../../../src/config/linux/load.ts';
 import { examineHostSystem, type HostSystem } from '../../../src/doctor/host-system.ts';
 
 const config = parseConfig('', 'test');
-const mount = (place: string, options: string) => `36 25 8:1 / ${place} ${options} shared:1 - ext4 /dev/sda1 rw`;
+const mount = (mountPoint: string, options: string) => `36 25 8:1 / ${mountPoint} ${options} shared:1 - ext4 /dev/sda1 rw`;
 const usual: HostSystem = {
   mountinfo: mount('/', 'rw,relatime'),
   managedDevices: '',

@@ -51,12 +51,12 @@ test('only namespaces without a level in which people may create pods, also by a
 });
 
 test('a cluster of administrators alone needs no audit log, nor does a worker', async () => {
-  const nobody = await accessIn({ clusterrolebindings: [binding(undefined, 'Group', 'system:masters', 'cluster-admin')] });
-  assert.equal(examineAccess(nobody, audit(false), false), []);
-  const people = { people: ['ada'], openNamespaces: [] };
-  assert.equal(examineAccess(people, audit(true), false), []);
-  assert.equal(examineAccess(people, audit(false), true), []);
-  assert.match(examineAccess(people, audit(false), false)[0]?.cure ?? '', 'audit.enabled');
+  const noUsers = await accessIn({ clusterrolebindings: [binding(undefined, 'Group', 'system:masters', 'cluster-admin')] });
+  assert.equal(examineAccess(noUsers, audit(false), false), []);
+  const withUsers = { people: ['ada'], openNamespaces: [] };
+  assert.equal(examineAccess(withUsers, audit(true), false), []);
+  assert.equal(examineAccess(withUsers, audit(false), true), []);
+  assert.match(examineAccess(withUsers, audit(false), false)[0]?.cure ?? '', 'audit.enabled');
 });
 
 test("an administrator's kubeconfig used from several hosts is a hint, and other kubeconfigs are not", () => {

@@ -89,8 +89,8 @@ test('a peer is not dead while another hears it', () => {
 test('without a majority of the other observers a silent peer stays suspect', () => {
   const detector = experienced();
   detector.receive(heartbeat('b', 1), 0);
-  const beat = (second: number, heard: Record<string, number>) => {
-    for (const [observer, ms] of Object.entries(heard)) {
+  const beat = (second: number, observations: Record<string, number>) => {
+    for (const [observer, ms] of Object.entries(observations)) {
       detector.receive(heartbeat(observer, second + 1, { heardMs: { b: ms } }), second * 1000);
     }
   };

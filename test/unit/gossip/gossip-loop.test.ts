@@ -60,23 +60,23 @@ function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentR
 }
 
 test('after an announced restart the agent counts as ready until it had its time to start', async () => {
-  const told: boolean[] = [];
-  const { gossip, pass } = loop([], { agentExpectedUntilMs: new ManualClock().wallMs() + 20_000 }, told);
+  const reported: boolean[] = [];
+  const { gossip, pass } = loop([], { agentExpectedUntilMs: new ManualClock().wallMs() + 20_000 }, reported);
   await pass(19_000);
-  assert.equal([...new Set(told)], [true]);
+  assert.equal([...new Set(reported)], [true]);
   await pass(3_000);
-  assert.is(told.at(-1), false);
+  assert.is(reported.at(-1), false);
   await gossip.stop();
 
-  const without = loop([], {}, told);
+  const without = loop([], {}, reported);
   await without.pass(1_000);
-  assert.is(told.at(-1), false);
+  assert.is(reported.at(-1), false);
   await without.gossip.stop();
 });
 
 test('a node that gossip declares dead despite a live link is reconnected now and then', async () => {
   const { gossip, again, pass } = loop(['b']);
-  for (let looks = 0; !gossip.isDead('b') && looks < 200; looks++) await pass(250);
+  for (let polls = 0; !gossip.isDead('b') && polls < 200; polls++) await pass(250);
   assert.ok(gossip.isDead('b'));
   await pass(4_500);
   assert.equal(again, [], 'it may hang, and its link about to end');
@@ -97,7 +97,7 @@ test('a peer reaches all when it has links to all nodes but dead ones', async ()
   assert.ok(gossip.reachesAll());
   assert.not.ok(gossip.reachesAll('b'), 'it has not said so');
   connected.length = 0;
-  for (let looks = 0; !(gossip.isDead('b') && gossip.isDead('c')) && looks < 200; looks++) await pass(250);
+  for (let polls = 0; !(gossip.isDead('b') && gossip.isDead('c')) && polls < 200; polls++) await pass(250);
   assert.ok(gossip.reachesAll());
   await gossip.stop();
 });
@@ -120,7 +120,7 @@ test('a live node without a link to this one is about to lose its lease, unless 
 
 test('a node that greets over its new link is alive, before gossip has reached it', async () => {
   const { gossip, pass } = loop(['b']);
-  for (let looks = 0; !gossip.isDead('b') && looks < 200; looks++) await pass(250);
+  for (let polls = 0; !gossip.isDead('b') && polls < 200; polls++) await pass(250);
   await pass(250);
   const other = loop([], { id: 'b', nodeName: 'two' });
   await other.pass(500);
@@ -150,7 +150,7 @@ test('the wait that a voter advertises counts while its heartbeats arrive; for o
 
 test('the fencing of a dead node is reported at once, not with the next heartbeat', async () => {
   const { clock, gossip, pass, fences, fenced } = loop([]);
-  for (let looks = 0; !(gossip.isDead('b') && gossip.isDead('c')) && looks < 200; looks++) await pass(250);
+  for (let polls = 0; !(gossip.isDead('b') && gossip.isDead('c')) && polls < 200; polls++) await pass(250);
   const nowMs = clock.monotonicMs();
   fences.set('b', nowMs + 1_110).set('c', nowMs + 1_180.5);
   await pass(1_109);
@@ -177,7 +177,7 @@ test('a voter’s report on earlier leaders counts in its own term, from when it
 test('a returning node is left alone until its heartbeats could have arrived, however long it was unreachable', async () => {
   const connected: string[] = [];
   const { gossip, again, pass } = loop(connected);
-  for (let looks = 0; !gossip.isDead('b') && looks < 200; looks++) await pass(250);
+  for (let polls = 0; !gossip.isDead('b') && polls < 200; polls++) await pass(250);
   await pass(10_000);
   for (const _attempt of [1, 2, 3]) {
     connected.push('b');
@@ -191,7 +191,7 @@ test('a returning node is left alone until its heartbeats could have arrived, ho
 
 test('one that lives in gossip, and one without a link, is left alone', async () => {
   const { gossip, again, pass } = loop([]);
-  for (let looks = 0; !gossip.isDead('c') && looks < 200; looks++) await pass(250);
+  for (let polls = 0; !gossip.isDead('c') && polls < 200; polls++) await pass(250);
   assert.ok(gossip.isDead('c'));
   await pass(10_000);
   assert.equal(again, []);
@@ -203,7 +203,7 @@ test('a thousand nodes that return one by one are reported a few times a second,
   const workers = Array.from({ length: 1_000 }, (_, number) => `worker-${number}`);
   const members = workers.map((id) => ({ id, addresses: [], nodeName: id, log: 'none' as const }));
   gossip.setMembers([{ id: 'a', addresses: [], nodeName: 'a' }, ...members]);
-  for (let looks = 0; !gossip.isDead('worker-0') && looks < 200; looks++) await pass(250);
+  for (let polls = 0; !gossip.isDead('worker-0') && polls < 200; polls++) await pass(250);
   await pass(1_000);
   reports.length = 0;
   for (const [number, worker] of workers.slice(0, 40).entries()) {

@@ -13,14 +13,14 @@ test('heartbeats go over links, unless a living member has none or a release tha
   const dead = new Set<string>();
   const last = new Map<string, Heartbeat>([['b', heartbeat('b', 1, { overLinks: true })]]);
   const sent: string[] = [];
-  const heard: string[] = [];
-  const way = new HeartbeatRouter({
+  const received: string[] = [];
+  const router = new HeartbeatRouter({
     self: 'a',
     transport: {
       connected: () => connected,
       send: (to, _purpose, frame) => sent.push(`${to} ${frame.length}`) > 0,
       sendToAll: (_purpose, frame) => {
-        way.receive('a', frame);
+        router.receive('a', frame);
       },
       publish: () => void sent.push('gossipsub'),
       subscribe: () => undefined,
@@ -29,17 +29,17 @@ test('heartbeats go over links, unless a living member has none or a release tha
     clock: new ManualClock(),
     last: (peer) => last.get(peer),
     isDead: (peer) => dead.has(peer),
-    onHeartbeat: (from, content, by) => heard.push(`${from} ${content.join()} ${by}`) > 0,
+    onHeartbeat: (from, content, by) => received.push(`${from} ${content.join()} ${by}`) > 0,
   });
-  way.setMembers(['a', 'b', 'c'].map((id) => ({ id, addresses: [], nodeName: id })));
-  const beat = () => way.send(() => Uint8Array.of(7, 8));
+  router.setMembers(['a', 'b', 'c'].map((id) => ({ id, addresses: [], nodeName: id })));
+  const beat = () => router.send(() => Uint8Array.of(7, 8));
 
   beat();
   assert.equal(sent.splice(0), ['gossipsub'], 'c lives, and has no link');
   dead.add('c');
   beat();
   assert.equal(sent, []);
-  assert.equal(heard.splice(0), ['a 7,8 a']);
+  assert.equal(received.splice(0), ['a 7,8 a']);
   connected.push('c');
   beat();
   assert.equal(sent.splice(0), ['gossipsub'], 'c is back, and has not said what it takes');
@@ -48,10 +48,10 @@ test('heartbeats go over links, unless a living member has none or a release tha
   assert.equal(sent.splice(0), ['gossipsub'], 'c has an earlier release');
   last.set('c', heartbeat('c', 2, { overLinks: true }));
   beat();
-  assert.is(heard.length, 1);
-  way.receive('b', Uint8Array.of(1, 7, 8));
-  assert.is(heard.length, 1, 'that was no heartbeat');
-  way.sendTo('b', Uint8Array.of(7, 8));
+  assert.is(received.length, 1);
+  router.receive('b', Uint8Array.of(1, 7, 8));
+  assert.is(received.length, 1, 'that was no heartbeat');
+  router.sendTo('b', Uint8Array.of(7, 8));
   assert.equal(sent, ['b 3']);
 });
 
@@ -65,8 +65,8 @@ test('in a large cluster workers are answered by members that hold the log, and 
   let sent: string[] = [];
   let byGossipsub: GossipHandler = () => false;
   let timeout: (peer: string) => boolean = () => false;
-  const wayOf = (self: string) => {
-    const way = new HeartbeatRouter({
+  const routerOf = (self: string) => {
+    const router = new HeartbeatRouter({
       self,
       transport: {
         connected: () => members.map(({ id }) => id),
@@ -76,8 +76,8 @@ test('in a large cluster workers are answered by members that hold the log, and 
         subscribe: (_topic, handler) => {
           byGossipsub = handler;
         },
-        allowLongSilence: (isPatientWith) => {
-          timeout = isPatientWith;
+        allowLongSilence: (allowsLongSilence) => {
+          timeout = allowsLongSilence;
         },
       },
       clock,
@@ -86,10 +86,10 @@ test('in a large cluster workers are answered by members that hold the log, and 
       onHeartbeat: () => false,
       onAnswer: (to) => void sent.push(`with it to ${to}`),
     });
-    way.setMembers(members);
-    return way;
+    router.setMembers(members);
+    return router;
   };
-  const holder = wayOf('a');
+  const holder = routerOf('a');
   last.set('b', heartbeat('b', 1, { overLinks: true }));
   const beat = () =>
     holder.send(({ answeredEveryMs, stateHashes }) => Uint8Array.of(answeredEveryMs && stateHashes?.length === 0 ? 2 : 1));
@@ -108,7 +108,7 @@ test('in a large cluster workers are answered by members that hold the log, and 
   assert.equal(sent, ['with it to w5', 'w5: 2'], 'one that does not know yet that it is heard over the link');
   assert.equal([holder.everyMs(), holder.intervalOf('b'), holder.intervalOf('w3')], [500, 500, 1_000]);
 
-  const worker = wayOf('w3');
+  const worker = routerOf('w3');
   assert.is(worker.everyMs(), 500, 'nobody has said that it answers');
   last.set('a', heartbeat('a', 1, { answeredEveryMs: 1_000 }));
   assert.is(worker.everyMs(), 500, 'b does not answer');

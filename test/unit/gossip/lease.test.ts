@@ -24,7 +24,7 @@ function pair() {
     /** When voters last heard from the leader of an earlier term. */
     formerLeaderAtMs: {} as Record<string, number>,
   };
-  const keepers: Record<string, FencingLease> = {};
+  const fencingLeases: Record<string, FencingLease> = {};
   const sleep = { ms: 0 };
   const leaseClock: Clock = { ...includingSuspend(clock), monotonicMs: () => clock.monotonicMs() + sleep.ms };
   const make = (id: string) =>
@@ -43,7 +43,7 @@ function pair() {
         },
       },
       send: (to, frame) => {
-        if (world.network) keepers[to]?.receive(id, frame);
+        if (world.network) fencingLeases[to]?.receive(id, frame);
         return world.network;
       },
       isDead: (peer) => peer === 'b' && world.dead,
@@ -58,11 +58,11 @@ function pair() {
       },
     });
   const [a, b] = [make('a'), make('b')];
-  Object.assign(keepers, { a, b });
+  Object.assign(fencingLeases, { a, b });
   a.start();
   b.start();
   const beat = () => {
-    for (const keeper of [a, b]) keeper.withHeartbeat();
+    for (const fencingLease of [a, b]) fencingLease.withHeartbeat();
     clock.setTimer(500, beat);
   };
   clock.setTimer(500, beat);
@@ -72,7 +72,7 @@ function pair() {
 test('leader and follower hold a lease while the quorum confirms', async () => {
   const { clock, a, b, end } = pair();
   await clock.advance(30_000);
-  for (const keeper of [a, b]) assert.ok(keeper.remainingMs() > leaseMs - 600);
+  for (const fencingLease of [a, b]) assert.ok(fencingLease.remainingMs() > leaseMs - 600);
   await end();
 });
 
@@ -85,7 +85,7 @@ test('on the clock of a daemon, each heartbeat takes one request along and none 
     const exact = new ManualClock();
     const clock = alignedClock(exact, 250);
     const counts = { requests: 0, heartbeats: 0 };
-    const keeper = new FencingLease({
+    const fencingLease = new FencingLease({
       id: 'b',
       consensus: { status: () => ({ role: 'follower', term: 1, leader: 'a' }), confirmLeadership: async () => undefined },
       send: () => ++counts.requests > 0,
@@ -94,13 +94,13 @@ test('on the clock of a daemon, each heartbeat takes one request along and none 
     });
     const run = () => {
       counts.heartbeats++;
-      keeper.withHeartbeat();
+      fencingLease.withHeartbeat();
     };
     const heartbeats = new RepeatingTask({ clock, intervalMs: heartbeatMs, run, onError: assert.unreachable as never });
-    for (const task of [heartbeats, keeper]) task.start();
+    for (const task of [heartbeats, fencingLease]) task.start();
     await exact.advance(20_100);
     assert.is(counts.requests, counts.heartbeats, `every ${heartbeatMs} ms`);
-    await Promise.all([heartbeats.stop(), keeper.stop()]);
+    await Promise.all([heartbeats.stop(), fencingLease.stop()]);
   }
 });
 
@@ -109,10 +109,10 @@ test('a confirmation is given up when no answer comes, and leaves no timer behin
   await clock.advance(1_000);
   world.slow = true;
   await clock.advance(leaseMs);
-  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), 0);
+  for (const fencingLease of [a, b]) assert.is(fencingLease.remainingMs(), 0);
   world.slow = false;
   await clock.advance(2_000);
-  for (const keeper of [a, b]) assert.ok(keeper.remainingMs() > 0);
+  for (const fencingLease of [a, b]) assert.ok(fencingLease.remainingMs() > 0);
   assert.is(clock.timers, 3, 'the next questions of both, and the next heartbeat');
   await end();
 });
@@ -170,7 +170,7 @@ test('a leader without a quorum loses its own lease and grants none', async () =
   await clock.advance(1_000);
   world.quorum = false;
   await clock.advance(leaseMs);
-  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), 0);
+  for (const fencingLease of [a, b]) assert.is(fencingLease.remainingMs(), 0);
   await end();
 });
 
@@ -227,10 +227,10 @@ test('no grant lasts longer than every other voter would wait for it as the next
   const { clock, world, a, b, end } = pair();
   world.othersWaitMs = earlierWaitMs;
   await clock.advance(10_000);
-  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), 3_800);
+  for (const fencingLease of [a, b]) assert.is(fencingLease.remainingMs(), 3_800);
   world.othersWaitMs = fencedAfterMs;
   await clock.advance(500);
-  for (const keeper of [a, b]) assert.is(keeper.remainingMs(), leaseMs);
+  for (const fencingLease of [a, b]) assert.is(fencingLease.remainingMs(), leaseMs);
   await end();
 });
 

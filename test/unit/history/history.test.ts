@@ -137,19 +137,19 @@ test('the latest changes have what was there before, from memory and from files'
       for (const [key, value] of now) values.set(key, value);
     }
     const isWanted = (_: unknown, key: string) => key === 'k1' || key === 'k2';
-    const look = async (most: number) => {
+    const latestChanges = async (most: number) => {
       const found = await busy.reader.latest({ afterRevision, isWanted, most });
       const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString();
       return found.map(({ revision, key, value, before }) => `${revision} ${key} ${text(before)} ${text(value)}`);
     };
-    const all = await look(1_000);
+    const all = await latestChanges(1_000);
     // A write of several transactions is seen only as a whole.
     assert.equal(
       expected.filter((one) => !all.includes(one) && busy.seen.has(Number(one.split(' ')[0]) - 1)),
       [],
       `seed ${seed}`,
     );
-    assert.equal(await look(5), all.slice(0, 5));
+    assert.equal(await latestChanges(5), all.slice(0, 5));
   }
 });
 
@@ -204,8 +204,8 @@ test('a disk that refuses loses nothing as long as it recovers soon', async () =
 /** Damages a byte of the file, and returns its name. */
 function damage({ files }: MemoryDirectory, name: string, at: number): string {
   const file = Buffer.from(files.get(name) ?? []);
-  const place = at < 0 ? file.length + at : at;
-  file.writeUInt8(file.readUInt8(place) ^ 0x10, place);
+  const byteOffset = at < 0 ? file.length + at : at;
+  file.writeUInt8(file.readUInt8(byteOffset) ^ 0x10, byteOffset);
   files.set(name, file);
   return name;
 }

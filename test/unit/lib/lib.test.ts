@@ -32,7 +32,7 @@ class ManualClock implements Clock {
   }
 }
 
-const turn = () => new Promise((resolve) => setImmediate(resolve));
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 test('a bounded queue refuses when it is full and keeps the order', () => {
   const queue = new BoundedQueue<number>(2);
@@ -151,7 +151,7 @@ test('a repeating task goes on after an error and never overlaps with itself', a
     intervalMs: 10,
     run: async () => {
       assert.is(++running, 1);
-      await turn();
+      await nextTurn();
       running -= 1;
       if (++runs === 1) throw new Error('first');
     },
@@ -159,7 +159,7 @@ test('a repeating task goes on after an error and never overlaps with itself', a
   });
   task.start();
   for (let step = 0; step < 12; step++) {
-    await turn();
+    await nextTurn();
     clock.advance(10);
   }
   await task.stop();
@@ -167,7 +167,7 @@ test('a repeating task goes on after an error and never overlaps with itself', a
   assert.is(errors.length, 1);
   const after = runs;
   clock.advance(1000);
-  await turn();
+  await nextTurn();
   assert.is(runs, after);
 });
 
@@ -179,7 +179,7 @@ test('a repeating task that is needed now runs at once, or again right after its
     intervalMs: 1_000,
     run: async () => {
       runs++;
-      await turn();
+      await nextTurn();
     },
     onError: () => assert.unreachable(),
   });
@@ -187,16 +187,16 @@ test('a repeating task that is needed now runs at once, or again right after its
   assert.is(runs, 0, 'it has not been started');
   task.start();
   task.now();
-  await turn();
-  await turn();
+  await nextTurn();
+  await nextTurn();
   clock.advance(0);
   assert.is(runs, 2);
-  await turn();
-  await turn();
+  await nextTurn();
+  await nextTurn();
   task.now();
   assert.is(runs, 3);
-  await turn();
-  await turn();
+  await nextTurn();
+  await nextTurn();
   clock.advance(999);
   assert.is(runs, 3);
   clock.advance(1);

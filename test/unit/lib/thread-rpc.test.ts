@@ -85,9 +85,9 @@ test('flush sends queued messages before the end of the turn', () => {
   speaker.notify('two', 2);
   assert.is(receiveMessageOnPort(port2), undefined);
   speaker.flush();
-  const said = receiveMessageOnPort(port2)?.message as { notice: string }[];
+  const flushed = receiveMessageOnPort(port2)?.message as { notice: string }[];
   assert.equal(
-    said.map(({ notice }) => notice),
+    flushed.map(({ notice }) => notice),
     ['one', 'two'],
   );
   port1.close();

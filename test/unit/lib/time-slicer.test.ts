@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { TimeSlicer } from '../../../src/lib/time-slicer.ts';
 
 /** Each clock read advances time by `stepMs`. */
-function turnsWith(stepMs: number): TimeSlicer {
+function slicerWith(stepMs: number): TimeSlicer {
   let nowMs = 0;
   const monotonicMs = () => {
     nowMs += stepMs;
@@ -14,7 +14,7 @@ function turnsWith(stepMs: number): TimeSlicer {
 }
 
 /** What each task did in which event loop round. */
-async function worked(turns: TimeSlicer, names: string[]): Promise<string[]> {
+async function worked(slicer: TimeSlicer, names: string[]): Promise<string[]> {
   const log: string[] = [];
   let round = 0;
   let counting = true;
@@ -25,7 +25,7 @@ async function worked(turns: TimeSlicer, names: string[]): Promise<string[]> {
   setImmediate(count);
   await Promise.all(
     names.map(async (name) => {
-      await turns.next();
+      await slicer.next();
       log.push(`${name}${round}`);
     }),
   );
@@ -34,11 +34,11 @@ async function worked(turns: TimeSlicer, names: string[]): Promise<string[]> {
 }
 
 test('while there is time all go on at once', async () => {
-  assert.equal(await worked(turnsWith(0), ['a', 'b', 'c']), ['a0', 'b0', 'c0']);
+  assert.equal(await worked(slicerWith(0), ['a', 'b', 'c']), ['a0', 'b0', 'c0']);
 });
 
 test('after a slice the others wait for the next rounds, first come, first served', async () => {
-  const log = await worked(turnsWith(10), ['a', 'b', 'c', 'd']);
+  const log = await worked(slicerWith(10), ['a', 'b', 'c', 'd']);
   assert.equal(
     log.map((entry) => entry[0]),
     ['a', 'b', 'c', 'd'],
@@ -48,12 +48,12 @@ test('after a slice the others wait for the next rounds, first come, first serve
 });
 
 test('a round that has brought in more than a slice of work does no second slice of it', async () => {
-  const log = await worked(turnsWith(10), ['a', 'b']);
+  const log = await worked(slicerWith(10), ['a', 'b']);
   assert.equal(log, ['a0', 'b2']);
 });
 
 test('several that are quick share a slice', async () => {
-  const log = await worked(turnsWith(0.75), ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']);
+  const log = await worked(slicerWith(0.75), ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']);
   const rounds = new Set(log.map((entry) => entry.slice(1)));
   assert.is(log.length, 8);
   assert.ok(rounds.size > 1 && rounds.size < 8, log.join());
@@ -61,14 +61,14 @@ test('several that are quick share a slice', async () => {
 
 test('time counts that those who were let in have taken, also after they have waited for a promise', async () => {
   let nowMs = 0;
-  const turns = new TimeSlicer({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) });
+  const slicer = new TimeSlicer({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) });
   // The slice is used up, so all must wait.
-  turns.over();
+  slicer.over();
   nowMs = 10;
   let round = 0;
   const rounds = new Map<number, number>();
   const work = Array.from({ length: 8 }, async () => {
-    await turns.next();
+    await slicer.next();
     await Promise.resolve();
     await Promise.resolve();
     nowMs += 0.75;
@@ -80,18 +80,18 @@ test('time counts that those who were let in have taken, also after they have wa
 });
 
 test('a slice ends with the round of the event loop', async () => {
-  const turns = turnsWith(0.5);
-  assert.not(turns.over());
-  assert.not(turns.over());
-  assert.ok(turns.over());
+  const slicer = slicerWith(0.5);
+  assert.not(slicer.over());
+  assert.not(slicer.over());
+  assert.ok(slicer.over());
   await new Promise((resolve) => setImmediate(resolve));
-  assert.not(turns.over());
+  assert.not(slicer.over());
 });
 
 test('lanes take turns, so that one caller does not wait for all of another lane', async () => {
-  const turns = turnsWith(10);
+  const slicer = slicerWith(10);
   const log: string[] = [];
-  const ask = (name: string) => turns.next(name[0]).then(() => log.push(name));
+  const ask = (name: string) => slicer.next(name[0]).then(() => log.push(name));
   await Promise.all(['a0', 'a1', 'a2', 'a3', 'a4', 'b1', 'c1', 'b2'].map(ask));
   assert.equal(log, ['a0', 'a1', 'b1', 'c1', 'a2', 'b2', 'a3', 'a4']);
 });
@@ -99,13 +99,13 @@ test('lanes take turns, so that one caller does not wait for all of another lane
 /** The most 1 ms tasks done in one round, when other work takes `othersMs` per round. */
 async function mostInRound(othersMs: number, options?: { keepsUp: boolean }): Promise<number> {
   let nowMs = 0;
-  const turns = new TimeSlicer(
+  const slicer = new TimeSlicer(
     { wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) },
     options,
   );
   const rounds = [0];
   const work = Array.from({ length: 40 }, async () => {
-    await turns.next();
+    await slicer.next();
     nowMs += 1;
     rounds[0]! += 1;
   });

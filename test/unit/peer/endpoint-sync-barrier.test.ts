@@ -13,7 +13,7 @@ function nodes(reachesMs: Record<string, number>, hears = everybody, answersFor:
   const world = { dead: new Set<string>(), lost: 0 };
   const all = new Map<string, EndpointSyncBarrier>();
   for (const id of Object.keys(reachesMs)) {
-    const led = new EndpointSyncBarrier({
+    const syncBarrier = new EndpointSyncBarrier({
       living: () => Object.keys(reachesMs).filter((other) => other !== id && !world.dead.has(other) && hears(id, other)),
       answersFor: () => answersFor(id),
       send(to, frame) {
@@ -28,7 +28,7 @@ function nodes(reachesMs: Record<string, number>, hears = everybody, answersFor:
       },
       clock,
     });
-    all.set(id, led);
+    all.set(id, syncBarrier);
   }
   return { clock, world, all };
 }
@@ -64,13 +64,13 @@ test('a node that cannot reach the others learns their progress from the one tha
 test('however many pods terminate, each node has one request in flight, for the latest revision', async () => {
   const clock = new ManualClock();
   const asked: number[] = [];
-  const led = new EndpointSyncBarrier({
+  const syncBarrier = new EndpointSyncBarrier({
     living: () => ['b'],
     answersFor: () => [],
     send(_to, frame) {
       asked.push(Buffer.from(frame).readDoubleBE(5));
       const answer = Buffer.from([4, ...Buffer.from(frame).subarray(1, 5)]);
-      clock.setTimer(100, () => led.receive('b', answer));
+      clock.setTimer(100, () => syncBarrier.receive('b', answer));
       return true;
     },
     ownAgent: async () => undefined,
@@ -78,7 +78,7 @@ test('however many pods terminate, each node has one request in flight, for the 
   });
   const { signal } = new AbortController();
   let done = 0;
-  for (let revision = 1; revision <= 100; revision++) void led.everywhere(revision, signal).then(() => done++);
+  for (let revision = 1; revision <= 100; revision++) void syncBarrier.everywhere(revision, signal).then(() => done++);
   await clock.until(() => done === 100, 'all are told');
   assert.equal(asked, [1, 100]);
 });

@@ -77,15 +77,15 @@ export class MemoryLog extends MemoryLogStorage implements LendableLog {
 
 /** Each message takes a turn of the event loop, so calls, answers and notices keep their order. */
 function portTo(handlers: Promise<object>, { immediate }: Host): Port {
-  const turn = () => new Promise<void>(immediate);
+  const nextTurn = () => new Promise<void>(immediate);
   const handle = async (name: string, argument: unknown) => {
     const copy = structuredClone(argument);
     const all = (await handlers) as Record<string, (argument: unknown) => unknown>;
-    await turn();
+    await nextTurn();
     return all[name]!(copy);
   };
   return {
-    call: <T>(name: string, argument: unknown) => handle(name, argument).finally(turn) as Promise<T>,
+    call: <T>(name: string, argument: unknown) => handle(name, argument).finally(nextTurn) as Promise<T>,
     notify: (name, argument) => void handle(name, argument),
     flush: () => undefined,
   };

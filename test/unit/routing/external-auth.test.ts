@@ -108,7 +108,7 @@ for (const [program, annotations, expected] of documented) {
   });
 }
 
-const places: [string, SignIn['server']['at'], string?][] = [
+const serverCases: [string, SignIn['server']['at'], string?][] = [
   ['https://auth.example.com', { name: 'auth.example.com', port: 443 }],
   ['http://outpost.auth:9000', { namespace: 'auth', service: 'outpost', port: 9000 }],
   ['http://authelia', { namespace: 'default', service: 'authelia', port: 80 }],
@@ -124,7 +124,7 @@ const places: [string, SignIn['server']['at'], string?][] = [
   ['http://127.0.0.1:8080/', { name: '127.0.0.1', port: 8080 }, '127.0.0.1 cannot be the IP address of a pod or a remote host'],
   ['http://[::1]/', { name: '::1', port: 80 }, '::1 cannot be the IP address of a pod or a remote host'],
 ];
-for (const [address, at, problem] of places) {
+for (const [address, at, problem] of serverCases) {
   test(`who is asked at ${address}`, () => {
     const { signIn, told } = found({ 'auth-url': address });
     assert.equal([signIn?.server.at, told], [at, problem ? [`SignInMissing: External auth is unavailable: ${problem}`] : []]);

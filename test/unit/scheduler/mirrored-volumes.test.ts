@@ -15,7 +15,7 @@ import { nodeOf, podOf } from './decide.ts';
 const test = suite('pods with mirrored volumes');
 const since = '2026-12-23T12:00:00Z';
 
-function decide(copies: Partial<ReplicaRecord>, away: string) {
+function decide(copies: Partial<ReplicaRecord>, unreachable: string) {
   const record = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behind: {}, line: 1, ...copies };
   const metadata = { name: 'v', annotations: { [replicaRecordAnnotation]: replicaRecordText(record) } };
   // The affinity is stale: the record decides.
@@ -28,7 +28,7 @@ function decide(copies: Partial<ReplicaRecord>, away: string) {
   const claim = { metadata: { name: 'db', annotations: bound }, spec: { volumeName: 'v' }, status: { phase: 'Bound' } };
   const cache = new ClusterCache({ ...noStorage, claim: () => claim, volume: () => ({ metadata, spec }) } as never);
   for (const name of ['a', 'b', 'c']) {
-    const taints = away.includes(name) ? [{ key: 'node.kubernetes.io/unreachable', effect: 'NoSchedule' }] : [];
+    const taints = unreachable.includes(name) ? [{ key: 'node.kubernetes.io/unreachable', effect: 'NoSchedule' }] : [];
     cache.setNode(
       nodeOf(name, (node) => {
         node.spec = { taints };
@@ -39,8 +39,8 @@ function decide(copies: Partial<ReplicaRecord>, away: string) {
   return schedule(needsOf(pod), cache.snapshot(), () => 0);
 }
 
-const fitting = (copies: Partial<ReplicaRecord>, away = '') =>
-  decide(copies, away)
+const fitting = (copies: Partial<ReplicaRecord>, unreachable = '') =>
+  decide(copies, unreachable)
     .nodes.flatMap(({ node, failure }) => (failure ? [] : [node]))
     .join('');
 
@@ -52,14 +52,14 @@ test('a pod goes to the writer’s node, or to any in-sync replica when there is
   assert.is(fitting({ writer: 'a' }, 'b'), 'a');
 });
 
-function told(copies: Partial<ReplicaRecord>, away: string) {
-  const decision = decide(copies, away);
+function explanationOf(copies: Partial<ReplicaRecord>, unreachable: string) {
+  const decision = decide(copies, unreachable);
   const { why, cures } = placementMessage(placementOf(decision) as Unplaced);
   return [why, cures.join(), decision.refusal?.passing ?? false];
 }
 
 test('it waits briefly for a silent writer when there is another replica', () =>
-  assert.equal(told({ writer: 'a' }, 'a'), [
+  assert.equal(explanationOf({ writer: 'a' }, 'a'), [
     '3 nodes checked: all wait until a, which is unreachable, is fenced from its volume v',
     'wait a few seconds for failover to the replica on b',
     true,
@@ -70,11 +70,11 @@ test('it waits for the node with the latest writes, and is shown older replicas 
   const why = '3 nodes checked: all cannot use its volume v: only a has an in-sync replica';
   const loss =
     'bring a back online, or use the out-of-sync replica on b and lose the latest writes (kontiki volume accept-loss db)';
-  assert.equal(told({ ...alone, writer: 'a' }, 'a'), [why, loss, false]);
-  assert.equal(told(alone, 'a'), [why, loss, false]);
-  assert.equal(told(alone, 'ab'), [why, 'bring a back online', false]);
+  assert.equal(explanationOf({ ...alone, writer: 'a' }, 'a'), [why, loss, false]);
+  assert.equal(explanationOf(alone, 'a'), [why, loss, false]);
+  assert.equal(explanationOf(alone, 'ab'), [why, 'bring a back online', false]);
   const both = '3 nodes checked: all cannot use its volume v: only a and b have an in-sync replica';
-  assert.equal(told({}, 'ab'), [both, 'bring a or b back online', false]);
+  assert.equal(explanationOf({}, 'ab'), [both, 'bring a or b back online', false]);
 });
 
 test.run();

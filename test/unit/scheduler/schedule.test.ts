@@ -299,8 +299,8 @@ function nodesForClaim(more: object): string[] {
 }
 
 test('a new volume is created where its driver has the most free space', () => {
-  const rooms: Record<string, number> = { a: 10 * 2 ** 30, b: 100 * 2 ** 30 };
-  const capacityFor = (_: unknown, { metadata }: { metadata: { name: string } }) => rooms[metadata.name];
+  const freeBytesByNode: Record<string, number> = { a: 10 * 2 ** 30, b: 100 * 2 ** 30 };
+  const capacityFor = (_: unknown, { metadata }: { metadata: { name: string } }) => freeBytesByNode[metadata.name];
   assert.is(decisionForClaim({ resources: { requests: { storage: '5Gi' } } }, { capacityFor }).node, 'b');
 });
 

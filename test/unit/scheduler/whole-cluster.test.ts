@@ -64,9 +64,9 @@ test('after a node has returned, pods move there one at a time, as their budget 
       assert.is(fewest, 5);
       await clock.advance(1_000);
       const { items } = await client.list(r.events, { namespace: 'default' });
-      const told = items.filter(({ reason }) => reason === 'Rebalanced').map(({ message }) => message);
+      const eventMessages = items.filter(({ reason }) => reason === 'Rebalanced').map(({ message }) => message);
       const gain = /^Evicted to rebalance onto node three: node (one|two) runs 3 pods of the same controller, node three runs 0$/;
-      assert.ok(told.length === 2 && told.some((message) => gain.test(message ?? '')), told.join());
+      assert.ok(eventMessages.length === 2 && eventMessages.some((message) => gain.test(message ?? '')), eventMessages.join());
     },
     9,
     { defaultSpread: [], rebalancing: { enabled: true, pauseSeconds: 10 } },

@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CpuWatch, hasRoom } from '../../../scripts/processors.ts';
+import { CpuWatch, canStartSuite } from '../../../scripts/processors.ts';
 
 test('idle time is counted in CPUs, over the whole requested period', () => {
   let [nice, idle, iowait, nowMs] = [7_000, 50_000, 300, 0];
@@ -39,15 +39,15 @@ const [busy, filled, idle] = [
 ];
 
 test('one suite of each sort always runs, and one CPU-bound suite per CPU when nothing else does', () => {
-  assert.ok(hasRoom(nodes, [computing, computing], busy, 2));
-  assert.ok(hasRoom(computing, [nodes, nodes], busy, 2));
-  assert.ok(hasRoom(computing, [computing, computing], undefined, 2));
-  assert.not.ok(hasRoom(computing, [computing, computing, computing], idle, 2));
+  assert.ok(canStartSuite(nodes, [computing, computing], busy, 2));
+  assert.ok(canStartSuite(computing, [nodes, nodes], busy, 2));
+  assert.ok(canStartSuite(computing, [computing, computing], undefined, 2));
+  assert.not.ok(canStartSuite(computing, [computing, computing, computing], idle, 2));
 });
 
 test('a further suite starts only when the CPUs had idle time, and only up to a limit', () => {
   const starts = (next: object, running: object[]) =>
-    [undefined, busy, filled, idle].map((free) => hasRoom(next, running, free, 2));
+    [undefined, busy, filled, idle].map((free) => canStartSuite(next, running, free, 2));
   assert.equal(starts(nodes, [nodes, computing]), [false, false, true, true]);
   assert.equal(starts(computing, [nodes, computing]), [false, false, false, true]);
   assert.equal(starts(nodes, Array(6).fill(nodes)), [false, false, false, false]);

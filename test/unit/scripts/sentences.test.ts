@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { linesReadingSentences } from '../../../scripts/sentences.ts';
+import { linesParsingMessages } from '../../../scripts/sentences.ts';
 
 const reading = [
   "const isGone = error.message.includes('gone');",
@@ -23,11 +23,11 @@ const harmless = [
 
 test('code that learns a fact from the words of a sentence is found, each line', () => {
   assert.equal(
-    linesReadingSentences(reading.join('\n')),
+    linesParsingMessages(reading.join('\n')),
     reading.map((_, index) => index + 1),
   );
-  assert.equal(linesReadingSentences(ofConstant.join('\n')), [2]);
-  assert.equal(linesReadingSentences(harmless.join('\n')), []);
+  assert.equal(linesParsingMessages(ofConstant.join('\n')), [2]);
+  assert.equal(linesParsingMessages(harmless.join('\n')), []);
 });
 
 test.run();

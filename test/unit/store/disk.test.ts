@@ -119,7 +119,7 @@ test('a large batch is put together over several rounds of the event loop', asyn
   await withDir(async (dir) => {
     const disk = await StoreDisk.open(dir);
     const count = 2_000;
-    let looked = 0;
+    let inspected = 0;
     const value = bytes('x');
     const records = new Map(
       Array.from({ length: count }, (_, index) => {
@@ -127,7 +127,7 @@ test('a large batch is put together over several rounds of the event loop', asyn
         const record = {
           ...{ key, createRevision: 1, modRevision: 1 },
           get value() {
-            looked++;
+            inspected++;
             return value;
           },
         };
@@ -136,7 +136,7 @@ test('a large batch is put together over several rounds of the event loop', asyn
     );
     const applied = { index: 1, term: 1, revision: 1, hash: '' };
     const written = disk.write({ applied, records, requests: [], requestsFrom: 0, firstRequest: 0 });
-    assert.ok(looked < count, `${looked} were encoded at once`);
+    assert.ok(inspected < count, `${inspected} were encoded at once`);
     await written;
     let loaded = 0;
     assert.is((await disk.load(() => void loaded++))?.applied.index, 1);

@@ -117,8 +117,8 @@ test('transactions that share an entry take effect one after the other, each wit
     ...[encode('r1', '/a', 0), encode('r2', '/a', 0), encode('r3', '/b', 0)],
     ...[bytes('garbage'), encode('r1', '/a', 0), encode('r4', '/a', 1)],
   ]);
-  const told: string[] = [];
-  const results = store.apply([{ index: 1, term: 1, kind: 'normal', data }], (requestId) => told.push(requestId));
+  const reported: string[] = [];
+  const results = store.apply([{ index: 1, term: 1, kind: 'normal', data }], (requestId) => reported.push(requestId));
   assert.equal(results, [
     { ok: true, revision: 1 },
     { ok: false, revision: 1, failed: { key: '/a', modRevision: 1 } },
@@ -127,7 +127,7 @@ test('transactions that share an entry take effect one after the other, each wit
     { ok: true, revision: 1 },
     { ok: true, revision: 3 },
   ]);
-  assert.equal(told, ['r1', 'r2', 'r3', 'r1', 'r4']);
+  assert.equal(reported, ['r1', 'r2', 'r3', 'r1', 'r4']);
   assert.equal(seen, ['1 /a of 1', '2 /b of 2', '3 /a of 3']);
   assert.equal(store.applied, { index: 1, term: 1 });
 });

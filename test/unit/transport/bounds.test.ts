@@ -39,10 +39,10 @@ test('64 non-members are admitted, members always, and a silent non-member is di
     onOpen: () => undefined,
     isLinkDirect: () => false,
   });
-  const strangers = Array.from({ length: 64 }, (_, n) => connectionOf(`stranger-${n}`));
-  for (const stranger of strangers) {
+  const nonMembers = Array.from({ length: 64 }, (_, n) => connectionOf(`stranger-${n}`));
+  for (const nonMember of nonMembers) {
     assert.ok(connections.admits('another'));
-    connections.opened(stranger);
+    connections.opened(nonMember);
   }
   assert.equal(
     ['another', 'b', 'guest'].map((peer) => connections.admits(peer)),
@@ -51,7 +51,7 @@ test('64 non-members are admitted, members always, and a silent non-member is di
   const guest = connectionOf('guest');
   connections.opened(guest);
 
-  const [asking, answered, idle] = [strangers[0]!, strangers[1]!, strangers[2]!];
+  const [asking, answered, idle] = [nonMembers[0]!, nonMembers[1]!, nonMembers[2]!];
   connections.askStarted(asking);
   connections.askStarted(answered);
   nowMs = 10_000;
@@ -62,7 +62,7 @@ test('64 non-members are admitted, members always, and a silent non-member is di
   nowMs = 15_001;
   connections.tick();
   assert.equal([asking.status, answered.status, idle.status], ['open', 'open', 'aborted']);
-  for (const stranger of strangers) if (stranger.status !== 'open') connections.closed(stranger);
+  for (const nonMember of nonMembers) if (nonMember.status !== 'open') connections.closed(nonMember);
   assert.ok(connections.admits('another'));
 
   // A guest may take longer, as between two layers of an image.
@@ -106,9 +106,9 @@ test('a question of more than 64 KiB is not taken in, though the asker sends it'
       return Buffer.from('yes');
     });
     // A client without the limit that our own callers keep.
-    const stranger = await createLibp2p({ transports: [tcp()], connectionEncrypters: [tls()], streamMuxers: [yamux()] });
+    const nonMember = await createLibp2p({ transports: [tcp()], connectionEncrypters: [tls()], streamMuxers: [yamux()] });
     const ask = async (length: number) => {
-      const connection = await stranger.dial(multiaddr(peer!.addresses()[0]!));
+      const connection = await nonMember.dial(multiaddr(peer!.addresses()[0]!));
       const duplex = toDuplex(await connection.newStream(askProtocol));
       duplex.on('error', () => undefined);
       duplex.write(encodeFrame(Buffer.alloc(length)));
@@ -119,7 +119,7 @@ test('a question of more than 64 KiB is not taken in, though the asker sends it'
       assert.is(await ask(askBytesMax + 1), 'StreamReset');
       assert.equal(lengths, [askBytesMax]);
     } finally {
-      await stranger.stop();
+      await nonMember.stop();
     }
   });
 });

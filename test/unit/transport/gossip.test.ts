@@ -7,8 +7,8 @@ import type { Transport } from '../../../src/transport/types.ts';
 import { addressOf, connectedTo, introduce, lostConnection, startPeer, withPeers } from './peers.ts';
 
 /** Every peer publishes until every other one has heard from all: gossip is lossy, so senders repeat. */
-async function untilAllHeard(peers: Transport[]): Promise<void> {
-  const heard = new Map(peers.map((peer) => [peer.id, new Set<string>()]));
+async function untilAllReceived(peers: Transport[]): Promise<void> {
+  const sendersByPeer = new Map(peers.map((peer) => [peer.id, new Set<string>()]));
   await new Promise<void>((resolve) => {
     let round = 0;
     const timer = setInterval(() => {
@@ -17,8 +17,8 @@ async function untilAllHeard(peers: Transport[]): Promise<void> {
     }, 50);
     for (const peer of peers) {
       peer.subscribe('test', (from) => {
-        heard.get(peer.id)?.add(from);
-        if ([...heard.values()].every((set) => set.size === peers.length - 1)) {
+        sendersByPeer.get(peer.id)?.add(from);
+        if ([...sendersByPeer.values()].every((set) => set.size === peers.length - 1)) {
           clearInterval(timer);
           resolve();
         }
@@ -26,12 +26,12 @@ async function untilAllHeard(peers: Transport[]): Promise<void> {
       });
     }
   });
-  for (const peer of peers) assert.not.ok(heard.get(peer.id)?.has(peer.id), 'own messages do not come back');
+  for (const peer of peers) assert.not.ok(sendersByPeer.get(peer.id)?.has(peer.id), 'own messages do not come back');
 }
 
 test('what one peer publishes reaches all others, with its origin, and each message once', async () => {
   await withPeers(3, async (peers) => {
-    await untilAllHeard(peers);
+    await untilAllReceived(peers);
     const [a, b, c] = peers;
     const seen: string[] = [];
     const done = new Promise<void>((resolve) => {
@@ -61,19 +61,19 @@ test('a peer without a link to the publisher gets from others what they pass on,
     await connectedTo(b, [a.id, c.id]);
     a.subscribe('test', () => false);
     b.subscribe('test', (_from, data) => Buffer.from(data).toString() === 'for all');
-    const heard = new Set<string>();
+    const sendersByPeer = new Set<string>();
     await new Promise<void>((resolve) => {
       const timer = setInterval(() => {
         for (const text of ['for b', 'for all']) a.publish('test', Buffer.from(text));
       }, 50);
       c.subscribe('test', (from, data) => {
-        heard.add(`${from} ${Buffer.from(data)}`);
+        sendersByPeer.add(`${from} ${Buffer.from(data)}`);
         clearInterval(timer);
         resolve();
         return false;
       });
     });
-    assert.equal([...heard], [`${a.id} for all`]);
+    assert.equal([...sendersByPeer], [`${a.id} for all`]);
   } finally {
     await Promise.all([a, b, c].map((peer) => peer.close()));
   }
@@ -87,14 +87,14 @@ test('gossip goes on after a peer was restarted', async () => {
     introduce([a, b, c]);
     // Gossip may arrive before a link is established, and only an established link can be lost.
     await Promise.all([connectedTo(a, [b.id]), connectedTo(c, [b.id])]);
-    await untilAllHeard([a, b, c]);
+    await untilAllReceived([a, b, c]);
     const lost = [lostConnection(a, b.id), lostConnection(c, b.id)];
     await b.close();
     await Promise.all(lost);
     b = await startPeer(identity);
     introduce([a, b, c]);
     await connectedTo(b, [a.id, c.id]);
-    await untilAllHeard([a, b, c]);
+    await untilAllReceived([a, b, c]);
   } finally {
     await Promise.all([a, b, c].map((peer) => peer.close()));
   }
@@ -122,11 +122,11 @@ test('a gossip stream that was lost while its connection stands is replaced', as
     a.meetGossip(connection);
     await again;
     assert.is(connection.status, 'open');
-    const heard = new Promise<string>((resolve) => {
+    const sendersByPeer = new Promise<string>((resolve) => {
       b.node.services.pubsub.addEventListener('message', (event) => resolve(Buffer.from(event.detail.data).toString()));
     });
     await a.node.services.pubsub.publish('test', Buffer.from('still there'));
-    assert.is(await heard, 'still there');
+    assert.is(await sendersByPeer, 'still there');
   } finally {
     await Promise.all([a.node.stop(), b.node.stop()]);
   }

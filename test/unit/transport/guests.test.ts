@@ -10,19 +10,19 @@ import { addressOf, errorCodeOf, never, startPeer } from './peers.ts';
 
 /** The first offers a service to guests, and one to members only. */
 async function withTwo(
-  run: (host: Transport, guest: Transport, heard: string[]) => Promise<void>,
+  run: (host: Transport, guest: Transport, received: string[]) => Promise<void>,
   clock?: ManualClock,
 ): Promise<void> {
   const [host, guest] = await Promise.all([startPeer(undefined, undefined, clock), startPeer()]);
-  const heard: string[] = [];
+  const received: string[] = [];
   const answer = (from: string, stream: NodeJS.WritableStream) => {
-    heard.push(from);
+    received.push(from);
     stream.end('an image');
   };
   host.handleStream('images', answer, { forGuests: true });
   host.handleStream('secrets', answer);
   try {
-    await run(host, guest, heard);
+    await run(host, guest, received);
   } finally {
     await Promise.all([host.close(), guest.close()]);
   }
@@ -35,15 +35,15 @@ const asks = async (asker: Transport, asked: Transport, service = 'images') => {
 };
 
 test('who was introduced uses what is open to guests, and nothing else', async () => {
-  await withTwo(async (host, guest, heard) => {
+  await withTwo(async (host, guest, received) => {
     assert.is(await errorCodeOf(asks(guest, host)), 'NotConnected', 'nobody has introduced them');
     host.introduce(addressOf(guest));
     guest.introduce(addressOf(host));
     assert.equal(await Promise.all([asks(guest, host), asks(guest, host), asks(guest, host)]), Array(3).fill('an image'));
-    assert.equal(heard, Array(3).fill(guest.id));
+    assert.equal(received, Array(3).fill(guest.id));
     assert.equal([guest.connectedGuests(), host.connectedGuests()], [[host.id], [guest.id]]);
     assert.is(await errorCodeOf(asks(guest, host, 'secrets')), 'NotMember');
-    assert.equal([heard.length, host.connected(), guest.connected()], [3, [], []]);
+    assert.equal([received.length, host.connected(), guest.connected()], [3, [], []]);
   });
 });
 
@@ -59,14 +59,14 @@ test('who cannot reach the other one uses the connection that this one has made'
 });
 
 test('an introduction that the other side does not know opens nothing, and is forgotten', async () => {
-  await withTwo(async (host, guest, heard) => {
+  await withTwo(async (host, guest, received) => {
     guest.introduce(addressOf(host));
     assert.is(await errorCodeOf(asks(guest, host)), 'NotMember');
     assert.not(guest.isGuest(host.id));
     host.introduce(addressOf(guest));
     guest.introduce(addressOf(host));
     assert.is(await asks(guest, host), 'an image', 'over a new connection');
-    assert.is(heard.length, 1);
+    assert.is(received.length, 1);
   });
 });
 

@@ -72,7 +72,7 @@ test('peers hear one another again when one has let go of the other though their
   const peers = [await gossiping(introductions), await gossiping(introductions)] as const;
   const [a, b] = peers;
   /** Resolves when `to` receives what `from` keeps publishing, while the peers are introduced as the transport does. */
-  const heard = (from: typeof a, to: typeof a, text: string) =>
+  const untilReceived = (from: typeof a, to: typeof a, text: string) =>
     new Promise<void>((resolve) => {
       const saying = setInterval(() => {
         for (const introduce of introductions) introduce();
@@ -86,10 +86,10 @@ test('peers hear one another again when one has let go of the other though their
     });
   try {
     await a.node.dial(b.node.getMultiaddrs());
-    await Promise.all([heard(a, b, 'one'), heard(b, a, 'two')]);
+    await Promise.all([untilReceived(a, b, 'one'), untilReceived(b, a, 'two')]);
     // How gossipsub is notified that the last connection to a peer has ended, even if the next one has already begun.
     (a.pubsub as unknown as { onPeerDisconnected(peer: PeerId): void }).onPeerDisconnected(b.node.peerId);
-    await Promise.all([heard(a, b, 'three'), heard(b, a, 'four')]);
+    await Promise.all([untilReceived(a, b, 'three'), untilReceived(b, a, 'four')]);
     assert.equal(a.pubsub.getSubscribers('news').map(String), [b.node.peerId.toString()]);
     assert.equal(b.pubsub.getSubscribers('news').map(String), [a.node.peerId.toString()]);
   } finally {

@@ -193,16 +193,16 @@ test('a rollout that waits for its own host port or its own volume names the str
   await add(r.pods, pod('old', { phase: 'Running', conditions: readiness('True') }, { volumes }));
   await add(r.pods, pod('new', { phase: 'Pending' }, { nodeName: undefined as never, volumes }));
   const refusal = (filter: string, more: object) => ({ filter, reason: 'taken', count: 1, machines: ['a'], ...more });
-  const told = async (...refusals: ReturnType<typeof refusal>[]) => {
+  const deadlockReport = async (...refusals: ReturnType<typeof refusal>[]) => {
     decided.set('pods/default/new', { type: 'unplaced', machines: 1, refusals });
     const { why, cures } = await ask({ of: 'deploy/web' });
     const [circle] = why.filter((text) => text.includes('is deadlocked'));
     return [circle?.match(/needs (.+), which/)?.[1], cures.some((fix) => fix.includes('"type":"Recreate"'))];
   };
   const holder = (name: string) => refusal('NodePorts', { holders: [{ what: 'pod', name, port: '80' }] });
-  assert.equal(await told(holder('default/old')), ['host port 80', true]);
-  assert.equal(await told(holder('default/other')), [undefined, false]);
-  assert.equal(await told(refusal('VolumeRestrictions', {})), ['the ReadWriteOncePod PVC db', true]);
+  assert.equal(await deadlockReport(holder('default/old')), ['host port 80', true]);
+  assert.equal(await deadlockReport(holder('default/other')), [undefined, false]);
+  assert.equal(await deadlockReport(refusal('VolumeRestrictions', {})), ['the ReadWriteOncePod PVC db', true]);
 });
 
 test('a pod that waits for a device shows who holds it, and where it is missing', async () => {
@@ -296,12 +296,12 @@ const refusalTable: [cause: RefusalCause | undefined, why: string, cure?: string
 ];
 test('what keeps a pod off nodes is reported in plain words; for earlier releases, in theirs', () => {
   const reason = 'as an earlier release said it';
-  const told = refusalTable.map(([cause]) => {
+  const deadlockReport = refusalTable.map(([cause]) => {
     const refusal = { filter: 'VolumeBinding', reason, ...(cause && { cause }), count: 2, machines: [] };
     return placementMessage({ type: 'unplaced', machines: 2, refusals: [refusal] });
   });
   assert.equal(
-    told,
+    deadlockReport,
     refusalTable.map(([, why, fix]) => ({ why: `2 nodes checked: ${why}`, cures: fix ? [fix] : [] })),
   );
 });
@@ -444,8 +444,9 @@ test('a Deployment shows its rollout and why its new pods are not ready; a servi
     metadata: { name: 'all', namespace: 'default' },
     spec: { ingressClassName: 'own', defaultBackend: backend },
   } as never);
-  const nobody = 'Service lost has no ready pod, so its clients get HTTP 503: no pod in default has the labels app=nobody';
-  assert.equal((await ask({ of: 'ing/all' })).why, [nobody]);
+  const noReadyPodMessage =
+    'Service lost has no ready pod, so its clients get HTTP 503: no pod in default has the labels app=nobody';
+  assert.equal((await ask({ of: 'ing/all' })).why, [noReadyPodMessage]);
 });
 
 const named = (name: string) => ({ name, namespace: 'default' });
@@ -837,7 +838,7 @@ test('a PVC whose volume is permanently lost, and its pod, show where it was and
 
 test('a PVC with a replicated volume shows which replicas can be used, and what could be given up', async () => {
   const copies = { wanted: 2, step: 1, term: 1, current: ['one'], line: 1, behind: { two: { since: '2026-01-01T00:00:00Z' } } };
-  const look = async (nodes: Record<string, 'True' | 'Unknown'>, more: object = {}) => {
+  const askWithNodes = async (nodes: Record<string, 'True' | 'Unknown'>, more: object = {}) => {
     const { ask, add } = world();
     for (const [name, status] of Object.entries(nodes)) {
       const node = nodeNamed(name);
@@ -856,16 +857,16 @@ test('a PVC with a replicated volume shows which replicas can be used, and what 
     return ask({ of: 'pvc/data' });
   };
   const loss = 'accept the loss of those writes (kontiki volume accept-loss data -n default)';
-  const away = await look({ one: 'Unknown', two: 'True' });
-  assert.is(away.why[1], 'only one, which is not ready, has its latest writes');
-  assert.equal(away.cures, ['bring one back online', loss]);
-  const alone = await look({ one: 'True' }, { behind: {} });
+  const whileUnreachable = await askWithNodes({ one: 'Unknown', two: 'True' });
+  assert.is(whileUnreachable.why[1], 'only one, which is not ready, has its latest writes');
+  assert.equal(whileUnreachable.cures, ['bring one back online', loss]);
+  const alone = await askWithNodes({ one: 'True' }, { behind: {} });
   assert.is(alone.why[1], '1 of 2 replicas are available, on one');
   assert.equal(alone.cures, ['add a node that its pods can run on, with free space for a replica']);
-  const healing = await look({ one: 'True', two: 'True' });
+  const healing = await askWithNodes({ one: 'True', two: 'True' });
   assert.match(healing.why[2] ?? '', /^the replica on two has been out of sync for /);
   assert.equal(healing.cures, []);
-  const gone = await look({ two: 'True' });
+  const gone = await askWithNodes({ two: 'True' });
   assert.equal([gone.state, gone.cures[0]], ['Lost', loss]);
 });
 
@@ -1001,10 +1002,10 @@ test('what a node lacks for its pods comes with its fix, whatever the message', 
     assert.match((await ask({ of: `pod/${name}` })).cures[0]!, fix);
   }
   const [[finding, fix] = []] = lackTable;
-  const away = nodeNamed('a');
-  away.metadata.annotations = { [findingAnnotation]: JSON.stringify(finding) };
-  away.status = { conditions: [{ type: 'Ready', status: 'False', message: 'no runtime' }] };
-  await add(r.nodes, away);
+  const whileUnreachable = nodeNamed('a');
+  whileUnreachable.metadata.annotations = { [findingAnnotation]: JSON.stringify(finding) };
+  whileUnreachable.status = { conditions: [{ type: 'Ready', status: 'False', message: 'no runtime' }] };
+  await add(r.nodes, whileUnreachable);
   assert.match((await ask({ of: 'node/a' })).cures[0]!, fix!);
 });
 
@@ -1031,8 +1032,8 @@ test('an unready container shows its probe, also from events of an earlier relea
     await add(r.pods, pod('p', { phase: 'Running', containerStatuses: [container({ state: { running: {} } })] }));
     const event = { reason: 'Unhealthy', message: 'Startup probe failed: refused', ...(finding && { finding }) };
     await add(r.events, eventOf('Pod', 'p', event));
-    const said = finding ? 'its startup probe failed: refused' : event.message;
-    assert.is((await ask({ of: 'pod/p' })).why[0], `1 container not ready (web): ${said}`);
+    const expectedMessage = finding ? 'its startup probe failed: refused' : event.message;
+    assert.is((await ask({ of: 'pod/p' })).why[0], `1 container not ready (web): ${expectedMessage}`);
   }
 });
 

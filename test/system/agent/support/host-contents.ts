@@ -100,8 +100,10 @@ export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set
   const probes = Object.values(probeUids);
   for (const { ifname } of links)
     if (ifname.startsWith('ktk') && !probes.map(deviceOf).includes(ifname)) lines.push(`device ${ifname}`);
-  const book = JSON.parse(readFileSync(join(dataDir, 'network', 'addresses.json'), 'utf8')) as { pods: Record<string, string> };
-  for (const [uid, ip] of Object.entries(book.pods)) if (!probes.includes(uid)) lines.push(`address ${uid} ${ip}`);
+  const allocations = JSON.parse(readFileSync(join(dataDir, 'network', 'addresses.json'), 'utf8')) as {
+    pods: Record<string, string>;
+  };
+  for (const [uid, ip] of Object.entries(allocations.pods)) if (!probes.includes(uid)) lines.push(`address ${uid} ${ip}`);
   const maps = inside('nft', 'list', 'map', 'ip', 'kontiki', 'host_ports');
   for (const [, port, ip, to] of maps.matchAll(/tcp \. (\d+) : ([\d.]+) \. (\d+)/g)) lines.push(`port ${port} ${ip}:${to}`);
   lines.push(...cgroups(cgroupRoot), ...monitors(dataDir));
@@ -111,18 +113,18 @@ export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set
 /** The cgroups of all hierarchies, deduplicated: pods, containers, and containers that have processes. */
 function cgroups(root: string): string[] {
   const found = new Set<string>();
-  const look = (dir: string, depth: number) => {
+  const walk = (dir: string, depth: number) => {
     for (const name of readdirSync(dir)) {
       const path = join(dir, name);
       if (!statSync(path, { throwIfNoEntry: false })?.isDirectory()) continue;
       if (depth > 0) found.add(`cgroup ${name}`);
       if (depth === 2 && readFileSync(join(path, 'cgroup.procs'), 'utf8') !== '') found.add(`lives ${name}`);
-      if (depth < 2) look(path, depth + 1);
+      if (depth < 2) walk(path, depth + 1);
     }
   };
   for (const hierarchy of ['', ...readdirSync('/sys/fs/cgroup')]) {
     const pods = join('/sys/fs/cgroup', hierarchy, root, 'pods');
-    if (existsSync(pods)) look(pods, 0);
+    if (existsSync(pods)) walk(pods, 0);
   }
   return [...found];
 }

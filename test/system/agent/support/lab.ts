@@ -285,15 +285,15 @@ export function mountsOf(dir: string): string[] {
 const untilMs = Number(process.env.KONTIKI_TEST_UNTIL_MS ?? 240_000);
 
 /**
- * Polls until `look` returns a value. Sleeps twice as long as each poll took, so that a poll that runs a command in a pod leaves
+ * Polls until `poll` returns a value. Sleeps twice as long as each poll took, so that a poll that runs a command in a pod leaves
  * most of a CPU free.
  */
-export async function until<T>(what: string, look: () => Promise<T> | T): Promise<NonNullable<T>> {
+export async function until<T>(what: string, poll: () => Promise<T> | T): Promise<NonNullable<T>> {
   const deadline = performance.now() + untilMs;
   for (;;) {
     const startedMs = performance.now();
     try {
-      const found = await look();
+      const found = await poll();
       if (found) return found as NonNullable<T>;
     } catch (error) {
       if (performance.now() > deadline) throw error;

@@ -67,7 +67,7 @@ export class VolumeCluster {
       cluster.#health.set(name, 'alive');
       mkdirSync(cluster.dirOf(name), { recursive: true });
     }
-    cluster.#lead();
+    cluster.#startControllers();
     await Promise.all(nodeNames.map((name) => cluster.#start(name, believes)));
     return cluster;
   }
@@ -80,7 +80,7 @@ export class VolumeCluster {
     return readdirSync(this.dirOf(node)).sort();
   }
 
-  #lead(): void {
+  #startControllers(): void {
     const options = { apiAddresses: () => [], namespacedResources: [], ownableResources: [], trashRetention: '0' };
     const common = { client: this.client, clock, random: systemRandom, nodeHealth: this.#health, logger, options };
     this.#loops = startControllers({ ...common, clusterCidr: '10.42.0.0/16' }, this.#term.signal);
@@ -90,7 +90,7 @@ export class VolumeCluster {
     this.#term.abort(new Error('the term is over'));
     await this.#loops;
     this.#term = new AbortController();
-    this.#lead();
+    this.#startControllers();
   }
 
   async #start(node: NodeName, believes: boolean): Promise<void> {

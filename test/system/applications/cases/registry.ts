@@ -12,8 +12,8 @@ http: { addr: ":5000" }
 async function forwarded<T>(site: Site, use: (address: string) => Promise<T>): Promise<T> {
   const forward = site.lab.start(['-n', site.namespace, 'port-forward', 'service/registry', ':5000']);
   try {
-    const said = await forward.until('[::1]');
-    return await use(`127.0.0.1:${/127\.0\.0\.1:(\d+)/.exec(said)?.[1]}`);
+    const output = await forward.until('[::1]');
+    return await use(`127.0.0.1:${/127\.0\.0\.1:(\d+)/.exec(output)?.[1]}`);
   } finally {
     await forward.end();
   }
@@ -49,8 +49,8 @@ export const registry: Application = {
       const name = `app-${number}`;
       await site.kubectl(['run', name, `--image=localhost:32000/app:${number}`, '--restart=Never']);
       await site.kubectl(['wait', '--for=jsonpath={.status.phase}=Succeeded', `pod/${name}`, '--timeout=60s']);
-      const said = await site.kubectl(['logs', name]);
-      if (said !== `this is ${number}\n`) throw new Error(said);
+      const output = await site.kubectl(['logs', name]);
+      if (output !== `this is ${number}\n`) throw new Error(output);
     }),
   check: (site) =>
     forwarded(site, async (address) => {

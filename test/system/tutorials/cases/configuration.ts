@@ -37,7 +37,7 @@ spec:
     const listed = await bench.ok('get secrets');
     shows(listed, /^NAME +TYPE +DATA +AGE\npass +Opaque +1 +\S+\nuser +Opaque +1 +\S+\n$/);
     await bench.ready('test-projected-volume');
-    const told = [
+    const expectedLines = [
       'Events:',
       ' +Type +Reason +Age +From +Message',
       ' +---- .*',
@@ -51,7 +51,7 @@ spec:
     const next = '\n(?: +Warning +FailedMount .*\n)?';
     await bench.lab.eventually('the events, in their order', async () => {
       const described = await bench.ok('describe pod test-projected-volume');
-      if (!new RegExp(`\n${told.join(next)}\n$`).test(described)) throw new Error(described);
+      if (!new RegExp(`\n${expectedLines.join(next)}\n$`).test(described)) throw new Error(described);
       return true;
     });
     const read = 'cd /projected-volume; ls; cat username.txt password.txt; echo x > username.txt';

@@ -24,7 +24,7 @@ spec:
       volumes: [{name: varlog, hostPath: {path: /var/log}}]
 `;
 
-async function living(bench: Bench) {
+async function activePods(bench: Bench) {
   const { items } = await bench.client.list(pods, { namespace: bench.namespace, labelSelector: `name=${name}` });
   return items.filter(({ metadata }) => !metadata.deletionTimestamp);
 }
@@ -32,7 +32,7 @@ async function living(bench: Bench) {
 async function isOn(bench: Bench, ...nodes: string[]): Promise<void> {
   const wanted = nodes.map((node) => `peer-${node}`).join(' ');
   await bench.lab.eventually(`${name} on ${wanted}`, async () => {
-    const now = (await living(bench)).map(({ spec }) => spec?.nodeName).sort();
+    const now = (await activePods(bench)).map(({ spec }) => spec?.nodeName).sort();
     if (now.join(' ') !== wanted) throw new Error(now.join(' '));
     return true;
   });
@@ -54,7 +54,7 @@ const everywhere: SeedCase = {
     await bench.apply(fluentd);
     await rolledOut();
     await isOn(bench, '1', '2', '3');
-    const [one] = await living(bench);
+    const [one] = await activePods(bench);
     const term = one?.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
     assert.equal(term, [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: [one?.spec?.nodeName] }] }]);
     const tolerated = one?.spec?.tolerations?.map(({ key, effect }) => `${key?.replace('node.kubernetes.io/', '')}:${effect}`);
@@ -81,7 +81,7 @@ const everywhere: SeedCase = {
     await isOn(bench, '1', '2', '3');
     await rolledOut();
 
-    const uids = async () => (await living(bench)).map(({ metadata }) => metadata.uid).sort();
+    const uids = async () => (await activePods(bench)).map(({ metadata }) => metadata.uid).sort();
     const before = await uids();
     await bench.ok(`delete daemonset ${name} --cascade=orphan`);
     assert.equal(await uids(), before);

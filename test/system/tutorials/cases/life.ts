@@ -37,14 +37,14 @@ spec:
     await bench.apply(`${manifest('lifecycle-demo', '/usr/share/message')}---${manifest('failing', '/no/such/folder')}`);
     await bench.ready('lifecycle-demo');
     assert.is(await bench.sh('lifecycle-demo', 'cat /usr/share/message'), 'Hello from the postStart handler\n');
-    const follow = bench.lab.start(['-n', bench.namespace, 'logs', '-f', 'lifecycle-demo']);
+    const logStream = bench.lab.start(['-n', bench.namespace, 'logs', '-f', 'lifecycle-demo']);
     try {
-      await follow.until('start worker process');
+      await logStream.until('start worker process');
       await bench.ok('delete pod lifecycle-demo --wait=false');
       // SIGQUIT comes from preStop. SIGTERM follows at once, so a worker may have no time to log its graceful shutdown.
-      await follow.until('signal 3 (SIGQUIT) received');
+      await logStream.until('signal 3 (SIGQUIT) received');
     } finally {
-      await follow.end();
+      await logStream.end();
     }
     await bench.gone('lifecycle-demo');
     await bench.event('failing', /^FailedPostStartHook: PostStartHook failed/);
@@ -281,13 +281,13 @@ const deletion: SeedCase = {
     const manifest = script('polite', 'Always', polite) + script('deaf', 'Always', deaf) + script('forced', 'Always', deaf);
     await bench.apply(manifest.replaceAll('terminationGracePeriodSeconds: 1', 'terminationGracePeriodSeconds: 600'));
     await bench.ready('polite', 'deaf', 'forced');
-    const follow = bench.lab.start(['-n', bench.namespace, 'logs', '-f', 'polite']);
+    const logStream = bench.lab.start(['-n', bench.namespace, 'logs', '-f', 'polite']);
     try {
-      await follow.until('up\n');
+      await logStream.until('up\n');
       await bench.ok('delete pod polite --timeout=180s');
-      await follow.until('up\nbye\n');
+      await logStream.until('up\nbye\n');
     } finally {
-      await follow.end();
+      await logStream.end();
     }
     await bench.ok('delete pod deaf --grace-period=1 --timeout=180s');
     const forced = await bench.kubectl('delete pod forced --grace-period=0 --force --wait=false');

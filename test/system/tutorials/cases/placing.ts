@@ -76,8 +76,8 @@ const selector: SeedCase = {
     await bench.prints('PodScheduled=Unschedulable', 'get pod ssd -o', [conditions]);
 
     await bench.apply(everything('peer-2'));
-    const turnedAway = await bench.phase('nginx', 'Failed');
-    assert.is(turnedAway.status?.reason, 'NodeAffinity');
+    const rejectedPod = await bench.phase('nginx', 'Failed');
+    assert.is(rejectedPod.status?.reason, 'NodeAffinity');
     shows(await bench.ok('get pod nginx'), /nginx +0\/1 +NodeAffinity +0 /);
     await bench.ok('delete pod nginx');
 

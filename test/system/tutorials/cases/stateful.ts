@@ -43,7 +43,7 @@ ${spec}
 
 const rolledOut = (bench: Bench) => bench.ok('rollout status statefulset/web --timeout=180s');
 /** The pods by name, without terminating ones. */
-async function living(bench: Bench): Promise<Map<string, Pod>> {
+async function activePods(bench: Bench): Promise<Map<string, Pod>> {
   const { items } = await bench.client.list(pods, { namespace: bench.namespace, labelSelector: 'app=nginx' });
   return new Map(items.filter(({ metadata }) => !metadata.deletionTimestamp).map((pod) => [pod.metadata.name, pod]));
 }
@@ -60,7 +60,7 @@ const identity: SeedCase = {
     shows(await bench.ok('get service nginx'), /\nnginx +ClusterIP +None +<none> +80\/TCP +/);
     await rolledOut(bench);
     shows(await bench.ok('get statefulset web'), /^NAME +READY +AGE\nweb +2\/2 +\S+\n$/);
-    const first = await living(bench);
+    const first = await activePods(bench);
     assert.equal([...first.keys()], ['web-0', 'web-1']);
     assert.ok(readyAt(first.get('web-0')) <= (first.get('web-1')?.metadata.creationTimestamp ?? ''), 'web-1 waits for web-0');
     assert.is(first.get('web-1')?.metadata.labels?.['statefulset.kubernetes.io/pod-name'], 'web-1');
@@ -71,20 +71,20 @@ const identity: SeedCase = {
     }
     const ask = `wget -q -O - http://web-0.nginx.${bench.namespace}.svc.cluster.local/`;
     const showsPage = () => bench.prints('web-0\n', 'exec web-1 -- sh -c', [ask]);
-    const address = async () => (await living(bench)).get('web-0')?.status?.podIP;
+    const address = async () => (await activePods(bench)).get('web-0')?.status?.podIP;
     const before = await address();
     await showsPage();
 
     await bench.ok('delete pod web-0');
     await rolledOut(bench);
-    assert.is.not((await living(bench)).get('web-0')?.metadata.uid, first.get('web-0')?.metadata.uid);
+    assert.is.not((await activePods(bench)).get('web-0')?.metadata.uid, first.get('web-0')?.metadata.uid);
     assert.is.not(await address(), before);
     await showsPage();
 
     // Scales down from the highest ordinal. PVCs stay, even when the set is deleted, and are reused.
     await bench.ok('scale statefulset web --replicas=1');
     await bench.gone('web-1');
-    assert.equal([...(await living(bench)).keys()], ['web-0']);
+    assert.equal([...(await activePods(bench)).keys()], ['web-0']);
     await bench.ok('delete statefulset web');
     await bench.gone('web-0');
     assert.is(await bench.ok('get pvc -o name'), 'persistentvolumeclaim/www-web-0\npersistentvolumeclaim/www-web-1\n');
@@ -102,7 +102,7 @@ const updates: SeedCase = {
   because: 'a rollout that is stuck on a broken image goes on by itself once the template is right: nobody has to delete the pod',
   async run(bench) {
     const images = async () =>
-      [...(await living(bench)).values()].map(({ spec }) => spec?.containers[0]?.image?.replace('nginx:', '')).join(' ');
+      [...(await activePods(bench)).values()].map(({ spec }) => spec?.containers[0]?.image?.replace('nginx:', '')).join(' ');
     const become = (wanted: string) =>
       bench.lab.eventually(`images ${wanted}`, async () => {
         const now = await images();

@@ -187,8 +187,8 @@ spec:
     const unprivileged = manifest.replaceAll('privileged: true', 'privileged: false').replaceAll('test-init', 'powerless');
     await bench.apply(unprivileged);
     await bench.lab.eventually('that the kernel refuses it', async () => {
-      const told = await bench.kubectl('logs -l app=powerless -c increase-vm-max-map');
-      return /Read-only file system|Permission denied/.test(told.stdout + told.stderr) ? true : undefined;
+      const logsOutcome = await bench.kubectl('logs -l app=powerless -c increase-vm-max-map');
+      return /Read-only file system|Permission denied/.test(logsOutcome.stdout + logsOutcome.stderr) ? true : undefined;
     });
     await bench.ok('delete deployment test-init powerless');
   },

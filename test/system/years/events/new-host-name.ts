@@ -7,8 +7,8 @@ export const newHostName: YearEvent = {
     const old = victim.name;
     await victim.stop();
     victim.configure({ nodeName: 'office' });
-    const said = await victim.fails();
-    if (!said.includes(`belongs to node ${old}, but nodeName is office`)) throw new Error(said);
+    const failure = await victim.fails();
+    if (!failure.includes(`belongs to node ${old}, but nodeName is office`)) throw new Error(failure);
     victim.configure({ nodeName: old });
     await victim.start();
     return undefined;

@@ -12,8 +12,8 @@ export const swappedDisks: YearEvent = {
     };
     await Promise.all([victim, other].map((node) => node.switchOff()));
     putIn(right, left);
-    const said = await victim.fails();
-    if (!said.includes(`belongs to node ${other.name}, but nodeName is ${victim.name}`)) throw new Error(said);
+    const failure = await victim.fails();
+    if (!failure.includes(`belongs to node ${other.name}, but nodeName is ${victim.name}`)) throw new Error(failure);
     putIn(left, right);
     await Promise.all([victim, other].map((node) => node.start()));
     return undefined;

@@ -31,7 +31,7 @@ test('lists and single plugins of all versions are read, as people save them', (
 });
 
 test('a mistake in a configuration is named with its file', () => {
-  const wrongs = {
+  const invalidConfigs = {
     '': 'the network configuration is empty',
     '{"name": "n",}': 'invalid JSON: ',
     '[]': 'a network configuration must be a JSON object',
@@ -42,7 +42,7 @@ test('a mistake in a configuration is named with its file', () => {
     '{"name": "n", "plugins": [{"bridge": "b"}]}': 'a plugin has no type',
     '{"name": "n", "type": "a", "cniVersion": "2.0.0"}': 'cniVersion "2.0.0" is not one of 0.1.0, ',
   };
-  for (const [text, message] of Object.entries(wrongs)) {
+  for (const [text, message] of Object.entries(invalidConfigs)) {
     assert.ok(messageOf(() => parseNetwork(text, '/etc/x.conflist')).startsWith(`/etc/x.conflist: ${message}`), text);
   }
 });
@@ -121,7 +121,7 @@ test('the short and the JSON form choose networks', () => {
 });
 
 test('a mistake in the annotation is named', () => {
-  const wrongs: [value: unknown, message: RegExp][] = [
+  const invalidConfigs: [value: unknown, message: RegExp][] = [
     ['a/b/c', /"a\/b\/c" is not \[NAMESPACE\/\]NAME\[@INTERFACE\]$/],
     ['Home', /"Home" is not a valid network name$/],
     ['a,,b', /"" is not a valid network name$/],
@@ -136,7 +136,7 @@ test('a mistake in the annotation is named', () => {
     [[{ name: 'a', 'default-route': ['192.168.1.1/24'] }], /default-route of network a must be a list of gateways$/],
     [['a', 'b'].map((name) => ({ name, 'default-route': ['10.0.0.1'] })), /only one network can have default-route$/],
   ];
-  for (const [value, message] of wrongs) {
+  for (const [value, message] of invalidConfigs) {
     const text = messageOf(() => selectedNetworks(podWith(value)));
     assert.match(text, `invalid annotation ${networksAnnotation}: `);
     assert.match(text, message);

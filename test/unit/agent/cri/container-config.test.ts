@@ -87,8 +87,8 @@ test("only the node's mounts are passed: the runtime provides /proc, /dev and sh
     bindMount(paths.shm, '/dev/shm', { readOnly: false }),
     bindMount('/data/v', '/v', { readOnly: true, propagation: 'HostToContainer' }),
   ];
-  const told = { containerPath: '/v', hostPath: '/data/v', readonly: true, propagation: 1 };
-  assert.equal(translate(podOf(), { mounts }).mounts, [told]);
+  const criMount = { containerPath: '/v', hostPath: '/data/v', readonly: true, propagation: 1 };
+  assert.equal(translate(podOf(), { mounts }).mounts, [criMount]);
 });
 
 test('devices are passed as a file outside the container, with their permissions', () => {

@@ -11,19 +11,19 @@ import { systemClock } from '../../../../src/lib/clock.ts';
 test('a CDI device is there while a specification defines it, and containers get it by its name', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-configured-'));
   const [name, gpu] = ['nvidia.com/gpu', 'nvidia.com/gpu=0'];
-  const heard: Device[][] = [];
+  const updates: Device[][] = [];
   const changed = Promise.withResolvers<void>();
   const configured = new ConfiguredDevices({
     devices: [{ name, paths: [gpu], count: 1 }],
     cdi: { cdiEdits: (devices) => cdiEdits(devices, [dir]), folders: [dir] },
     clock: systemClock,
     onDevices: (_, devices) => {
-      heard.push([...devices]);
+      updates.push([...devices]);
       if (devices[0]?.healthy) changed.resolve();
     },
   });
   await configured.start();
-  assert.equal(heard, [[{ id: gpu, healthy: false }]]);
+  assert.equal(updates, [[{ id: gpu, healthy: false }]]);
   assert.match(configured.problemOf([gpu])!, `CDI device ${gpu}: no file in ${dir} defines it`);
   const devices = [{ name: '0', containerEdits: { deviceNodes: [{ path: '/dev/nvidia0', hostPath: '/dev/null' }] } }];
   writeFileSync(join(dir, 'gpu.json'), JSON.stringify({ cdiVersion: '0.5.0', kind: name, devices }));

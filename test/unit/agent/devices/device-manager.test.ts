@@ -51,7 +51,7 @@ class Node {
   }
 
   /** Resumes the caller at some later step, unless the agent is killed first. */
-  readonly #turn = (): Promise<void> => new Promise((resolve) => this.#waiting.push(resolve));
+  readonly #yieldPoint = (): Promise<void> => new Promise((resolve) => this.#waiting.push(resolve));
 
   /** Kills the previous agent, if any, wherever it is. */
   #startAgent(): void {
@@ -71,14 +71,14 @@ class Node {
     const source: DeviceSource = {
       ...{ timeoutMs: 1, isAllocatedOnce: true },
       prefer: async ({ available }) => {
-        await this.#turn();
+        await this.#yieldPoint();
         return available.toReversed();
       },
       allocate: async (ids) => {
-        await this.#turn();
+        await this.#yieldPoint();
         return { envs: { IDS: ids.join() } };
       },
-      prepare: this.#turn,
+      prepare: this.#yieldPoint,
     };
     manager.plugins.get = () => source as never;
     this.#manager = manager;
@@ -120,7 +120,7 @@ class Node {
     const record = known ?? { pod };
     const { signal } = new AbortController();
     const save = async () => {
-      await this.#turn();
+      await this.#yieldPoint();
       this.#disk.set(uid, JSON.stringify(record));
     };
     const start = async (container: Container) => {
@@ -132,7 +132,7 @@ class Node {
         assert.is(given.flatMap(([, ids]) => ids).length, Number(Object.values(container.resources!.limits!)[0]));
         this.#running.set(`${uid} ${container.name}`, Object.fromEntries(given));
         this.starts++;
-        await this.#turn();
+        await this.#yieldPoint();
       }
     };
     if (!known) {
@@ -155,11 +155,11 @@ class Node {
         }
       }
       await start(containers[0]!);
-      await this.#turn();
+      await this.#yieldPoint();
       for (const { name } of [...containers, ...initContainers])
         for (const set of [this.#running, this.#done]) set.delete(`${uid} ${name}`);
     } while (this.#random.int(2));
-    await this.#turn();
+    await this.#yieldPoint();
     this.#disk.delete(uid);
     this.#pods.delete(uid);
     manager.release(uid);

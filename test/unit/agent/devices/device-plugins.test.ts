@@ -13,10 +13,10 @@ test('a plugin that asks for nonsense or stays silent is named, and its devices 
   const dir = mkdtempSync(join(tmpdir(), 'ktk-plugins-'));
   const clock = new ManualClock();
   const warnings: string[] = [];
-  const told: [string, boolean[]][] = [];
+  const reported: [string, boolean[]][] = [];
   const plugins = new DevicePlugins({
     ...{ dir, clock, logger: createLogger('agent', 'error'), warn: (_, message) => warnings.push(message) },
-    onDevices: (resource, devices) => told.push([resource, devices.map(({ healthy }) => healthy)]),
+    onDevices: (resource, devices) => reported.push([resource, devices.map(({ healthy }) => healthy)]),
   });
   await plugins.start();
   const register = async (resource: string, version?: string) => {
@@ -35,12 +35,12 @@ test('a plugin that asks for nonsense or stays silent is named, and its devices 
   plugins.register('example.com/tuner', join(dir, 'silent.sock'), {});
   await clock.advance(10_000);
   assert.match(warnings.at(-1)!, /the device plugin for example.com\/tuner has not reported its devices for 10 s/);
-  assert.equal(told.splice(0), [
+  assert.equal(reported.splice(0), [
     ['example.com/tuner', [true]],
     ['example.com/tuner', [false]],
   ]);
   await clock.advance(5 * 60_000);
-  assert.equal(told, [['example.com/tuner', []]], 'it is away for good');
+  assert.equal(reported, [['example.com/tuner', []]], 'it is away for good');
   await plugins.stop();
   silent.close();
   rmSync(dir, { recursive: true });

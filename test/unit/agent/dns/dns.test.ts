@@ -48,7 +48,7 @@ function zoneOfServices(): Zone {
   return zone;
 }
 
-const told = (answer: Answer) => {
+const answerText = (answer: Answer) => {
   const { data } = answer as { data: unknown };
   return answer.type === 'SRV' ? `${(data as { target: string }).target}:${(data as { port: number }).port}` : String(data);
 };
@@ -85,8 +85,8 @@ test('the names of the specification', () => {
   ];
   for (const [name, type, expected] of table) {
     const reply = zone.resolve(name, type);
-    const said = !reply ? 'others' : reply.code === 'NXDOMAIN' ? 'NXDOMAIN' : reply.answers.map(told).join(' ');
-    assert.is(said, expected, `${type} ${name}`);
+    const replyText = !reply ? 'others' : reply.code === 'NXDOMAIN' ? 'NXDOMAIN' : reply.answers.map(answerText).join(' ');
+    assert.is(replyText, expected, `${type} ${name}`);
   }
   zone.delete('default', 'db');
   assert.is(zone.resolve('db-0.db.default.svc.cluster.local', 'A')?.code, 'NXDOMAIN');
@@ -99,14 +99,14 @@ test('names have the addresses of both families, and each address has its name',
   const six = { ...slice([{ addresses: ['fd42::5'], hostname: 'db-0', conditions: { ready: true } }]), addressType: 'IPv6' };
   const four = slice([{ addresses: ['10.42.0.5'], hostname: 'db-0', conditions: { ready: true } }]);
   zone.set(service('db', { clusterIP: 'None', ports }), [four, six]);
-  const said = (name: string, type: string) => zone.resolve(name, type)?.answers.map(told).join(' ');
-  assert.is(said('web.default.svc.cluster.local', 'A'), '10.43.0.7');
-  assert.is(said('web.default.svc.cluster.local', 'AAAA'), 'fd43::7');
-  assert.is(said('db-0.db.default.svc.cluster.local', 'AAAA'), 'fd42::5');
+  const replyText = (name: string, type: string) => zone.resolve(name, type)?.answers.map(answerText).join(' ');
+  assert.is(replyText('web.default.svc.cluster.local', 'A'), '10.43.0.7');
+  assert.is(replyText('web.default.svc.cluster.local', 'AAAA'), 'fd43::7');
+  assert.is(replyText('db-0.db.default.svc.cluster.local', 'AAAA'), 'fd42::5');
   const reverse = (start: string, range: string) => `${start}.${'0.'.repeat(27)}${range}.ip6.arpa`;
-  assert.is(said(reverse('7', '3.4.d.f'), 'PTR'), 'web.default.svc.cluster.local');
-  assert.is(said(reverse('5', '2.4.d.f'), 'PTR'), 'db-0.db.default.svc.cluster.local');
-  assert.is(said('fd42--9.default.pod.cluster.local', 'AAAA'), 'fd42::9');
+  assert.is(replyText(reverse('7', '3.4.d.f'), 'PTR'), 'web.default.svc.cluster.local');
+  assert.is(replyText(reverse('5', '2.4.d.f'), 'PTR'), 'db-0.db.default.svc.cluster.local');
+  assert.is(replyText('fd42--9.default.pod.cluster.local', 'AAAA'), 'fd42::9');
   zone.delete('default', 'web');
   assert.is(zone.resolve(reverse('7', '3.4.d.f'), 'PTR'), undefined);
 });
@@ -133,8 +133,8 @@ test('queries for pod and Service addresses are not forwarded', () => {
   ];
   for (const [name, expected] of table) {
     const reply = zone.resolve(name, 'PTR');
-    const said = !reply ? 'others' : reply.code === 'NXDOMAIN' ? 'NXDOMAIN' : reply.answers.map(told).join(' ');
-    assert.is(said, expected, name);
+    const replyText = !reply ? 'others' : reply.code === 'NXDOMAIN' ? 'NXDOMAIN' : reply.answers.map(answerText).join(' ');
+    assert.is(replyText, expected, name);
   }
 });
 
@@ -162,7 +162,7 @@ test('while upstream servers are silent, queries fail fast, and those that get a
     });
     await (name === 'nas.home' ? noted : clock.until(() => answer !== undefined, name));
     const { rcode, answers = [] } = answer as Packet & { rcode?: string };
-    return [answers.map(told).join() || rcode, clock.monotonicMs() - startMs];
+    return [answers.map(answerText).join() || rcode, clock.monotonicMs() - startMs];
   };
   try {
     assert.equal(await ask('one.example'), ['SERVFAIL', 3_000]);
@@ -234,7 +234,7 @@ test('a client gets answers by UDP and TCP, those of others remembered for a whi
     const [message] = (await once(client, 'message', { signal: AbortSignal.timeout(240_000) })) as [Buffer];
     return decode(message);
   };
-  const texts = ({ answers = [] }: Packet) => answers.map(told);
+  const texts = ({ answers = [] }: Packet) => answers.map(answerText);
   try {
     const own = await ask('WEB.default.svc.Cluster.local');
     assert.equal([own.id, own.questions?.[0]?.name, texts(own)], [77, 'WEB.default.svc.Cluster.local', ['10.43.0.7']]);
@@ -291,7 +291,7 @@ test('a repeated question gets its own id, and the new address as soon as the se
   const ask = async (id: number) => {
     const query = encode({ type: 'query', id, questions: [{ type: 'A', name: 'db.default.svc.cluster.local' }] });
     const answer = decode((await resolver.answer(query)) as Buffer);
-    return [answer.id, ...(answer.answers ?? []).map(told)];
+    return [answer.id, ...(answer.answers ?? []).map(answerText)];
   };
   const db = (clusterIP: string) => service('db', { clusterIP });
   try {

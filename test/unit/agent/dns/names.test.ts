@@ -74,10 +74,10 @@ test('cluster names with a search domain appended are answered locally, even if 
 });
 
 test('a bare Service name returns the targets of all its ports, each once', async () => {
-  const places = async (name: string) =>
+  const srvTargets = async (name: string) =>
     ((await ask('SRV', name)) as { target: string; port: number }[]).map(({ target, port }) => `${target}:${port}`).sort();
-  assert.equal(await places('web'), [`web.${domain}:53`, `web.${domain}:80`]);
-  assert.equal(await places('db'), [`db-0.db.${domain}:80`]);
+  assert.equal(await srvTargets('web'), [`web.${domain}:53`, `web.${domain}:80`]);
+  assert.equal(await srvTargets('db'), [`db-0.db.${domain}:80`]);
 });
 
 test("pods that share their node's address have names of their own", async () => {
@@ -125,12 +125,12 @@ test('a slice that is given to another service takes its names along', async () 
   const common = { client, clock: systemClock, random: seededRandom(1), logger: silentLogger };
   const services = new Informer({ ...common, resource: r.services });
   const slices = new Informer({ ...common, resource: r.endpointSlices });
-  const followed = new Zone('cluster.local');
-  syncNames(followed, services, slices);
+  const watchedZone = new Zone('cluster.local');
+  syncNames(watchedZone, services, slices);
   const stopping = new AbortController();
   const ended = [services.start(stopping.signal), slices.start(stopping.signal)];
   await Promise.all([services.synced(stopping.signal), slices.synced(stopping.signal)]);
-  const codes = () => ['blue', 'green'].map((name) => followed.resolve(`${name}.${domain}`, 'A')?.code);
+  const codes = () => ['blue', 'green'].map((name) => watchedZone.resolve(`${name}.${domain}`, 'A')?.code);
   assert.equal(codes(), ['NOERROR', 'NXDOMAIN']);
   const given = new Promise<void>((resolve) => slices.onChange(() => resolve()));
   await client.patch(r.endpointSlices, 's', 'merge', { metadata: labels('green') }, into);
@@ -205,13 +205,13 @@ test('the CIDRs of the nodes present at startup are applied in one batch, later 
   for (const number of [1, 2, 3]) await add(number);
   const common = { client, clock, random, logger: silentLogger };
   const [nodes, cidrs] = [new Informer({ ...common, resource: r.nodes }), new Informer({ ...common, resource: r.serviceCidrs })];
-  const told: number[] = [];
-  syncRanges({ setRanges: (ranges) => told.push(ranges.length) }, nodes, cidrs);
+  const reported: number[] = [];
+  syncRanges({ setRanges: (ranges) => reported.push(ranges.length) }, nodes, cidrs);
   const ended = nodes.start(stop.signal);
   await settle();
   await add(4);
   await settle();
-  assert.equal(told, [3, 4]);
+  assert.equal(reported, [3, 4]);
   stop.abort(new Error('over'));
   await ended;
 });

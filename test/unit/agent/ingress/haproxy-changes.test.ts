@@ -180,31 +180,31 @@ async function edgeIn(dir: string) {
   const slices = new Informer({ ...common, client, resource: r.endpointSlices });
   slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
   const labels: Record<string, string> = {};
-  const looks = new EventEmitter();
+  const syncEvents = new EventEmitter();
   /** What it has synced, in order. */
-  const looked: string[] = [];
+  const synced: string[] = [];
   const server = new IngressServer({
     ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }), executor },
     ...{ place: () => ({ nodeName: 'm1', zone: undefined }), labels: () => labels, warn: () => undefined },
-    ...{ dataDir: dir, socket: join(dir, 's'), setDatagrams: () => void looked.push('pods') },
+    ...{ dataDir: dir, socket: join(dir, 's'), setDatagrams: () => void synced.push('pods') },
     ports: {
       async claim(usable) {
-        looked.push('ports');
-        looks.emit('ports', usable);
+        synced.push('ports');
+        syncEvents.emit('ports', usable);
         return { usable: [...usable], taken: [] };
       },
       report: async () => undefined,
     },
   });
   const stopping = new AbortController();
-  const nextPorts = async () => (await once(looks, 'ports'))[0];
+  const nextPorts = async () => (await once(syncEvents, 'ports'))[0];
   const first = nextPorts();
   const ended = Promise.all([services, slices, server].map((one) => one.start(stopping.signal)));
   assert.equal(await first, []);
   const settled = () => settle().then(() => server.settled(systemClock, stopping.signal));
   await settled();
   return {
-    ...{ client, commands, looked, nextPorts, settled },
+    ...{ client, commands, looked: synced, nextPorts, settled },
     becomeEdge() {
       labels.edge = 'yes';
       server.labelsChanged();

@@ -21,17 +21,17 @@ const node = (name: string, ...ips: string[]): Node => ({
   },
 });
 const nodes = [node('a', '192.0.2.1', 'fd00::1'), node('b', '192.0.2.2'), node('c', '192.0.2.3')];
-const leading = (...ips: string[]) => ({ loadBalancer: { ingress: ips.map((ip) => ({ ip })) } });
+const statusWithIps = (...ips: string[]) => ({ loadBalancer: { ingress: ips.map((ip) => ({ ip })) } });
 const ingress = (host: string, ...ips: string[]): Ingress => ({
   ...{ apiVersion: 'networking.k8s.io/v1', kind: 'Ingress' },
   metadata: { name: 'photos', namespace: 'default' },
   spec: { rules: [{ host }] },
-  status: leading(...ips),
+  status: statusWithIps(...ips),
 });
 const service = (name: string, ...ips: string[]): Service => ({
   ...{ apiVersion: 'v1', kind: 'Service' },
   metadata: { name: 'music', annotations: { 'kontiki.io/local-name': name } },
-  status: leading(...ips),
+  status: statusWithIps(...ips),
 });
 const all = ['192.0.2.1', '192.0.2.2', '192.0.2.3', 'fd00::1'];
 
@@ -64,8 +64,8 @@ test('hosts of routes count by their Gateway, and a service by its annotation, w
     attachments: [{ listeners: [{ held: { gateway }, hostnames: ['films.local', '*.local'] }] }],
   };
   assert.equal(shares(routedNames([], [route as unknown as RouteOutcome])), [['b', 'films.local', '192.0.2.2']]);
-  for (const wished of ['music', 'music.local']) {
-    const [share, ...others] = shares(serviceNames([service(wished, '192.0.2.200', 'fd00::200')]));
+  for (const requested of ['music', 'music.local']) {
+    const [share, ...others] = shares(serviceNames([service(requested, '192.0.2.200', 'fd00::200')]));
     assert.equal([share?.slice(1), others], [['music.local', '192.0.2.200', 'fd00::200'], []]);
   }
 });
@@ -80,15 +80,15 @@ test('a conflicting name is probed again, reported if the conflict lasts, and re
   const events: unknown[][] = [];
   const published: NameWithAddresses[] = [];
   let ended = 0;
-  let tell: (state: NameState) => void = () => {};
+  let report: (state: NameState) => void = () => {};
   const link = { ifindex: 2, ifname: 'eth0', addr_info: [{ local: '192.0.2.1', prefixlen: 24 }] };
-  const followed = (items: readonly object[]) =>
+  const fakeInformer = (items: readonly object[]) =>
     ({ list: () => items, byIndex: () => items, addIndex() {}, onChange: () => () => {}, synced: async () => {} }) as never;
   const names = new LocalNames({
     nodeName: 'a',
     nodeIp: '192.0.2.1',
-    services: followed([]),
-    nodes: followed([nodes[0]!]),
+    services: fakeInformer([]),
+    nodes: fakeInformer([nodes[0]!]),
     executor: { run: async () => ({ exitCode: 0, stdout: JSON.stringify([link]), stderr: '' }) } as unknown as Executor,
     events: {
       record: (about, type, reason, message, _, finding) =>
@@ -98,7 +98,7 @@ test('a conflicting name is probed again, reported if the conflict lasts, and re
     publisher: async () => ({
       async publish(named, _, onState) {
         published.push(named);
-        tell = onState;
+        report = onState;
         return { end: async () => void ended++ };
       },
       async close() {},
@@ -117,14 +117,14 @@ test('a conflicting name is probed again, reported if the conflict lasts, and re
   );
   for (const pauseMs of [2_000, 5_000, 60_000]) {
     assert.equal(events, [], 'another machine of the cluster may be giving it up');
-    tell({ type: 'taken', by: '192.0.2.77' });
+    report({ type: 'taken', by: '192.0.2.77' });
     await clock.advance(pauseMs);
   }
   assert.is(published.length, 4);
   const taken = { type: 'name-taken', name: 'photos.local', by: '192.0.2.77' };
   const message = 'mDNS name conflict: photos.local is already used by another host on the network (192.0.2.77)';
   assert.equal(events, [['photos', 'Warning', 'NameTaken', message, taken]]);
-  tell({ type: 'announced' });
+  report({ type: 'announced' });
   assert.equal(events[1]?.slice(1, 3), ['Normal', 'NameAnnounced']);
   ended = 0;
   names.setLeased(false);

@@ -23,12 +23,12 @@ class Network {
       clock: this.clock,
       random: seededRandom(seed),
       send: (packet, to) => {
-        const heard = decode(encode(packet));
-        this.said.push({ packet: heard, to });
+        const received = decode(encode(packet));
+        this.said.push({ packet: received, to });
         if (to) return;
         const hearers = this.isCut ? [responder] : this.#responders;
         this.clock.setTimer(1, () => {
-          for (const one of hearers) one.receive(heard, from);
+          for (const one of hearers) one.receive(received, from);
         });
       },
     });
@@ -47,8 +47,8 @@ class Network {
 }
 
 const states = () => {
-  const told: NameState[] = [];
-  return { told, report: (state: NameState) => void told.push(state) };
+  const reported: NameState[] = [];
+  return { told: reported, report: (state: NameState) => void reported.push(state) };
 };
 const data = (packet: Packet | undefined) => packet?.answers?.map((one) => (one as { data: unknown }).data);
 

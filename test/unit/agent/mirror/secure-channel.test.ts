@@ -16,12 +16,12 @@ const purpose = { file: 'pvc-1.ext4', term: 1 };
 const key = keyFor('aa', purpose);
 const { signal } = new AbortController();
 const replica = new SecureServer('aa', (_, channel) => channel.send('replica'));
-const stranger = new SecureServer('bb', (_, channel) => channel.send('stranger'));
+const foreignServer = new SecureServer('bb', (_, channel) => channel.send('stranger'));
 const ports = { replica: 0, stranger: 0, closed: 0 };
 
 test.before(async () => {
   ports.replica = await replica.listen('127.0.0.1', 0);
-  ports.stranger = await stranger.listen('127.0.0.1', 0);
+  ports.stranger = await foreignServer.listen('127.0.0.1', 0);
   await replica.listenLocally(join(directory, 'socket'));
   const closed = createServer();
   await once(closed.listen(0, '127.0.0.1'), 'listening');
@@ -30,7 +30,7 @@ test.before(async () => {
 });
 test.after(() => {
   replica.close();
-  stranger.close();
+  foreignServer.close();
   rmSync(directory, { recursive: true });
 });
 

@@ -3,7 +3,7 @@ import type { Channel } from '../../../../src/agent/mirror/messages.ts';
 import { type Clock, delay } from '../../../../src/lib/clock.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 
-class Way<T> {
+class Direction<T> {
   readonly #messages: T[] = [];
   #wake: (() => void) | undefined;
   isClosed = false;
@@ -46,12 +46,12 @@ export function channelPair<Sent, Received>(
   isUp: () => boolean,
   ends: [End, End],
 ): [Channel<Sent, Received>, Channel<Received, Sent>] {
-  const [there, back] = [new Way<Sent>(), new Way<Received>()];
-  const end = <Out, In>(out: Way<Out>, into: Way<In>, { signal, clock: own }: End): Channel<Out, In> => {
+  const [there, back] = [new Direction<Sent>(), new Direction<Received>()];
+  const end = <Out, In>(out: Direction<Out>, into: Direction<In>, { signal, clock: own }: End): Channel<Out, In> => {
     const close = () => {
       into.close();
-      const tell = () => void delay(clock, 5).then(() => (isUp() ? out.close() : tell()));
-      tell();
+      const propagateClose = () => void delay(clock, 5).then(() => (isUp() ? out.close() : propagateClose()));
+      propagateClose();
     };
     signal.addEventListener('abort', close, { once: true });
     return {

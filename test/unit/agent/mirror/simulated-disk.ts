@@ -40,7 +40,7 @@ export class SimulatedDisk implements VolumeReplica {
   hangsUntilMs = 0;
   #failures = 0;
   /** Counts crashes: a request made before a crash never completes. */
-  #life = 0;
+  #incarnation = 0;
 
   constructor(random: Random, clock: Clock, isFirst: boolean) {
     this.#random = random;
@@ -49,15 +49,15 @@ export class SimulatedDisk implements VolumeReplica {
   }
 
   wake(): void {
-    const lives = this.#life;
+    const incarnation = this.#incarnation;
     const store = {
       writeState: async (state: ReplicaState) => {
-        await this.#work(lives);
+        await this.#work(incarnation);
         this.#checkFreeSpace();
         this.#state = state;
       },
       writeMarks: async (first: number, marks: Uint32Array) => {
-        await this.#work(lives);
+        await this.#work(incarnation);
         this.#checkFreeSpace();
         this.#marks.set(marks, first);
       },
@@ -66,7 +66,7 @@ export class SimulatedDisk implements VolumeReplica {
   }
 
   crash(): void {
-    this.#life++;
+    this.#incarnation++;
     for (const { at, data } of this.#unsynced) if (this.#random.float() < 0.5) this.#stored.set(data, at);
     this.#unsynced = [];
     this.#content = Buffer.from(this.#stored);
@@ -129,12 +129,12 @@ export class SimulatedDisk implements VolumeReplica {
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
-    await this.#work(this.#life);
+    await this.#work(this.#incarnation);
     return Buffer.from(this.#content.subarray(at, at + length));
   }
 
   async write(at: number, data: Uint8Array): Promise<void> {
-    await this.#work(this.#life);
+    await this.#work(this.#incarnation);
     this.#checkFreeSpace();
     this.#content.set(data, at);
     this.#unsynced.push({ at, data, write: ++this.#writes });
@@ -153,7 +153,7 @@ export class SimulatedDisk implements VolumeReplica {
   async sync(): Promise<void> {
     const last = this.#writes;
     const failures = this.#failures;
-    await this.#work(this.#life);
+    await this.#work(this.#incarnation);
     if (this.#failures > failures) throw diskFailure();
     if (this.isFailing) {
       this.isFailing = false;
@@ -174,7 +174,7 @@ export class SimulatedDisk implements VolumeReplica {
   async #work(life: number): Promise<void> {
     const hangsMs = Math.max(0, this.hangsUntilMs - this.#clock.monotonicMs());
     await delay(this.#clock, hangsMs + this.#random.float() * (this.#random.float() < 0.01 ? 300 : 3));
-    if (life !== this.#life) await new Promise(() => {});
+    if (life !== this.#incarnation) await new Promise(() => {});
   }
 }
 

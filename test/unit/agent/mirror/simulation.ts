@@ -71,7 +71,7 @@ class Simulation {
   readonly #clock: EventClock;
   readonly #clocks = new Map<string, NodeClock>();
   readonly #disks = new Map<string, SimulatedDisk>();
-  readonly #lives = new Map<string, Life>();
+  readonly #incarnations = new Map<string, Life>();
   /** Partitioned pairs; `cluster` is where the record is. */
   readonly #cuts = new Set<string>();
   /** The last acknowledged write of each block. */
@@ -106,7 +106,7 @@ class Simulation {
     const endMs = this.#clock.monotonicMs() + ms;
     void this.#schedule();
     void this.#disturb();
-    void this.#lead();
+    void this.#runLeader();
     void this.#strike(disasters.filter(() => this.#chance(0.3)));
     for (const name of names) void this.#tend(name);
     while (this.#clock.monotonicMs() < endMs && !this.#failure) await this.#clock.next();
@@ -128,13 +128,13 @@ class Simulation {
       const record = this.#record;
       const { writer = '', current, behind, term } = record;
       const usable = names.filter((name) => isUsable(this.#disks.get(name)!.state));
-      if (this.#lives.size < names.length || usable.some((name) => !replicaNodesOf(record).includes(name))) continue;
+      if (this.#incarnations.size < names.length || usable.some((name) => !replicaNodesOf(record).includes(name))) continue;
       if (!isOnHold(record) && !usable.some((name) => current.includes(name) || !behind[name]!.mixed)) {
         this.outcome.unrecoverable++;
         // The volume is reported as lost. An incomplete replica's data must still be there.
         return this.#finish(names);
       }
-      const running = this.#lives.get(writer)?.writer;
+      const running = this.#incarnations.get(writer)?.writer;
       if (running?.copies.term !== term || Object.keys(behind).length > 0 || current.length < 2) continue;
       const found = await running.scrub(wholeVolume).catch(() => undefined);
       if (!found || this.#record !== record) continue;
@@ -167,7 +167,7 @@ class Simulation {
   }
 
   #takeDown(name: string, ms: number): void {
-    if (!this.#lives.has(name)) return;
+    if (!this.#incarnations.has(name)) return;
     this.#crash(name);
     void this.#pause(ms).then(() => this.#start(name));
   }
@@ -236,7 +236,7 @@ class Simulation {
 
   /** The replica states of the nodes that `asker` reaches. */
   #survey(asker: string, asked: readonly string[]): Map<string, ReplicaState | undefined> {
-    const reached = asked.filter((name) => name === asker || (this.#isHeard(asker) && this.#isHeard(name)));
+    const reached = asked.filter((name) => name === asker || (this.#isReachable(asker) && this.#isReachable(name)));
     return new Map(reached.map((name) => [name, this.#stateOf(name)]));
   }
 
@@ -253,8 +253,8 @@ class Simulation {
   async #tend(name: string): Promise<void> {
     for (;;) {
       await this.#pause(3_000, undefined, name);
-      const life = this.#lives.get(name);
-      if (!life || life.writer || life.isStarting || !this.#isHeard(name)) continue;
+      const life = this.#incarnations.get(name);
+      if (!life || life.writer || life.isStarting || !this.#isReachable(name)) continue;
       const [record, own] = [this.#record, this.#stateOf(name)];
       if (record.writer === name) this.#apply({ type: 'end', term: record.term, equal: false });
       else if (record.current.includes(name) && !isAsRecorded(own, record))
@@ -275,16 +275,16 @@ class Simulation {
 
   #start(name: string): void {
     this.#disks.get(name)!.wake();
-    this.#lives.set(name, {
+    this.#incarnations.set(name, {
       follower: new Follower(this.#disks.get(name)!, this.#clocks.get(name)!),
       ended: new AbortController(),
     });
   }
 
   #crash(name: string): void {
-    const life = this.#lives.get(name);
+    const life = this.#incarnations.get(name);
     if (!life) return;
-    this.#lives.delete(name);
+    this.#incarnations.delete(name);
     life.ended.abort(new Error('crashed'));
     this.#disks.get(name)!.crash();
     life.writer?.stop();
@@ -295,8 +295,8 @@ class Simulation {
   }
 
   /** Whether the cluster can reach the node. */
-  #isHeard(name: string): boolean {
-    return this.#lives.has(name) && !this.#clocks.get(name)!.isFrozen && !this.#isCut(name, 'cluster');
+  #isReachable(name: string): boolean {
+    return this.#incarnations.has(name) && !this.#clocks.get(name)!.isFrozen && !this.#isCut(name, 'cluster');
   }
 
   #chance(part: number): boolean {
@@ -336,18 +336,19 @@ class Simulation {
   }
 
   /** The leader's job: ends the terms of nodes that it considers dead, and assigns other nodes to the volume. */
-  async #lead(): Promise<void> {
+  async #runLeader(): Promise<void> {
     let lostMs = 0;
     for (;;) {
       await delay(this.#clock, 200);
       const { writer, current, behind, term } = this.#record;
       // What agents do when the writer could not report its failure.
-      if (writer && this.#isHeard(writer) && this.#lives.get(writer)?.writer?.hasFailed) this.#apply({ type: 'fail', term });
-      if (writer && !this.#isHeard(writer)) lostMs += 200;
+      if (writer && this.#isReachable(writer) && this.#incarnations.get(writer)?.writer?.hasFailed)
+        this.#apply({ type: 'fail', term });
+      if (writer && !this.#isReachable(writer)) lostMs += 200;
       else lostMs = 0;
       if (lostMs > 3_000) this.#apply({ type: 'end', term, equal: false });
       const { conflict, unverified } = this.#record;
-      const isThere = (name: string) => this.#lives.has(name) && isUsable(this.#disks.get(name)!.state);
+      const isThere = (name: string) => this.#incarnations.has(name) && isUsable(this.#disks.get(name)!.state);
       // An operator who does not want to wait.
       if (conflict) {
         if (this.#chance(0.2)) this.#decideAsPerson('choose', this.#pick(Object.keys(conflict)));
@@ -374,7 +375,7 @@ class Simulation {
     // Other nodes notice later, if at all.
     for (const name of names) {
       void this.#pause(300, undefined, name).then(() => {
-        if (!this.#isCut(name, 'cluster')) this.#lives.get(name)?.writer?.follow(next);
+        if (!this.#isCut(name, 'cluster')) this.#incarnations.get(name)?.writer?.follow(next);
       });
     }
   }
@@ -429,7 +430,7 @@ class Simulation {
       await this.#pause(200);
       const { writer, current } = this.#record;
       const name = writer ?? current[this.#random.int(current.length)]!;
-      const life = this.#lives.get(name);
+      const life = this.#incarnations.get(name);
       if (!life || life.writer || this.#clocks.get(name)!.isFrozen) continue;
       life.isStarting = true;
       // A node's pending disk requests never complete after a crash.
@@ -513,8 +514,9 @@ class Simulation {
     for (const [block, number] of numbers.entries()) {
       const where = `term ${term} on ${name}: block ${block} has write ${number}`;
       if (number < this.#promised[block]!) throw new Error(`${where}, ${this.#promised[block]} was acknowledged`);
-      const isNews = number !== last.numbers[block] && number <= last.upTo;
-      if (isNews && line === last.line) throw new Error(`${where}, the writer of term ${last.term} found ${last.numbers[block]}`);
+      const isUnseenWrite = number !== last.numbers[block] && number <= last.upTo;
+      if (isUnseenWrite && line === last.line)
+        throw new Error(`${where}, the writer of term ${last.term} found ${last.numbers[block]}`);
     }
     this.#found = { term, line, numbers, upTo: this.#ledger.last };
     if (!equal) return;
@@ -579,9 +581,9 @@ class Simulation {
   async #connect(from: string, to: string, signal: AbortSignal) {
     await this.#pause(20, signal, to);
     const own = this.#stateOf(to);
-    const isIdle = this.#isHeard(to) && !this.#lives.get(to)!.writer && !this.#lives.get(to)!.isStarting;
+    const isIdle = this.#isReachable(to) && !this.#incarnations.get(to)!.writer && !this.#incarnations.get(to)!.isStarting;
     if (isIdle && own && isAbandoned(to, own, this.#record)) this.#remove(to, { isKept: true });
-    const life = this.#lives.get(to);
+    const life = this.#incarnations.get(to);
     // A node that is still writing has not learned that its term is over.
     if (!life || life.writer || this.#isCut(from, to)) throw new Error(`${to} cannot be reached`);
     const isUp = () => !this.#isCut(from, to);

@@ -91,7 +91,7 @@ test('after any changes the kernel has what a new agent would write, also when s
     stickySeconds: fc.constantFrom(undefined, undefined, undefined, 60),
   });
   const step = fc.record({ at: fc.nat(4), gone: fc.nat(2), come: fc.array(frontend, { maxLength: 3 }), isWritten: fc.boolean() });
-  const follows = (steps: { at: number; gone: number; come: object[]; isWritten: boolean }[]) => {
+  const staysInSync = (steps: { at: number; gone: number; come: object[]; isWritten: boolean }[]) => {
     const rules = new ServiceRules();
     const kernel = new Map<string, Map<string, string>>();
     const declared: string[] = [];
@@ -113,19 +113,19 @@ test('after any changes the kernel has what a new agent would write, also when s
       for (const line of anew.lines) assert.ok(declared.includes(line), line);
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 6, maxLength: 12 }), follows), { seed: 1, numRuns: 150 });
+  fc.assert(fc.property(fc.array(step, { minLength: 6, maxLength: 12 }), staysInSync), { seed: 1, numRuns: 150 });
 });
 
 test('a changed Service does not read the backends of other Services', () => {
-  let looks = 0;
-  const other = Object.defineProperty({ ...balanced, port: 81 }, 'backends', { get: () => ++looks && backends });
+  let reads = 0;
+  const other = Object.defineProperty({ ...balanced, port: 81 }, 'backends', { get: () => ++reads && backends });
   const rules = new ServiceRules();
   const before = rules.change([other, balanced], []).part.maps!.get('service_slots')!;
   updateOf('map', 'service_slots', before);
-  looks = 0;
+  reads = 0;
   const now = rules.change([other, { ...balanced, backends: backends.slice(0, 1) }], []).part.maps!.get('service_slots')!;
   const lines = updateOf('map', 'service_slots', now, before);
-  assert.equal([looks, lines], [0, ['delete element ip kontiki service_slots { 192.168.1.240 . tcp . 80 . 16385 }']]);
+  assert.equal([reads, lines], [0, ['delete element ip kontiki service_slots { 192.168.1.240 . tcp . 80 . 16385 }']]);
 });
 
 test('a service in a range that came later gets this range a way, one with an address of its own does not', async () => {
@@ -134,11 +134,11 @@ test('a service in a range that came later gets this range a way, one with an ad
   const serviceAt = (name: string, clusterIP: string, more = {}) =>
     ({ metadata: { namespace: 'x', name }, spec: { clusterIP, ports: [{ port: 80 }], ...more } }) as unknown as Service;
   const known = new Map([['a', serviceAt('a', '10.43.0.5', { externalIPs: ['192.0.2.1'] })]]);
-  let tell = (_: { object: Service }) => {};
+  let emit = (_: { object: Service }) => {};
   const services = {
     ...{ synced: async () => {}, get: (_: string, name: string) => known.get(name), list: () => [...known.values()] },
-    onChange: (call: typeof tell) => {
-      tell = call;
+    onChange: (call: typeof emit) => {
+      emit = call;
     },
   };
   const slices = { synced: async () => {}, addIndex: () => {}, onChange: () => {}, byIndex: () => [] };
@@ -157,7 +157,7 @@ test('a service in a range that came later gets this range a way, one with an ad
   const later = serviceAt('b', '10.44.0.5');
   known.set('b', later);
   given = [...given, '10.44.0.0/24'];
-  tell({ object: later });
+  emit({ object: later });
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal([written, asked], [['10.43.0.0/16', '10.43.0.0/16,10.44.0.0/24'], 2]);
 });
@@ -166,12 +166,12 @@ test("a node that gets a zone prefers that zone's pods at once", async () => {
   const service = { metadata: { namespace: 'x', name: 'web' }, spec: { clusterIP: '10.43.0.5', ports: [{ port: 80 }] } };
   const endpoints = ['a', 'b'].map((name, index) => ({ addresses: [`10.42.0.${index + 1}`], hints: { forZones: [{ name }] } }));
   const slice = { addressType: 'IPv4', ports: [{ name: '', port: 80, protocol: 'TCP' }], endpoints };
-  const followed = { synced: async () => {}, addIndex: () => {}, onChange: () => {} };
+  const fakeInformer = { synced: async () => {}, addIndex: () => {}, onChange: () => {} };
   const labels = { 'topology.kubernetes.io/zone': 'elsewhere' };
   const written: string[] = [];
   const proxy = new ServiceProxy({
-    services: { ...followed, get: () => service, list: () => [service] } as never,
-    slices: { ...followed, byIndex: () => [slice] } as never,
+    services: { ...fakeInformer, get: () => service, list: () => [service] } as never,
+    slices: { ...fakeInformer, byIndex: () => [slice] } as never,
     ...{ nodeName: 'm', logger: silentLogger, retry: () => {}, ranges: async () => [] },
     node: () => ({ metadata: { name: 'm', labels } }) as never,
     network: { setServices: async ([frontend]) => void written.push(`${frontend?.backends.map(({ ip }) => ip)}`) },

@@ -95,12 +95,12 @@ test('containers are listed by name, and IP addresses in both forms', () => {
 });
 
 test('without a sandbox no container can start, and the pod reports it', () => {
-  const told = (hadSandbox: boolean) => {
+  const reported = (hadSandbox: boolean) => {
     const found = condition(statusOf({}, { hadSandbox }, { sandboxReady: false }), 'PodReadyToStartContainers');
     return [found?.status, found?.reason, found?.message];
   };
-  assert.equal(told(false), ['False', 'PodSandboxNotReady', 'no pod sandbox exists']);
-  assert.equal(told(true), ['False', 'PodSandboxNotReady', 'pod sandbox is not ready']);
+  assert.equal(reported(false), ['False', 'PodSandboxNotReady', 'no pod sandbox exists']);
+  assert.equal(reported(true), ['False', 'PodSandboxNotReady', 'pod sandbox is not ready']);
 });
 
 test('with init containers the others wait for their end', () => {

@@ -79,8 +79,8 @@ async function podOf(api: FakeApi, name: string, { phase, ...more }: Partial<Pod
 
 /** Resolves when the API shows that a pod has succeeded. */
 async function success(api: FakeApi): Promise<void> {
-  const news = api.watch(pods, { resourceVersion: '0', signal: AbortSignal.timeout(240_000) });
-  for await (const { object } of news) if ((object as Pod).status?.phase === 'Succeeded') return;
+  const podEvents = api.watch(pods, { resourceVersion: '0', signal: AbortSignal.timeout(240_000) });
+  for await (const { object } of podEvents) if ((object as Pod).status?.phase === 'Succeeded') return;
 }
 
 test("an agent reports a pod's final status that its predecessor died before reporting", async () => {

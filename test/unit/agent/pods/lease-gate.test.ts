@@ -8,8 +8,14 @@ import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
 test('StatefulSet pods need the lease unless they opt out, other pods if they opt in', () => {
   const owned = (kind: string, controller = true) => [{ apiVersion: 'apps/v1', kind, name: 'x', uid: 'u', controller }];
-  const needs = (ownerReferences: ReturnType<typeof owned> | undefined, wish?: string) =>
-    needsLease({ metadata: { name: 'p', ownerReferences, annotations: wish ? { 'kontiki.io/on-lease-loss': wish } : {} } });
+  const needs = (ownerReferences: ReturnType<typeof owned> | undefined, annotationValue?: string) =>
+    needsLease({
+      metadata: {
+        name: 'p',
+        ownerReferences,
+        annotations: annotationValue ? { 'kontiki.io/on-lease-loss': annotationValue } : {},
+      },
+    });
   const table: [ReturnType<typeof owned> | undefined, string | undefined, boolean][] = [
     [owned('StatefulSet'), undefined, true],
     [owned('StatefulSet'), 'Keep', false],
@@ -19,7 +25,8 @@ test('StatefulSet pods need the lease unless they opt out, other pods if they op
     [owned('ReplicaSet'), 'Stop', true],
     [undefined, undefined, false],
   ];
-  for (const [owner, wish, expected] of table) assert.is(needs(owner, wish), expected, `${owner?.[0]?.kind} ${wish}`);
+  for (const [owner, annotationValue, expected] of table)
+    assert.is(needs(owner, annotationValue), expected, `${owner?.[0]?.kind} ${annotationValue}`);
 });
 
 function gate(stopAfterMs: number, watched = true) {

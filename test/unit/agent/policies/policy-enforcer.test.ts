@@ -63,16 +63,16 @@ test('an agent sees where the pods of others are and how they are labelled, and 
 
 test('policies are in force before a pod may start, and track remote changes', async ({ api, stop }) => {
   const { admin, agent } = await clientsOf(api);
-  const told: (readonly PodIsolation[])[] = [];
-  let onTold = () => {};
+  const applied: (readonly PodIsolation[])[] = [];
+  let onApplied = () => {};
   const peersOf = (isolations: readonly PodIsolation[] | undefined) =>
     isolations?.[0]?.ingress?.flatMap(({ pods: group }) => group?.ips ?? []);
   const enforcer = new PolicyEnforcer({
     client: agent,
     network: {
       setPolicies: async (isolations) => {
-        told.push(isolations);
-        onTold();
+        applied.push(isolations);
+        onApplied();
       },
     },
     nodeName: 'n1',
@@ -82,9 +82,9 @@ test('policies are in force before a pod may start, and track remote changes', a
     signal: stop.signal,
     retry: () => assert.ok(stop.signal.aborted),
   });
-  const followed = enforcer.follow();
+  const watching = enforcer.follow();
   await enforcer.start();
-  assert.equal(told, [[]]);
+  assert.equal(applied, [[]]);
 
   const from = [{ podSelector: { matchLabels: { app: 'friend' } } }];
   const spec = { podSelector: { matchLabels: { app: 'mine' } }, policyTypes: ['Ingress'], ingress: [{ from }] };
@@ -92,34 +92,34 @@ test('policies are in force before a pod may start, and track remote changes', a
   const mine = await admin.create(pods, podOf('mine', 'n1'), inDefault);
   await enforcer.admit(mine, ['10.42.1.2']);
   assert.equal(
-    told.at(-1)?.map(({ ip }) => ip),
+    applied.at(-1)?.map(({ ip }) => ip),
     ['10.42.1.2'],
   );
-  assert.equal(peersOf(told.at(-1)), []);
+  assert.equal(peersOf(applied.at(-1)), []);
 
   const friendSeen = new Promise<void>((resolve) => {
-    onTold = () => peersOf(told.at(-1))?.includes('10.42.2.3') && resolve();
+    onApplied = () => peersOf(applied.at(-1))?.includes('10.42.2.3') && resolve();
   });
   await admin.create(pods, podOf('friend', 'n2'), inDefault);
   await admin.patch(pods, 'friend', 'merge', { status: { podIP: '10.42.2.3' } }, { ...inDefault, subresource: 'status' });
   await friendSeen;
 
-  const writes = told.length;
+  const writes = applied.length;
   const friendGone = new Promise<void>((resolve) => {
-    onTold = () => peersOf(told.at(-1))?.length === 0 && resolve();
+    onApplied = () => peersOf(applied.at(-1))?.length === 0 && resolve();
   });
   await admin.create(pods, podOf('stranger', 'n2'), inDefault);
   await admin.patch(pods, 'stranger', 'merge', { status: { podIP: '10.42.2.4' } }, { ...inDefault, subresource: 'status' });
   await admin.patch(pods, 'friend', 'merge', { metadata: { labels: { app: 'former' } } }, inDefault);
   await friendGone;
-  assert.is(told.length, writes + 1, 'a pod that no policy names causes no write');
+  assert.is(applied.length, writes + 1, 'a pod that no policy names causes no write');
   stop.abort(new Error('over'));
-  await followed;
+  await watching;
 });
 
 test('a pod that overtakes a policy made before it is isolated from the start', async ({ api, stop }) => {
   const { admin, agent } = await clientsOf(api);
-  let told: readonly PodIsolation[] = [];
+  let applied: readonly PodIsolation[] = [];
   async function* silent(_: unknown, { signal }: { signal: AbortSignal }): AsyncGenerator<never> {
     await abortable(new Promise(() => {}), signal);
   }
@@ -130,7 +130,7 @@ test('a pod that overtakes a policy made before it is isolated from the start', 
     }),
     network: {
       setPolicies: async (isolations) => {
-        told = isolations;
+        applied = isolations;
       },
     },
     ...{ nodeName: 'n1', clock: systemClock, random: systemRandom, logger: silentLogger, signal: stop.signal },
@@ -142,7 +142,7 @@ test('a pod that overtakes a policy made before it is isolated from the start', 
   await admin.create(networkPolicies, { metadata: { name: 'nobody' }, spec } as never, inDefault);
   await enforcer.admit(await admin.create(pods, podOf('mine', 'n1'), inDefault), ['10.42.1.2']);
   assert.equal(
-    told.map(({ ip, ingress }) => [ip, ingress]),
+    applied.map(({ ip, ingress }) => [ip, ingress]),
     [['10.42.1.2', []]],
   );
 });

@@ -28,7 +28,7 @@ const bare = (): OciSpec => ({
   linux: { namespaces: [{ type: 'mount' }], resources: { devices: [{ allow: false, access: 'rwm' }], cpu: { shares: 2 } } },
   annotations: { 'io.kubernetes.pod.name': 'p' },
 });
-const stick: DeviceNode = {
+const usbDevice: DeviceNode = {
   path: '/dev/stick',
   hostPath: '/dev/ttyUSB0',
   type: 'c',
@@ -39,7 +39,7 @@ const stick: DeviceNode = {
 const bind = (destination: string) => ({ destination, type: 'bind', source: `/host${destination}`, options: ['rbind'] });
 
 test('a device comes with its rule, and belongs to the user of the container', () => {
-  const { linux } = applyEdits(bare(), [{ deviceNodes: [stick] }]);
+  const { linux } = applyEdits(bare(), [{ deviceNodes: [usbDevice] }]);
   assert.equal(linux.devices, [{ path: '/dev/stick', type: 'c', major: 188, minor: 0, uid: 1000, gid: 100 }]);
   assert.equal(linux.resources, {
     devices: [
@@ -48,7 +48,7 @@ test('a device comes with its rule, and belongs to the user of the container', (
     ],
     cpu: { shares: 2 },
   });
-  const again = applyEdits(bare(), [{ deviceNodes: [stick] }, { deviceNodes: [{ ...stick, minor: 1, uid: 0, gid: 0 }] }]);
+  const again = applyEdits(bare(), [{ deviceNodes: [usbDevice] }, { deviceNodes: [{ ...usbDevice, minor: 1, uid: 0, gid: 0 }] }]);
   assert.equal(
     again.linux.devices,
     [{ path: '/dev/stick', type: 'c', major: 188, minor: 1, uid: 0, gid: 0 }],
@@ -59,7 +59,7 @@ test('a device comes with its rule, and belongs to the user of the container', (
 test('with its own user ids a container gets a mount of the device file', () => {
   const spec = bare();
   spec.linux.namespaces = [{ type: 'user', path: '/ns/user' }];
-  const { linux, mounts } = applyEdits(spec, [{ deviceNodes: [stick] }]);
+  const { linux, mounts } = applyEdits(spec, [{ deviceNodes: [usbDevice] }]);
   assert.equal(linux.devices, []);
   assert.is((linux.resources as { devices: object[] }).devices.length, 2);
   assert.equal([mounts.at(-1)?.destination, mounts.at(-1)?.source], ['/dev/stick', '/dev/ttyUSB0']);

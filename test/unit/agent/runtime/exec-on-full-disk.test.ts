@@ -28,14 +28,14 @@ const runtime = { ...commands, exec } as unknown as ContainerRuntime;
 
 test('exec probes resume when there is free space again', async () => {
   const bundle = join(dir, 'probed');
-  const makeRoom = () => {
+  const freeSpace = () => {
     mkdirSync(bundle, { recursive: true });
     writeFileSync(join(bundle, 'config.json'), '{"process":{"env":[]}}');
   };
   const changed = Promise.withResolvers<void>();
   const parts = {
     ...{ clock: systemClock, logger: { ...silentLogger, error: () => changed.resolve() }, runtime },
-    events: { record: makeRoom },
+    events: { record: freeSpace },
     executor,
   } as unknown as ProbeParts;
   const probes = new PodProbes({
@@ -52,18 +52,18 @@ test('exec probes resume when there is free space again', async () => {
 
 test('kubectl exec reports why its command cannot run', async () => {
   const decoder = new FrameDecoder();
-  const said: string[] = [];
+  const output: string[] = [];
   const client = new Duplex({
     read() {},
     write(chunk: Buffer, _encoding, done) {
-      for (const { channel, payload } of decoder.push(chunk)) if (channel === channels.error) said.push(String(payload));
+      for (const { channel, payload } of decoder.push(chunk)) if (channel === channels.error) output.push(String(payload));
       done();
     },
   });
   const target = { id: 'i', bundle: join(dir, 'none') };
   const request = { target, argv: ['ls'], stdin: false, stdout: true, stderr: true, tty: false };
   await serveExec(runtime, request, new FrameSocket(client), Buffer.alloc(0));
-  assert.match(JSON.parse(said[0] ?? '{}').message, /^ENOENT/);
+  assert.match(JSON.parse(output[0] ?? '{}').message, /^ENOENT/);
 });
 
 test.run();

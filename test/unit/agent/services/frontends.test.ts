@@ -11,7 +11,7 @@ import type { EndpointSlice, Service } from '../../../../src/machinery/types.ts'
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 type Spec = NonNullable<Service['spec']>;
-const place = { nodeName: 'one', zone: 'west' };
+const topology = { nodeName: 'one', zone: 'west' };
 
 const service = (spec: Partial<Spec>, labels?: Record<string, string>): Service => ({
   apiVersion: 'v1',
@@ -38,7 +38,7 @@ const broken = { conditions: { ready: false } };
 const names = (backends: readonly { ip: string }[] | undefined) =>
   backends?.map(({ ip }) => ip.slice('10.42.0.'.length)).join('');
 const inside = (spec: Partial<Spec>, endpoints: Record<string, Partial<Endpoint>>) =>
-  frontendsOf(service(spec), [slice(endpoints)], place)[0];
+  frontendsOf(service(spec), [slice(endpoints)], topology)[0];
 
 test('the ready ones; when there are none, those that stop and still answer', () => {
   assert.is(names(inside({}, { a: ready, b: broken, c: stopping })?.backends), 'a');
@@ -52,7 +52,7 @@ test('proxies get the pods of both families, also where one has none', () => {
   const four = slice({ a: ready, b: broken });
   const six = { ...four, addressType: 'IPv6', endpoints: [{ addresses: ['fd42::5'], ...ready }] };
   const ips = (...slices: EndpointSlice[]) =>
-    backendsOf({ name: 'http', port: 80 }, slices, place).map((all) => all.map(({ ip }) => ip));
+    backendsOf({ name: 'http', port: 80 }, slices, topology).map((all) => all.map(({ ip }) => ip));
   assert.equal(ips(four, six), [['10.42.0.a'], ['fd42::5']]);
   assert.equal(ips(slice({}), six), [[], ['fd42::5']]);
 });
@@ -64,8 +64,8 @@ test('load balancers get the number of ready pods on this node', async () => {
   holder.close();
   await once(holder, 'close');
   const spec = { externalTrafficPolicy: 'Local', healthCheckNodePort: port };
-  const check = (endpoints: Record<string, Partial<Endpoint>>) => healthCheckOf(service(spec), [slice(endpoints)], place);
-  assert.is(healthCheckOf(service({}), [slice({ a: ready })], place), undefined);
+  const check = (endpoints: Record<string, Partial<Endpoint>>) => healthCheckOf(service(spec), [slice(endpoints)], topology);
+  assert.is(healthCheckOf(service({}), [slice({ a: ready })], topology), undefined);
   const servers = new HealthChecks(silentLogger);
   const asked = async (endpoints: Record<string, Partial<Endpoint>>) => {
     await servers.set([check(endpoints) as HealthCheck]);
@@ -94,7 +94,7 @@ test("Local traffic policies choose this node's pods, and distinguish drop from 
   const [, node] = frontendsOf(
     service({ type: 'NodePort', externalTrafficPolicy: 'Local', ports }),
     [slice({ a: ready, b: ready })],
-    place,
+    topology,
   );
   assert.equal([names(node?.backends), names(node?.outside), node?.port, node?.ip], ['ab', 'a', 30080, undefined]);
 });
@@ -113,8 +113,8 @@ test('hints count when every endpoint has them', () => {
 test('Services that are handled elsewhere or have no address are ignored', () => {
   const slices = [slice({ a: ready })];
   for (const spec of [{ clusterIP: 'None' }, { type: 'ExternalName', clusterIP: '' }])
-    assert.equal(frontendsOf(service(spec), slices, place), []);
-  assert.equal(frontendsOf(service({}, { 'service.kubernetes.io/service-proxy-name': 'mine' }), slices, place), []);
+    assert.equal(frontendsOf(service(spec), slices, topology), []);
+  assert.equal(frontendsOf(service({}, { 'service.kubernetes.io/service-proxy-name': 'mine' }), slices, topology), []);
 });
 
 test('a load balancer has its addresses, and its ranges hold for these alone', () => {
@@ -125,7 +125,7 @@ test('a load balancer has its addresses, and its ranges hold for these alone', (
     sessionAffinity: 'ClientIP',
   });
   balanced.status = { loadBalancer: { ingress: [{ ip: '192.0.2.2' }, { ip: '192.0.2.3', ipMode: 'Proxy' }] } };
-  const found = frontendsOf(balanced, [slice({ a: ready })], place);
+  const found = frontendsOf(balanced, [slice({ a: ready })], topology);
   assert.equal(
     found.map(({ ip, sources, stickySeconds }) => [ip, sources?.join(), stickySeconds]),
     [
@@ -139,7 +139,7 @@ test('a load balancer has its addresses, and its ranges hold for these alone', (
 test('each IP family of a Service routes to addresses of that family', () => {
   const both = { clusterIPs: ['10.43.0.9', 'fd43::9'], type: 'NodePort', ports: [{ name: 'http', port: 80, nodePort: 30_080 }] };
   const six: EndpointSlice = { ...slice({}), addressType: 'IPv6', endpoints: [{ addresses: ['fd42::a'], ...ready }] };
-  const found = frontendsOf(service(both), [slice({ a: ready }), six], place);
+  const found = frontendsOf(service(both), [slice({ a: ready }), six], topology);
   const shown = found.map(({ ip, family, backends }) => `${ip ?? family ?? 'IPv4'}: ${backends.map((backend) => backend.ip)}`);
   assert.equal(shown, ['10.43.0.9: 10.42.0.a', 'IPv4: 10.42.0.a', 'fd43::9: fd42::a', 'IPv6: fd42::a']);
 });

@@ -62,7 +62,7 @@ test("a container, its pod and the node have cAdvisor's names and labels", () =>
   const dev = '  eth0:1000 5 1 2 0 0 0 0 2000 6 3 4 0 0 0 0\n';
   const spec = { containers: [{ name: 'app' }] };
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'web', namespace: 'shop', uid: 'u1' }, spec };
-  const place = {
+  const podInfo = {
     ...{ uid: 'u1', paths: podPaths('/d', 'u1'), pod: () => pod },
     record: { containers: {}, startTime: '1970-01-01T00:00:05Z', ended: false },
   };
@@ -75,7 +75,7 @@ test("a container, its pod and the node have cAdvisor's names and labels", () =>
   const text = containerMetrics({
     sample: {
       ...{ wallMs: 9_000, monotonicMs: 0, machine: host, groups: { pods: undefined, monitor: undefined } },
-      pods: [{ place, usage: reading(1, v1), containers: [container], interfaces: interfacesOf(dev) }],
+      pods: [{ place: podInfo, usage: reading(1, v1), containers: [container], interfaces: interfacesOf(dev) }],
     },
     devices: deviceNames('major minor  #blocks  name\n\n 254        0  268435456 vda\n'),
     hostFiles: files,

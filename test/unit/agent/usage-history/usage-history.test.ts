@@ -80,8 +80,8 @@ function agentOn(dir: string, usedAt: (minute: number) => readonly Used[]) {
     setClock(toMs: number) {
       aheadMs = toMs;
     },
-    restart(awayMs = 0) {
-      nowMs += awayMs;
+    restart(downtimeMs = 0) {
+      nowMs += downtimeMs;
       history = open();
     },
     ask: (name: string, sinceMs: number, points = 2_000, kind: 'nodes' | 'pods' | 'volumes' = 'pods') =>

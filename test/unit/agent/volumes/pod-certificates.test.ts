@@ -38,7 +38,7 @@ function setUp(volumesDir = dir) {
   const clock = new ManualClock();
   const asked: PodCertificateRequest['spec'][] = [];
   const state = { away: false, answer: undefined as Status | undefined, gone: false };
-  let news = () => {};
+  let notify = () => {};
   const client = {
     get: async () => ({ metadata: { name: 'robot', uid: 'account' } }),
     create: async (_: unknown, { spec }: PodCertificateRequest) => {
@@ -49,7 +49,7 @@ function setUp(volumesDir = dir) {
   } as unknown as Client;
   const objects = {
     holdOne: (_resource: unknown, _namespace: string, _name: string, onChange: () => void) => {
-      news = onChange;
+      notify = onChange;
       const get = () => (state.gone ? undefined : ({ status: state.answer ?? {} } as never));
       return { get, isSynced: () => true, synced: async () => {}, release: () => {} };
     },
@@ -66,7 +66,7 @@ function setUp(volumesDir = dir) {
   });
   const answer = (status: Status) => {
     state.answer = status;
-    news();
+    notify();
   };
   const issue = () => {
     const beginRefreshAt = new Date(clock.wallMs() + 3_600_000).toISOString();

@@ -66,7 +66,7 @@ test('what fits is not complained about', () => {
 
 test('types, variables, parameters and messages are checked', () => {
   const paramKind = { apiVersion: 'example.com/v1', kind: 'Gadget' };
-  const told = typeWarnings(
+  const reported = typeWarnings(
     {
       paramKind,
       matchConstraints: { resourceRules: [rule('apps', 'v1', 'deployments')] },
@@ -83,7 +83,7 @@ test('types, variables, parameters and messages are checked', () => {
     table,
   );
   assert.equal(
-    told.map(({ fieldRef, warning }) => `${fieldRef} ${warning.split('\n')[0]}`),
+    reported.map(({ fieldRef, warning }) => `${fieldRef} ${warning.split('\n')[0]}`),
     [
       "spec.validations[0].expression apps/v1, Kind=Deployment: ERROR: <input>:1:17: found no matching overload for '_>_' applied to '(int, string)'",
       "spec.validations[0].messageExpression apps/v1, Kind=Deployment: ERROR: <input>:1:12: found no matching overload for '_+_' applied to '(string, int)'",

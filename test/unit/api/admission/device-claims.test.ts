@@ -103,11 +103,11 @@ test('a driver reports only on its own devices, on its own node', async () => {
   const given = await give(await claim('mine'), 'gpu-0');
   const conditions = [{ type: 'Ready', status: 'True', reason: 'Set', message: '', lastTransitionTime: '2030-01-01T00:00:00Z' }];
   const devices = [{ driver, pool: 'a', device: 'gpu-0', conditions }];
-  const tell = (user: User, more: object) =>
+  const report = (user: User, more: object) =>
     clientOf(user).update(r.resourceClaims, { ...given, status: { ...given.status, ...more } } as never, status);
-  assert.match((await failureOf(tell(on('b'), { devices }))).message, 'requires "arbitrary-node:update" permission');
-  assert.match((await failureOf(tell(on('a'), { allocation: undefined }))).message, '"resourceclaims/binding"');
-  await tell(on('a'), { devices });
+  assert.match((await failureOf(report(on('b'), { devices }))).message, 'requires "arbitrary-node:update" permission');
+  assert.match((await failureOf(report(on('a'), { allocation: undefined }))).message, '"resourceclaims/binding"');
+  await report(on('a'), { devices });
 });
 
 test.run();

@@ -10,7 +10,7 @@ async function warningsFor(...specs: object[]): Promise<string[]> {
   try {
     const node = { metadata: { name: 'one' }, status: { addresses: [{ type: 'InternalIP', address: '192.168.1.5' }] } };
     await it.request('/api/v1/nodes', { method: 'POST', headers, body: JSON.stringify(node) });
-    const told = [];
+    const reported = [];
     for (const spec of specs) {
       const body = JSON.stringify({ apiVersion: 'kontiki.io/v1', kind: 'ClusterSettings', metadata: { name: 'cluster' }, spec });
       const answer = await it.request('/apis/kontiki.io/v1/clustersettings/cluster?fieldManager=test', {
@@ -19,9 +19,9 @@ async function warningsFor(...specs: object[]): Promise<string[]> {
         body,
       });
       assert.ok(answer.code < 300, answer.text);
-      told.push(String(answer.headers.warning ?? ''));
+      reported.push(String(answer.headers.warning ?? ''));
     }
-    return told;
+    return reported;
   } finally {
     await it.close();
   }
@@ -30,11 +30,13 @@ async function warningsFor(...specs: object[]): Promise<string[]> {
 test('a resource name that would encrypt nothing is warned about once, with a suggestion', async () => {
   const wrong = { configmap: 'configmaps', cm: 'configmaps', deployments: 'deployments.apps', konfigmaps: 'configmaps' };
   const of = (name: string) => ({ encryption: { resources: ['secrets', name] } });
-  const told = await warningsFor(...[...Object.keys(wrong), 'konfigmaps', 'ingresses.networking.k8s.io', 'zzzzzzzzzz'].map(of));
+  const reported = await warningsFor(
+    ...[...Object.keys(wrong), 'konfigmaps', 'ingresses.networking.k8s.io', 'zzzzzzzzzz'].map(of),
+  );
   for (const [name, meant] of Object.entries(wrong))
-    assert.match(told.shift() as string, `no resource ${name}, so nothing is encrypted by that name; write ${meant}"`);
-  assert.equal(told.slice(0, 2), ['', '']);
-  assert.match(told[2] as string, 'kubectl api-resources');
+    assert.match(reported.shift() as string, `no resource ${name}, so nothing is encrypted by that name; write ${meant}"`);
+  assert.equal(reported.slice(0, 2), ['', '']);
+  assert.match(reported[2] as string, 'kubectl api-resources');
 });
 
 test('a pool that contains a node’s IP address is warned about once', async () => {

@@ -204,9 +204,12 @@ test('requests go on with the front proxy’s certificate and the caller’s nam
   assert.is(first?.headers['x-remote-user'], 'alice');
   assert.is(first?.headers['x-remote-group'], 'system:masters, system:authenticated');
   assert.is(first?.headers.authorization, undefined);
-  const nobody = await world.request(`${root}/namespaces/a/meters`, {}, world.agents.nobody);
-  assert.is(nobody.code, 403);
-  assert.match(nobody.json<{ message: string }>().message, /cannot list resource "meters" in API group "metrics\.example\.com"/);
+  const anonymous = await world.request(`${root}/namespaces/a/meters`, {}, world.agents.nobody);
+  assert.is(anonymous.code, 403);
+  assert.match(
+    anonymous.json<{ message: string }>().message,
+    /cannot list resource "meters" in API group "metrics\.example\.com"/,
+  );
   assert.is(meters().length, 1);
 });
 
@@ -257,8 +260,8 @@ test('a watch is handed on event by event, and ends with its client', async () =
   watcher?.write('{"type":"MODIFIED"}\n');
   assert.is(await next(), '{"type":"MODIFIED"}\n');
   const { text } = await world.request('/metrics');
-  const underWay = 'apiserver_flowcontrol_current_executing_requests{priority_level="exempt",flow_schema="exempt"}';
-  assert.ok(text.includes(`${underWay} 1\n`), 'it holds no seat; the question does');
+  const executingMetric = 'apiserver_flowcontrol_current_executing_requests{priority_level="exempt",flow_schema="exempt"}';
+  assert.ok(text.includes(`${executingMetric} 1\n`), 'it holds no seat; the question does');
   const gone = new Promise((resolve) => watcher?.once('close', resolve));
   response.destroy();
   await gone;
@@ -378,8 +381,8 @@ test('an OpenAPI document is kept while its server’s index is unavailable, and
     return { code: answer ? 200 : 404, body: Buffer.from(JSON.stringify(answer ?? {})) };
   };
   const known = new ApiServices(world.store);
-  const surroundings = { store: world.store, random: systemRandom, frontProxy: undefined, clock, logger: silentLogger };
-  const discovery = new RemoteDiscovery(known, { ...surroundings, upstreams: { ask } as unknown as Upstreams });
+  const dependencies = { store: world.store, random: systemRandom, frontProxy: undefined, clock, logger: silentLogger };
+  const discovery = new RemoteDiscovery(known, { ...dependencies, upstreams: { ask } as unknown as Upstreams });
   const pathsAfter = async (answer: object | Error | undefined) => {
     if (answer) answers.set('/openapi/v3', answer);
     else answers.delete('/openapi/v3');
@@ -418,13 +421,13 @@ test('a changed failure message counts as a change only once it persists', () =>
   const timeout = { status: 'False', reason: 'FailedDiscoveryCheck', message: 'context deadline exceeded' } as const;
   const reset = { ...timeout, message: 'node two is unreachable: socket hang up' };
   const service = { status: { conditions: [{ type: 'Available', ...timeout }] } } as unknown as RemoteService;
-  const news = new AvailabilityDebouncer();
+  const debouncer = new AvailabilityDebouncer();
   const found = [timeout, reset, timeout, reset, reset, timeout, reset, reset, reset];
   assert.equal(
-    found.map((each) => news.hasChanged(service, each)),
+    found.map((each) => debouncer.hasChanged(service, each)),
     [false, false, false, false, false, false, false, false, true],
   );
-  assert.ok(news.hasChanged(service, { status: 'True', reason: 'Passed', message: 'all checks passed' }));
+  assert.ok(debouncer.hasChanged(service, { status: 'True', reason: 'Passed', message: 'all checks passed' }));
 });
 
 test('a server that is not to be trusted is not used', async () => {

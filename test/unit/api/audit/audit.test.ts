@@ -6,7 +6,7 @@ import type { AuditEvent } from '../../../../src/api/audit/audit.ts';
 import { type AuditAttributes, decide, metadataPolicy, parsePolicy } from '../../../../src/api/audit/policy.ts';
 import { listeningApi } from '../listening.ts';
 
-type Told = AuditEvent & { annotations: Record<string, string>; responseStatus: Record<string, unknown> };
+type LoggedEvent = AuditEvent & { annotations: Record<string, string>; responseStatus: Record<string, unknown> };
 
 const test = suite('audit');
 const policyOf = (rules: object[], more = {}) => {
@@ -107,7 +107,7 @@ test('an event records the user, the request, the authorization decision and the
     const headers = { 'user-agent': 'test/1', 'audit-id': 'my-own-id' };
     const made = await it.request(`${path}/configmaps?dryRun=All`, { method: 'POST', headers, body });
     assert.is(made.headers['audit-id'], 'my-own-id');
-    const event = (await it.complete(/dryRun/)) as Told;
+    const event = (await it.complete(/dryRun/)) as LoggedEvent;
     assert.equal([event.level, event.verb, event.auditID], ['RequestResponse', 'create', 'my-own-id']);
     const credential = `X509SHA256=${new X509Certificate(it.admin.cert).fingerprint256.replaceAll(':', '').toLowerCase()}`;
     const extra = { 'authentication.kubernetes.io/credential-id': [credential] };
@@ -125,13 +125,13 @@ test('an event records the user, the request, the authorization decision and the
       ['RequestReceived', 'ResponseComplete'],
     );
     await it.request(`${path}/pods/x`, { headers: { 'impersonate-user': 'ann' } });
-    const refused = (await it.complete(/pods\/x/)) as Told;
+    const refused = (await it.complete(/pods\/x/)) as LoggedEvent;
     assert.is((refused.impersonatedUser as { username: string }).username, 'ann');
     assert.is(refused.annotations['authorization.k8s.io/decision'], 'forbid');
     assert.equal([refused.responseStatus.code, refused.responseStatus.reason], [403, 'Forbidden']);
     assert.equal(refused.responseStatus.details, { name: 'x', kind: 'pods' });
     await it.request('/apis/policy/v1beta1/poddisruptionbudgets');
-    const { annotations } = (await it.complete(/v1beta1/)) as Told;
+    const { annotations } = (await it.complete(/v1beta1/)) as LoggedEvent;
     assert.equal([annotations['k8s.io/deprecated'], annotations['k8s.io/removed-release']], ['true', '1.25']);
     const watch = await it.open(`${path}/pods?watch=true`);
     watch.destroy();
@@ -161,7 +161,7 @@ test('admission results are logged: audit-only rules, policy annotations and Pod
         'authorization.k8s.io/decision': _,
         'authorization.k8s.io/reason': __,
         ...rest
-      } = ((await it.complete(uri)) as Told).annotations;
+      } = ((await it.complete(uri)) as LoggedEvent).annotations;
       return rest;
     };
     const group = '/apis/admissionregistration.k8s.io/v1';
@@ -245,7 +245,7 @@ test('a large body is omitted, and the event notes it; requests at level None ar
     const body = JSON.stringify({ metadata: { name: 'big' }, data: { k: 'v'.repeat(200_000) } });
     await it.request(`${path}/configmaps/none`);
     await it.request(`${path}/configmaps`, { method: 'POST', body });
-    const event = (await it.complete(/configmaps/)) as Told;
+    const event = (await it.complete(/configmaps/)) as LoggedEvent;
     assert.is(event.verb, 'create');
     assert.is(event.requestObject, undefined);
     assert.is(event.annotations['audit.k8s.io/truncated'], 'true');

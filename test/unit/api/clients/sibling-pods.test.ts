@@ -30,14 +30,14 @@ test('sharing never changes a pod’s content, whatever its siblings contain', (
       fc.array(fc.tuple(name, tie('value')), { maxLength: 2 }).map(Object.fromEntries),
     ),
   }));
-  const saysTheSame = (specs: unknown[]) => {
+  const assertUnchanged = (specs: unknown[]) => {
     const siblings = new SiblingPods();
     const pods = specs.map((spec) => parsed({ metadata: { name: 'a' }, spec }));
     const before = JSON.stringify(pods);
     for (const one of pods) siblings.share(one);
     assert.is(JSON.stringify(pods), before);
   };
-  fc.assert(fc.property(fc.array(value, { minLength: 10, maxLength: 20 }), saysTheSame), { seed: 1, numRuns: 300 });
+  fc.assert(fc.property(fc.array(value, { minLength: 10, maxLength: 20 }), assertUnchanged), { seed: 1, numRuns: 300 });
 });
 
 test.run();

@@ -31,9 +31,9 @@ async function connected() {
   const term = new AbortController();
   serveThread(() => new InternalRequests(cluster.registry, cluster.authorizer, systemUser), port1, {}, term.signal);
   const messages: StreamEvents[] = [];
-  const streamEvents = (told: StreamEvents) => {
-    messages.push(told);
-    client.streamEvents(told);
+  const streamEvents = (batch: StreamEvents) => {
+    messages.push(batch);
+    client.streamEvents(batch);
   };
   const client = new ThreadClient(
     new ThreadRpc(port2, { streamEvents } as Record<string, (argument: never) => unknown>, ['streamEvents']),
@@ -52,7 +52,7 @@ async function take<T>(events: AsyncIterable<T>, count: number): Promise<T[]> {
   return taken;
 }
 
-const told = (events: WatchEvent<Widget>[]) =>
+const batch = (events: WatchEvent<Widget>[]) =>
   events.map(({ type, object }) => `${type} ${'name' in object.metadata ? object.metadata.name : ''}`);
 
 test('writes and reads are those of the registry, and so is what it refuses', () =>
@@ -94,7 +94,7 @@ test('a list and the watch that goes on from it leave nothing out', () =>
     await own.create(widgets, { metadata: { name: 'c' } }, { namespace });
     await own.delete(widgets, 'b', { namespace });
     const all = await events;
-    assert.equal(told(all), ['MODIFIED a', 'ADDED c', 'DELETED b']);
+    assert.equal(batch(all), ['MODIFIED a', 'ADDED c', 'DELETED b']);
     assert.is(Number(all[2]?.object.metadata.resourceVersion) > Number(all[1]?.object.metadata.resourceVersion), true);
   }));
 
@@ -143,7 +143,7 @@ test('a watch can leave out what is bound to nothing until it is bound or goes',
     await own.patch(widgets, 'b', 'merge', { metadata: { finalizers: ['x/y'] } }, { namespace });
     await own.patch(widgets, 'b', 'merge', { metadata: { finalizers: null } }, { namespace });
     for (const name of ['b', 'c']) await own.delete(widgets, name, { namespace });
-    assert.equal(told(await events), ['ADDED d', 'MODIFIED b', 'MODIFIED b', 'DELETED b', 'DELETED c']);
+    assert.equal(batch(await events), ['ADDED d', 'MODIFIED b', 'MODIFIED b', 'DELETED b', 'DELETED c']);
   }));
 
 test('a thread that watches only ownership sees its own writes before their responses', () =>

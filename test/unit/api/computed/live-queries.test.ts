@@ -31,13 +31,13 @@ async function following({ costMs = 1 } = {}) {
   });
   const put = (key: string) =>
     store.write({ conditions: [], operations: [{ type: 'put', key: `/registry/core/${key}`, value: Buffer.from('{}') }] });
-  const follow = (user: typeof jane) => {
-    const told: string[] = [];
+  const subscribe = (user: typeof jane) => {
+    const received: string[] = [];
     const end = new AbortController();
-    const over = answers.follow(user, new URLSearchParams('of=cluster'), end.signal, (line) => told.push(line.toString()));
-    return { told, end: () => end.abort(), over };
+    const over = answers.follow(user, new URLSearchParams('of=cluster'), end.signal, (line) => received.push(line.toString()));
+    return { told: received, end: () => end.abort(), over };
   };
-  return { clock, asked, put, follow };
+  return { clock, asked, put, follow: subscribe };
 }
 
 test('a changed result arrives within half a second, and an unchanged one is not resent', async () => {

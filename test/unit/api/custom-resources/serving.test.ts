@@ -416,7 +416,7 @@ test('finalizers of its objects may have any name, though not without a word', a
 test('owns and is owned, and goes with its namespace', async ({ it }) => {
   await establish(it, definition());
   await ask(it, 'POST', '/api/v1/namespaces', { metadata: { name: 'room' } });
-  const room = things.replace('/default/', '/room/');
+  const otherNamespacePath = things.replace('/default/', '/room/');
   const owner = await ask<KubeObject>(it, 'POST', things, thing('owner'));
   const { apiVersion, kind, metadata } = owner;
   const ownerReferences = [{ apiVersion, kind, name: metadata.name, uid: metadata.uid }];
@@ -435,7 +435,7 @@ test('owns and is owned, and goes with its namespace', async ({ it }) => {
     `${things}?resourceVersion=${from}`,
     ({ type, object }) => type === 'DELETED' && object.metadata.name === 'child',
   );
-  await ask(it, 'POST', room, thing('inside'));
+  await ask(it, 'POST', otherNamespacePath, thing('inside'));
   await ask(it, 'DELETE', '/api/v1/namespaces/room');
   await watchFor(
     it,

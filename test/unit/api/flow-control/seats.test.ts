@@ -19,32 +19,32 @@ const limits = (more: Partial<LevelLimits> = {}): LevelLimits => ({
 });
 
 /** Priority levels, with a log of the order in which requests were seated. */
-function house(all: Record<string, Partial<LevelLimits>>) {
+function levelsWith(all: Record<string, Partial<LevelLimits>>) {
   const levels = Object.fromEntries(Object.entries(all).map(([name, more]) => [name, new Level(name, limits(more))]));
   const seats = new Seats();
   seats.use(Object.values(levels));
   const seated: string[] = [];
-  const places: Ticket[] = [];
+  const tickets: Ticket[] = [];
   /** 'seated', 'waiting' or why it was refused. */
   const come = (name: string, flow: string, width = 1) => {
     const level = levels[name]!;
     const now = seats.takeNow(level, flow, width);
     if (now) seated.push(flow);
-    const place = now ?? seats.wait(level, flow, width, () => seated.push(flow));
-    if (typeof place === 'string') return place;
-    places.push(place);
-    return place.state;
+    const ticket = now ?? seats.wait(level, flow, width, () => seated.push(flow));
+    if (typeof ticket === 'string') return ticket;
+    tickets.push(ticket);
+    return ticket.state;
   };
   /** Releases the oldest seat. */
   const leave = () => {
-    const at = places.findIndex(({ state }) => state === 'seated');
-    seats.leave(places.splice(at, 1)[0]!);
+    const at = tickets.findIndex(({ state }) => state === 'seated');
+    seats.leave(tickets.splice(at, 1)[0]!);
   };
-  return { levels, seats, seated, places, come, leave };
+  return { levels, seats, seated, places: tickets, come, leave };
 }
 
 test('flows take turns, however many requests one of them has waiting', () => {
-  const { seated, come, leave } = house({ low: {} });
+  const { seated, come, leave } = levelsWith({ low: {} });
   assert.equal(
     ['first', 'greedy', 'greedy', 'greedy', 'modest'].map((flow) => come('low', flow)),
     [...['seated', 'waiting', 'waiting', 'waiting', 'waiting']],
@@ -54,7 +54,7 @@ test('flows take turns, however many requests one of them has waiting', () => {
 });
 
 test('a flow that has many seats comes after one that has none', () => {
-  const { seated, come, leave } = house({ low: { nominal: 4 } });
+  const { seated, come, leave } = levelsWith({ low: { nominal: 4 } });
   for (let n = 0; n < 8; n++) come('low', 'greedy');
   come('low', 'modest');
   leave();
@@ -62,7 +62,11 @@ test('a flow that has many seats comes after one that has none', () => {
 });
 
 test('a level gets its own seats at once, even while they are borrowed; no level borrows more than is lent', () => {
-  const { levels, come } = house({ high: { nominal: 4, lendable: 2 }, low: { nominal: 1 }, poor: { nominal: 1, borrowable: 0 } });
+  const { levels, come } = levelsWith({
+    high: { nominal: 4, lendable: 2 },
+    low: { nominal: 1 },
+    poor: { nominal: 1, borrowable: 0 },
+  });
   assert.equal(
     [1, 2, 3, 4].map(() => come('low', 'operator')),
     ['seated', 'seated', 'seated', 'waiting'],
@@ -79,7 +83,7 @@ test('a level gets its own seats at once, even while they are borrowed; no level
 });
 
 test('who waits gets a seat that another level can lend again', () => {
-  const { seated, come, leave } = house({ high: { nominal: 2, lendable: 2 }, low: { nominal: 1 } });
+  const { seated, come, leave } = levelsWith({ high: { nominal: 2, lendable: 2 }, low: { nominal: 1 } });
   for (const flow of ['a', 'b']) come('high', flow);
   come('low', 'c');
   assert.is(come('low', 'd'), 'waiting');
@@ -88,7 +92,7 @@ test('who waits gets a seat that another level can lend again', () => {
 });
 
 test('a wide request waits for all its seats, and small ones of the same flow do not overtake it', () => {
-  const { seated, come, leave } = house({ low: { nominal: 3 } });
+  const { seated, come, leave } = levelsWith({ low: { nominal: 3 } });
   come('low', 'small');
   assert.equal([come('low', 'flow', 3), come('low', 'flow')], ['waiting', 'waiting']);
   leave();
@@ -97,12 +101,12 @@ test('a wide request waits for all its seats, and small ones of the same flow do
 });
 
 test('one that is wider than its level has it alone', () => {
-  const { come } = house({ low: { nominal: 3 } });
+  const { come } = levelsWith({ low: { nominal: 3 } });
   assert.equal([come('low', 'flow', 10), come('low', 'other')], ['seated', 'waiting']);
 });
 
 test('without queues it is refused, and so is one whose queues are full; a level without seats holds what comes', () => {
-  const { come } = house({
+  const { come } = levelsWith({
     reject: { queuing: undefined },
     short: { queuing: { queues: 2, handSize: 1, queueLengthLimit: 1 } },
     jail: { nominal: 0, borrowable: 0 },
@@ -113,14 +117,14 @@ test('without queues it is refused, and so is one whose queues are full; a level
 });
 
 test('an exempt level never waits, and does not use up what others may borrow', () => {
-  const { come } = house({ exempt: { exempt: true, nominal: 0 }, high: { nominal: 2, lendable: 1 }, low: {} });
+  const { come } = levelsWith({ exempt: { exempt: true, nominal: 0 }, high: { nominal: 2, lendable: 1 }, low: {} });
   for (let n = 0; n < 100; n++) assert.is(come('exempt', 'admin'), 'seated');
   assert.equal([come('low', 'a'), come('low', 'a'), come('low', 'a')], ['seated', 'seated', 'waiting']);
 });
 
 test('in any order of arrivals and departures no seat is lost, and no request waits while one is free', () => {
   const random = seededRandom(7);
-  const { levels, seats, places, come } = house({
+  const { levels, seats, places, come } = levelsWith({
     high: { nominal: 5, lendable: 3 },
     low: { nominal: 3 },
     limited: { borrowable: 1 },
@@ -129,14 +133,14 @@ test('in any order of arrivals and departures no seat is lost, and no request wa
     if (random.float() < 0.55) come(['high', 'low', 'limited'][random.int(3)]!, `flow-${random.int(6)}`, 1 + random.int(3));
     else if (places.length > 0) seats.leave(places.splice(random.int(places.length), 1)[0]!);
     for (const level of Object.values(levels)) {
-      const own = places.filter((place) => place.level === level);
+      const own = places.filter((ticket) => ticket.level === level);
       const sum = own.filter(({ state }) => state === 'seated').reduce((all, { width }) => all + width, 0);
       assert.is(level.seats, sum);
       assert.is(level.waiting, own.filter(({ state }) => state === 'waiting').length);
       if (level.waiting > 0) assert.ok(level.seats + (level.first()?.width ?? 0) > level.limits.nominal);
     }
   }
-  for (const place of places) seats.leave(place);
+  for (const ticket of places) seats.leave(ticket);
   assert.ok(Object.values(levels).every(({ seats: used, flows, queues }) => used + flows.size + queues.size === 0));
 });
 

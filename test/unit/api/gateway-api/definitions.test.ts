@@ -61,7 +61,7 @@ test('a Gateway and its routes get their statuses, and bad ones are refused', as
   try {
     await it.api.bootstrap(AbortSignal.timeout(240_000));
     const client = it.api.client();
-    const look = async (is: () => Promise<unknown>, what: string) => {
+    const waitUntil = async (is: () => Promise<unknown>, what: string) => {
       const untilMs = performance.now() + 240_000;
       while (!(await is().catch(() => false))) {
         assert.ok(performance.now() < untilMs, what);
@@ -69,9 +69,9 @@ test('a Gateway and its routes get their statuses, and bad ones are refused', as
       }
     };
     const definitions = async () => (await client.list(r.customResourceDefinitions)).items;
-    await look(async () => (await definitions()).every(isEstablished), 'all kinds are served');
+    await waitUntil(async () => (await definitions()).every(isEstablished), 'all kinds are served');
     const classes = async () => (await client.list(gatewayClasses)).items;
-    await look(async () => (await classes())[0]?.status?.supportedFeatures?.length, 'the class says what it supports');
+    await waitUntil(async () => (await classes())[0]?.status?.supportedFeatures?.length, 'the class says what it supports');
     const into = { namespace: 'default' };
     const create = (listener: object) =>
       client.create(
@@ -90,12 +90,12 @@ test('a Gateway and its routes get their statuses, and bad ones are refused', as
     const rules = [{ backendRefs: [{ name: 'kubernetes', port: 443 }] }];
     await client.create(httpRoutes, { metadata: { name: 'r' }, spec: { parentRefs: [{ name: 'g' }], rules } }, into);
     const attached = async () => (await client.get(gateways, 'g', into)).status?.listeners?.[0]?.attachedRoutes;
-    await look(async () => (await attached()) === 1, 'the route is attached');
+    await waitUntil(async () => (await attached()) === 1, 'the route is attached');
     const accepted = async () => (await client.get(httpRoutes, 'r', into)).status?.parents[0]?.conditions[0]?.status;
-    await look(async () => (await accepted()) === 'True', 'the route is accepted');
+    await waitUntil(async () => (await accepted()) === 'True', 'the route is accepted');
     await client.delete(gateways, 'g', into);
     const parents = async () => (await client.get(httpRoutes, 'r', into)).status?.parents.length;
-    await look(async () => (await parents()) === 0, 'the route keeps no word of a Gateway that is gone, even the last one');
+    await waitUntil(async () => (await parents()) === 0, 'the route keeps no word of a Gateway that is gone, even the last one');
   } finally {
     await it.close();
   }

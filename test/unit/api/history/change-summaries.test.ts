@@ -9,14 +9,14 @@ const object = (spec: object, metadata: object = {}, status?: object) =>
 const containers = (image: string) => ({ template: { spec: { containers: [{ name: 'c', image }] } } });
 
 test('a change has a word, or names its first fields', () => {
-  const said = (before: object, after: object) => describeChange(object(before), object(after));
-  assert.equal(said({ replicas: 2 }, { replicas: 4 }), { did: 'scaled', from: '2', to: '4' });
-  assert.equal(said(containers('a:1'), containers('a:2')), { did: 'updated', from: 'a:1', to: 'a:2' });
-  assert.equal(said({}, { unschedulable: true }), { did: 'cordoned' });
-  assert.equal(said({ unschedulable: true }, {}), { did: 'uncordoned' });
-  assert.equal(said({ replicas: 2, a: 1 }, { replicas: 3, a: 2 }), { did: 'changed', fields: ['spec.replicas', 'spec.a'] });
+  const summaryOf = (before: object, after: object) => describeChange(object(before), object(after));
+  assert.equal(summaryOf({ replicas: 2 }, { replicas: 4 }), { did: 'scaled', from: '2', to: '4' });
+  assert.equal(summaryOf(containers('a:1'), containers('a:2')), { did: 'updated', from: 'a:1', to: 'a:2' });
+  assert.equal(summaryOf({}, { unschedulable: true }), { did: 'cordoned' });
+  assert.equal(summaryOf({ unschedulable: true }, {}), { did: 'uncordoned' });
+  assert.equal(summaryOf({ replicas: 2, a: 1 }, { replicas: 3, a: 2 }), { did: 'changed', fields: ['spec.replicas', 'spec.a'] });
   const at = (time: string) => ({ template: { metadata: { annotations: { 'kubectl.kubernetes.io/restartedAt': time } } } });
-  assert.equal(said(at('1'), at('2')), { did: 'restarted' });
+  assert.equal(summaryOf(at('1'), at('2')), { did: 'restarted' });
 });
 
 test('a deletion is reported once, and a status change not at all', () => {
@@ -31,14 +31,21 @@ test('a deletion is reported once, and a status change not at all', () => {
 });
 
 test('what belongs together is one line', () => {
-  const deed = (secondsAgo: number, name: string, more: Partial<Action> = {}): Action => ({
+  const actionOf = (secondsAgo: number, name: string, more: Partial<Action> = {}): Action => ({
     ...{ atMs: 1e12 - secondsAgo * 1_000, user: 'ann', program: 'kubectl', did: 'created' },
     object: { resource: 'deployments.apps', kind: 'Deployment', namespace: 'shop', name },
     ...more,
   });
-  const scaled = (secondsAgo: number, from: string, to: string) => deed(secondsAgo, 'web', { did: 'scaled', from, to });
+  const scaled = (secondsAgo: number, from: string, to: string) => actionOf(secondsAgo, 'web', { did: 'scaled', from, to });
   const lines = summarizeActions(
-    [scaled(10, '6', '4'), deed(20, 'a'), scaled(900, '2', '6'), deed(25, 'b'), deed(4_000, 'c'), deed(9_000, 'd')],
+    [
+      scaled(10, '6', '4'),
+      actionOf(20, 'a'),
+      scaled(900, '2', '6'),
+      actionOf(25, 'b'),
+      actionOf(4_000, 'c'),
+      actionOf(9_000, 'd'),
+    ],
     3,
   );
   assert.equal(

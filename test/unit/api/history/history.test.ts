@@ -148,12 +148,12 @@ test('permissions in a namespace reveal nothing of an earlier one with the same 
   await write(it, 'POST', bindings, { metadata: { name: 'ann' }, roleRef: role, subjects });
   const ann = it.as(await it.authority.issue('CN=ann'));
   const codeOf = async (path: string, agent = ann) => (await it.request(path, {}, agent)).code;
-  const past = `/kontiki/past/${revision}/api/v1/namespaces/team/configmaps/conf`;
+  const pointInTimePath = `/kontiki/past/${revision}/api/v1/namespaces/team/configmaps/conf`;
   const difference = `/kontiki/history/difference?of=cm/conf&namespace=team&revision=${revision}`;
   assert.is(await codeOf('/api/v1/namespaces/team/configmaps'), 200);
-  assert.equal([await codeOf(past), await codeOf(difference)], [403, 403]);
+  assert.equal([await codeOf(pointInTimePath), await codeOf(difference)], [403, 403]);
   assert.not.match((await it.request('/kontiki/history?of=cm/conf&namespace=team', {}, ann)).text, 'theirs');
-  assert.equal([await codeOf(past, it.agents.admin), await codeOf(difference, it.agents.admin)], [200, 200]);
+  assert.equal([await codeOf(pointInTimePath, it.agents.admin), await codeOf(difference, it.agents.admin)], [200, 200]);
 });
 
 test('a deleted object is found without its name, if readable, and points to the revision before its deletion began', async ({
@@ -202,12 +202,12 @@ test('bad questions get a sentence each', async ({ it }) => {
 
 const inDefault = { namespace: 'default' };
 
-const planned = async (it: ListeningApi, of: string, revision: number, wishes = '') =>
-  (await it.request(`/kontiki/history/restoration?of=${of}&revision=${revision}${wishes}`)).json<Restoration>();
+const planned = async (it: ListeningApi, of: string, revision: number, extraQuery = '') =>
+  (await it.request(`/kontiki/history/restoration?of=${of}&revision=${revision}${extraQuery}`)).json<Restoration>();
 
 /** Runs a restore and returns its final report. */
-async function restored(it: ListeningApi, of: string, revision: number, wishes = ''): Promise<string> {
-  const path = `/kontiki/history/restoration?of=${of}&revision=${revision}${wishes}`;
+async function restored(it: ListeningApi, of: string, revision: number, extraQuery = ''): Promise<string> {
+  const path = `/kontiki/history/restoration?of=${of}&revision=${revision}${extraQuery}`;
   return runText((await it.request(path, { method: 'POST' })).json<RestorationRun>());
 }
 

@@ -13,7 +13,7 @@ const made = (revision: number, data?: object): ObjectVersion => ({
 });
 const gap: ObjectVersion = { ...made(20), user: '', missing: { fromMs: 10_000, toMs: 21_000 } };
 
-function told(...versions: ObjectVersion[]) {
+function reportFor(...versions: ObjectVersion[]) {
   const source = {
     async *versionsOf() {
       yield* versions;
@@ -23,7 +23,7 @@ function told(...versions: ObjectVersion[]) {
 }
 
 test('changes around a gap are reported without guessing, and the gap is named', async () => {
-  const history = await told(made(30, { x: '3' }), made(21, { x: '2' }), gap, made(10, { x: '1' }));
+  const history = await reportFor(made(30, { x: '3' }), made(21, { x: '2' }), gap, made(10, { x: '1' }));
   assert.equal(
     history.changes.map(({ revision, type, fields }) => [revision, type, fields.length]),
     [
@@ -36,7 +36,7 @@ test('changes around a gap are reported without guessing, and the gap is named',
 });
 
 test('an object of which nothing else is known is missed by name', async () => {
-  const refusal = await told(gap).then(String, (error: Error) => error.message);
+  const refusal = await reportFor(gap).then(String, (error: Error) => error.message);
   const part = 'from 1970-01-01T00:00:10.000Z to 1970-01-01T00:00:21.000Z';
   assert.is(refusal, `no history found for configmaps/a in namespace shop; the history has a gap ${part}`);
 });

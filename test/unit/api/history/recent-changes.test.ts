@@ -9,7 +9,7 @@ import type { KeyChange, Wanted } from '../../../../src/history/latest.ts';
 const bot = 'system:serviceaccount:ops:bot';
 
 /** A history with two changes a second. */
-class Past {
+class FakeHistory {
   #changes: KeyChange[] = [];
   readonly #recent: RecentChanges;
 
@@ -46,27 +46,31 @@ class Past {
 
 test('a program that writes one object all day is one line, whether the list is read meanwhile or only then', async () => {
   for (const isRead of [true, false]) {
-    const past = new Past();
-    past.change('ann', 'web');
-    past.change('ann', 'state', { n: 'ann' });
-    past.change('ann', 'state', { n: 'other' });
+    const fakeHistory = new FakeHistory();
+    fakeHistory.change('ann', 'web');
+    fakeHistory.change('ann', 'state', { n: 'ann' });
+    fakeHistory.change('ann', 'state', { n: 'other' });
     for (let n = 0; n < 1_000; n++) {
-      past.change(bot, 'state', { n });
-      if (isRead && n % 10 === 0) await past.lines();
+      fakeHistory.change(bot, 'state', { n });
+      if (isRead && n % 10 === 0) await fakeHistory.lines();
     }
-    assert.equal(await past.lines(), [`${bot} changed state 1 (data.n)`, 'ann changed state 1 (data.n)', 'ann created state 2 ']);
+    assert.equal(await fakeHistory.lines(), [
+      `${bot} changed state 1 (data.n)`,
+      'ann changed state 1 (data.n)',
+      'ann created state 2 ',
+    ]);
   }
 });
 
 test('a program that makes one object after the other pushes out only its own', async () => {
   for (const isRead of [true, false]) {
-    const past = new Past();
-    past.change('ann', 'web');
+    const fakeHistory = new FakeHistory();
+    fakeHistory.change('ann', 'web');
     for (let n = 0; n < 1_500; n++) {
-      past.change(bot, `job-${n}`);
-      if (isRead && n % 10 === 0) await past.lines();
+      fakeHistory.change(bot, `job-${n}`);
+      if (isRead && n % 10 === 0) await fakeHistory.lines();
     }
-    const [of, ...others] = await past.lines();
+    const [of, ...others] = await fakeHistory.lines();
     assert.match(of ?? '', /^system:serviceaccount:ops:bot created job-1499 \d{3} $/);
     assert.equal(others, ['ann created web 1 ']);
   }

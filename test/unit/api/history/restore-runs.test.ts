@@ -56,9 +56,9 @@ function writes(store: MemoryCluster, count: number): Promise<void> {
   });
 }
 
-async function until<T>(look: () => Promise<T | undefined>): Promise<T> {
+async function until<T>(probe: () => Promise<T | undefined>): Promise<T> {
   for (;;) {
-    const found = await look();
+    const found = await probe();
     if (found !== undefined) return found;
   }
 }

@@ -52,10 +52,10 @@ test.before.each(async (context) => {
   const client = it.api.client();
   await client.create(r.nodes, { metadata: { name: 'one' } });
   const { uid } = (await createClaim(it, 'data')).metadata;
-  const place = { csi: localSource('disk', 'one'), nodeAffinity: onNode('one'), persistentVolumeReclaimPolicy: 'Delete' };
+  const volumeSpec = { csi: localSource('disk', 'one'), nodeAffinity: onNode('one'), persistentVolumeReclaimPolicy: 'Delete' };
   await client.create(r.persistentVolumes, {
     metadata: { name: 'disk', annotations: { [localSize]: '1073741824' } },
-    spec: { ...modes, ...place, capacity: { storage: '1Gi' }, claimRef: { namespace, name: 'data', uid } },
+    spec: { ...modes, ...volumeSpec, capacity: { storage: '1Gi' }, claimRef: { namespace, name: 'data', uid } },
   });
   await deleteClaim(it, 'data');
   await client.patch(r.persistentVolumes, 'disk', 'merge', { metadata: { finalizers: null } });

@@ -110,11 +110,11 @@ test('what another member reads over HTTP/2 when the server closes is finished',
     },
     logger: silentLogger,
   });
-  const door = createServer({ allowHalfOpen: true }, (socket) =>
+  const listener = createServer({ allowHalfOpen: true }, (socket) =>
     listeners.takeMember(socket, { user: anonymous, namesUsers: false }),
   );
-  await once(door.listen(0, '127.0.0.1'), 'listening');
-  const session = http2.connect(`http://127.0.0.1:${(door.address() as AddressInfo).port}`);
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  const session = http2.connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`);
   session.on('error', () => undefined);
   const answer = text(session.request({ ':path': path }));
   await asked.promise;
@@ -123,7 +123,7 @@ test('what another member reads over HTTP/2 when the server closes is finished',
   setTimeout(() => late.resolve(), 300);
   assert.is(await answer, 'one two');
   await closed;
-  door.close();
+  listener.close();
 });
 
 test.run();

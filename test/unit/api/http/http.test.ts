@@ -122,8 +122,8 @@ test('users are identified by their certificates', async ({ it }) => {
   assert.is((await it.request('/api/v1/pods?fieldSelector=spec.nodeName%3Dn1', {}, node)).code, 200);
   assert.is((await it.request('/api/v1/pods?watch=1', {}, node)).code, 403);
   assert.is((await it.request('/apis/apps/v1/deployments', {}, node)).code, 403);
-  const stranger = it.as(await (await testCa()).issue('CN=admin, O=system:masters'));
-  const refused = await it.request(path, {}, stranger);
+  const untrusted = it.as(await (await testCa()).issue('CN=admin, O=system:masters'));
+  const refused = await it.request(path, {}, untrusted);
   assert.is(refused.code, 401);
 });
 

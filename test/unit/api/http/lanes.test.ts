@@ -17,10 +17,10 @@ function busyApi() {
 test("a client's request does not wait behind a flood from another node", async () => {
   const count = 200;
   const it = await busyApi();
-  const door = createServer().listen(0, '127.0.0.1');
-  await once(door, 'listening');
-  const far = connect((door.address() as AddressInfo).port, '127.0.0.1');
-  const [near] = (await once(door, 'connection')) as [Socket];
+  const listener = createServer().listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  const far = connect((listener.address() as AddressInfo).port, '127.0.0.1');
+  const [near] = (await once(listener, 'connection')) as [Socket];
   try {
     const user = { name: 'system:node:far', groups: ['system:nodes', 'system:authenticated'] };
     it.api.takeMember(near, { user, namesUsers: false });
@@ -37,7 +37,7 @@ test("a client's request does not wait behind a flood from another node", async 
     await Promise.all(flood);
   } finally {
     for (const socket of [far, near]) socket.destroy();
-    door.close();
+    listener.close();
     await it.close();
   }
 });

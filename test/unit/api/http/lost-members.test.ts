@@ -16,9 +16,9 @@ for (const whose of ['its own', 'a client’s']) {
   test(`a watch ends when the machine that has brought it is lost: ${whose}`, async () => {
     const it = await listeningApi();
     const dir = mkdtempSync(join(tmpdir(), 'door-'));
-    const door = createServer({ allowHalfOpen: true }).listen(join(dir, 'socket'));
+    const listener = createServer({ allowHalfOpen: true }).listen(join(dir, 'socket'));
     const far = connect(join(dir, 'socket'));
-    const [near] = (await once(door, 'connection')) as [Socket];
+    const [near] = (await once(listener, 'connection')) as [Socket];
     try {
       const isOwn = whose === 'its own';
       if (isOwn) it.api.takeMember(near, { user, namesUsers: false });
@@ -39,7 +39,7 @@ for (const whose of ['its own', 'a client’s']) {
       assert.not.match(text, /^apiserver_longrunning_requests\{.*"services".*\} [1-9]/m);
     } finally {
       for (const socket of [far, near]) socket.destroy();
-      door.close();
+      listener.close();
       rmSync(dir, { recursive: true });
       await it.close();
     }

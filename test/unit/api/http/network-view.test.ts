@@ -15,7 +15,7 @@ test.after.each(({ it }) => it.close());
 
 const merge = { 'content-type': 'application/merge-patch+json' };
 
-async function follow<T extends KubeObject>({ open }: ListeningApi, path: string, resourceVersion: string) {
+async function watchEvents<T extends KubeObject>({ open }: ListeningApi, path: string, resourceVersion: string) {
   const answer = await open(`${path}&watch=true&resourceVersion=${resourceVersion}`);
   const lines = createInterface({ input: answer })[Symbol.asyncIterator]();
   return {
@@ -43,9 +43,9 @@ test('nodes are notified when the addresses, CIDRs or health of others change, b
   assert.is(made.code, 201);
   const path = '/api/v1/nodes?view=neighbours';
   const since = made.json<Node>().metadata.resourceVersion as string;
-  const watch = await follow<Node>(it, path, since);
-  const alike = await follow<Node>(it, path, since);
-  const whole = await follow<Node>(it, '/api/v1/nodes?view=', since);
+  const watch = await watchEvents<Node>(it, path, since);
+  const alike = await watchEvents<Node>(it, path, since);
+  const whole = await watchEvents<Node>(it, '/api/v1/nodes?view=', since);
   await change('/status', { status: { images: [{ names: ['app:1'], sizeBytes: 1 }] } });
   await change('/status', { status: { conditions: conditions('True', '2026-01-01T00:00:00Z') } });
   await change('/status', { status: { conditions: conditions('True', '2026-01-02T00:00:00Z') } });
@@ -81,7 +81,7 @@ test('they hear of a pod when it gets an address, other labels, or ends', async 
     const { code, text } = await it.request(path + to, { method, headers, body: JSON.stringify(body) });
     assert.ok(code < 300, text);
   };
-  const watch = await follow<Pod>(it, `${path}?view=network`, String(it.store.revision));
+  const watch = await watchEvents<Pod>(it, `${path}?view=network`, String(it.store.revision));
   await send('POST', '', {
     metadata: { name: 'one', labels: { is: 'new' } },
     spec: { containers: [{ name: 'c', image: 'app:1' }] },
@@ -91,12 +91,17 @@ test('they hear of a pod when it gets an address, other labels, or ends', async 
   await send('PATCH', '/one/status', { status: { phase: 'Running', podIP: '10.42.0.5' } });
   await send('PATCH', '/one/status', { status: { phase: 'Succeeded' } });
   await send('DELETE', '/one', { gracePeriodSeconds: 0 });
-  const told: string[] = [];
-  while (!told.at(-1)?.startsWith('DELETED')) {
+  const received: string[] = [];
+  while (!received.at(-1)?.startsWith('DELETED')) {
     const { type, object } = await watch.next();
-    told.push(`${type} ${object.metadata.labels?.is} ${object.status?.phase}`);
+    received.push(`${type} ${object.metadata.labels?.is} ${object.status?.phase}`);
   }
-  assert.equal(told, ['MODIFIED other Pending', 'MODIFIED other Running', 'MODIFIED other Succeeded', 'DELETED other Succeeded']);
+  assert.equal(received, [
+    'MODIFIED other Pending',
+    'MODIFIED other Running',
+    'MODIFIED other Succeeded',
+    'DELETED other Succeeded',
+  ]);
   watch.end();
 });
 
@@ -109,18 +114,18 @@ test('with many nodes, consecutive changes are batched; a watch with a selector 
     assert.is((await it.request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body })).code, 201);
   };
   const since = String(it.store.revision);
-  const nodes = await Promise.all(Array.from({ length: 60 }, () => follow(it, `${path}?view=routes`, since)));
-  const selection = await follow(it, `${path}?view=routes&labelSelector=is`, since);
+  const nodes = await Promise.all(Array.from({ length: 60 }, () => watchEvents(it, `${path}?view=routes`, since)));
+  const selection = await watchEvents(it, `${path}?view=routes&labelSelector=is`, since);
   try {
     await create('first');
     for (const { next } of [selection, ...nodes]) assert.is((await next()).object.metadata.name, 'first');
-    let told = 0;
-    const seconds = nodes.map(({ next }) => next().then(() => told++));
+    let received = 0;
+    const seconds = nodes.map(({ next }) => next().then(() => received++));
     for (const name of ['second', 'third']) {
       await create(name);
       assert.is((await selection.next()).object.metadata.name, name);
     }
-    assert.is(told, 0);
+    assert.is(received, 0);
     await clock.advance(60);
     await Promise.all(seconds);
   } finally {

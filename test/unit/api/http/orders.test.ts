@@ -53,9 +53,9 @@ test('only a user with the role may request an action, and the audit log omits t
     const roleRef = { apiGroup, kind: 'ClusterRole', name: metadata.name };
     await make('clusterrolebindings', { metadata, roleRef, subjects: [{ apiGroup, kind: 'User', name: 'ann' }] });
     assert.equal([(await post('/kontiki/join-token', ann)).code, (await post('/kontiki/snapshot', ann)).code], [200, 403]);
-    const told = JSON.stringify(events);
-    assert.match(told, '"requestURI":"/kontiki/join-token"');
-    assert.not.match(told, 'sesame');
+    const logged = JSON.stringify(events);
+    assert.match(logged, '"requestURI":"/kontiki/join-token"');
+    assert.not.match(logged, 'sesame');
   } finally {
     await it.close();
   }
@@ -66,16 +66,16 @@ test('all who are known may learn for whom backups are encrypted, and administra
   const it = await listeningApi({ store, own: new Map([[backupKeyPath, backupKeyRoute(store, { wallMs: () => 5 })]]) });
   try {
     const ann = it.as(await it.authority.issue('CN=ann'));
-    const told = async (agent = ann) =>
+    const logged = async (agent = ann) =>
       (await it.request(backupKeyPath, {}, agent)).json<{ recipient?: string; revision: number }>();
-    assert.equal(await told(), { revision: 0 });
+    assert.equal(await logged(), { revision: 0 });
     const { recipient } = await newRecoveryKey();
     const headers = { 'content-type': 'application/json' };
     const asked = { method: 'POST', headers, body: JSON.stringify({ recipient, revision: 0 }) };
     assert.is((await it.request(backupKeyPath, asked, ann)).code, 403);
     assert.is((await it.request(backupKeyPath, asked)).code, 200);
     assert.is((await it.request(backupKeyPath, asked)).code, 409);
-    assert.is((await told()).recipient, recipient);
+    assert.is((await logged()).recipient, recipient);
   } finally {
     await it.close();
   }

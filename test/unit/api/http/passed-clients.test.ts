@@ -39,7 +39,7 @@ async function passing() {
     authority: ca,
     audit: { policy: policyOf([{ level: 'Metadata' }]), sink, confidential: () => [] },
   });
-  const door = createServer({ allowHalfOpen: true }, (socket) => {
+  const listener = createServer({ allowHalfOpen: true }, (socket) => {
     socket.once('readable', () => {
       const seen = socket.read() as Buffer;
       const end = seen.indexOf(10);
@@ -47,8 +47,8 @@ async function passing() {
       void it.api.takeClient(socket, JSON.parse(seen.subarray(0, end).toString()));
     });
   });
-  await once(door.listen(0, '127.0.0.1'), 'listening');
-  const to = (door.address() as AddressInfo).port;
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  const to = (listener.address() as AddressInfo).port;
   const relay = {
     connect: async () => {
       const socket = connect({ port: to, host: '127.0.0.1', allowHalfOpen: true });
@@ -63,7 +63,7 @@ async function passing() {
     async close() {
       const closed = it.close();
       await close();
-      door.close();
+      listener.close();
       await closed;
     },
   };

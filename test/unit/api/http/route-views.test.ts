@@ -45,7 +45,12 @@ const endpoint = fc.record({
   hints: maybe(fc.constantFrom({ forZones: [{ name: 'a' }] }, { forZones: [{ name: 'b' }] })),
 });
 /** Whether the Service is headless, and its slice's labels. User-written slices may omit the headless label. */
-const ways = fc.constantFrom<[boolean, object]>([false, ours], [true, { ...ours, [headlessLabel]: '' }], [true, {}], [false, {}]);
+const headlessCases = fc.constantFrom<[boolean, object]>(
+  [false, ours],
+  [true, { ...ours, [headlessLabel]: '' }],
+  [true, {}],
+  [false, {}],
+);
 
 const spec = { ports: [{ name: 'http', port: 80 }], externalTrafficPolicy: 'Local', healthCheckNodePort: 30_000 };
 const serviceAt = (clusterIP: string) =>
@@ -76,7 +81,7 @@ test('routes and names are those of the whole slice, after a list and after each
     void informer.start(stop.signal);
     await informer.synced();
   }
-  const steps = fc.sample(fc.tuple(ways, fc.array(endpoint, { maxLength: 3 }), fc.nat(3)), { seed: 1, numRuns: 60 });
+  const steps = fc.sample(fc.tuple(headlessCases, fc.array(endpoint, { maxLength: 3 }), fc.nat(3)), { seed: 1, numRuns: 60 });
   for (const [step, [[isHeadless, labels], added, gone]] of steps.entries()) {
     const wanted = sliceOf('web', labels, [...(slice.endpoints ?? []).toSpliced(gone, 2), ...added]);
     slice = await client.update(endpointSlices, wanted);
@@ -122,9 +127,9 @@ test('when one of a hundred pods leaves, the agent hears of that one, and DNS of
 test('when a node is lost, agents learn only that its address is gone, and only where they use it', async ({ client, stop }) => {
   const ingress = Array.from({ length: 200 }, (_, host) => ({ ip: `10.0.0.${host + 1}` }));
   /** The first event of each view after the loss. Then deletes the object. */
-  const heard = async (resource: Resource, spec: object, ...views: object[]) => {
+  const firstEvents = async (resource: Resource, spec: object, ...views: object[]) => {
     await client.create(resource, { metadata: { name: 'web' }, ...{ spec } }, inDefault);
-    const tell = (addresses: object[]) =>
+    const setAddresses = (addresses: object[]) =>
       client.patch(
         resource,
         'web',
@@ -132,8 +137,8 @@ test('when a node is lost, agents learn only that its address is gone, and only 
         { status: { loadBalancer: { ingress: addresses } } },
         { ...inDefault, subresource: 'status' },
       );
-    const resourceVersion = (await tell(ingress)).metadata.resourceVersion as string;
-    await tell(ingress.toSpliced(7, 1));
+    const resourceVersion = (await setAddresses(ingress)).metadata.resourceVersion as string;
+    await setAddresses(ingress.toSpliced(7, 1));
     await client.delete(resource, 'web', inDefault);
     const firstOf = async (view: object) => {
       for await (const { type, object } of client.watch(resource, { ...view, resourceVersion, signal: stop.signal })) {
@@ -144,9 +149,9 @@ test('when a node is lost, agents learn only that its address is gone, and only 
   };
   const rest = JSON.parse('[[0, 7], [8, 200]]');
   const [agent, dns] = [{ networkOnly: true }, { namesOnly: true }];
-  assert.equal(await heard(services, { type: 'LoadBalancer', ports: [{ port: 80 }] }, agent, dns), [rest, 'DELETED']);
-  assert.equal(await heard(ingresses, { rules: [{ host: 'shop.example' }] }, agent), ['DELETED']);
-  assert.equal(await heard(ingresses, { rules: [{ host: 'shop.example' }, { host: 'music.local' }] }, agent), [rest]);
+  assert.equal(await firstEvents(services, { type: 'LoadBalancer', ports: [{ port: 80 }] }, agent, dns), [rest, 'DELETED']);
+  assert.equal(await firstEvents(ingresses, { rules: [{ host: 'shop.example' }] }, agent), ['DELETED']);
+  assert.equal(await firstEvents(ingresses, { rules: [{ host: 'shop.example' }, { host: 'music.local' }] }, agent), [rest]);
 });
 
 test('DNS relists when its cache is from an earlier release, which sends whole slices', async ({ client, stop }) => {

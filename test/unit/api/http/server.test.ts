@@ -86,11 +86,11 @@ test('a connection that was used stays for two minutes more; one with a quiet wa
   while (clock.timers < 1) await settle();
   await clock.advance(120_000);
   await ask(idle, '/');
-  const told = once(idle, 'goaway');
+  const goaway = once(idle, 'goaway');
   const ended = once(idle, 'close');
   while (clock.timers < 1) await settle();
   await clock.advance(200_000);
-  await Promise.all([told, ended]);
+  await Promise.all([goaway, ended]);
   assert.not(watching.closed);
   const over = once(watching, 'close');
   watch.close();

@@ -163,14 +163,16 @@ test('a job that runs cannot ask for less, and a suspended one not for another i
 
 test('deprecated or ineffective fields of a service give a warning', () => {
   const { warnings } = kindOf('Service');
-  const told = (spec: object) => warnings?.(object('Service', { spec: { sessionAffinity: 'None', ...spec } }), undefined);
-  assert.equal(told({ externalIPs: ['1.2.3.4'], externalName: 'a.example', trafficDistribution: 'PreferClose' }), [
+  const warningsFor = (spec: object) => warnings?.(object('Service', { spec: { sessionAffinity: 'None', ...spec } }), undefined);
+  assert.equal(warningsFor({ externalIPs: ['1.2.3.4'], externalName: 'a.example', trafficDistribution: 'PreferClose' }), [
     'spec.externalIPs is deprecated and may no longer be implemented in some clusters',
     'spec.externalName is ignored when spec.type is not "ExternalName"',
     'spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"',
   ]);
-  assert.equal(told({ clusterIP: 'None', externalIPs: ['1.2.3.4'] }), ['spec.externalIPs is ignored for headless services']);
-  assert.equal(told({ type: 'ExternalName', externalName: 'a.example' }), []);
+  assert.equal(warningsFor({ clusterIP: 'None', externalIPs: ['1.2.3.4'] }), [
+    'spec.externalIPs is ignored for headless services',
+  ]);
+  assert.equal(warningsFor({ type: 'ExternalName', externalName: 'a.example' }), []);
 });
 
 test.run();

@@ -12,7 +12,7 @@ import { examples, issuedCertificate } from './examples.ts';
 import { expected } from './expected.ts';
 import { manifests, oldManifests } from './manifests.ts';
 import { isStored, plain } from './support.ts';
-import { wrongs } from './wrongs.ts';
+import { invalidExamples } from './wrongs.ts';
 
 type Loose = KubeObject & Record<string, unknown>;
 
@@ -73,7 +73,7 @@ for (const kind of kinds) {
   });
 }
 
-for (const [name, fields, message] of wrongs) {
+for (const [name, fields, message] of invalidExamples) {
   test(`${name} is refused: ${message.slice(0, 60)}`, async () => {
     const { client } = await testRegistry();
     const kind = kinds.find((candidate) => candidate.kind === name) as KindDefinition;

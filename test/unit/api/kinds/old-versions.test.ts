@@ -23,7 +23,7 @@ function contains(whole: unknown, part: unknown, path: string): void {
   } else assert.is(whole, part, path);
 }
 
-function placeOf({ old, plural, current, cluster }: OldVersionCase) {
+function endpointsOf({ old, plural, current, cluster }: OldVersionCase) {
   const below = `${cluster ? '' : 'namespaces/default/'}${plural}`;
   const [apiVersion = '', kind = ''] = old.split(' ');
   return { apiVersion, kind, oldPath: `/apis/${apiVersion}/${below}`, currentPath: `/apis/${current}/${below}` };
@@ -36,7 +36,7 @@ function warningOf({ old, current, warned, instead }: OldVersionCase): string {
 }
 
 for (const one of oldVersionCases) {
-  const { apiVersion, kind, oldPath, currentPath } = placeOf(one);
+  const { apiVersion, kind, oldPath, currentPath } = endpointsOf(one);
   const { name = 'aged', fields, now, back } = one;
   const warning = warningOf(one);
 

@@ -549,7 +549,7 @@ test('a workload selector is immutable', () => {
 });
 
 test('variables may come from a file in a volume, which they name by a path inside', () => {
-  const told = (fileKeyRef: { volumeName: string; path: string; key: string }) =>
+  const errorsForKeyRef = (fileKeyRef: { volumeName: string; path: string; key: string }) =>
     problems('Pod', {
       spec: podSpec({
         containers: [{ name: 'web', image: 'web', env: [{ name: 'A', valueFrom: { fileKeyRef } }] }],
@@ -560,27 +560,27 @@ test('variables may come from a file in a volume, which they name by a path insi
       }),
     });
   const at = 'spec.containers[0].env[0].valueFrom.fileKeyRef';
-  assert.equal(told({ volumeName: 'conf', path: 'a/env', key: 'A' }), []);
-  assert.equal(told({ volumeName: 'none', path: 'env', key: 'A' }), [`${at}.volumeName: Not found: "none"`]);
-  assert.equal(told({ volumeName: 'host', path: 'env', key: 'A' }), [
+  assert.equal(errorsForKeyRef({ volumeName: 'conf', path: 'a/env', key: 'A' }), []);
+  assert.equal(errorsForKeyRef({ volumeName: 'none', path: 'env', key: 'A' }), [`${at}.volumeName: Not found: "none"`]);
+  assert.equal(errorsForKeyRef({ volumeName: 'host', path: 'env', key: 'A' }), [
     `${at}.volumeName: Invalid value: "host": referenced volume must be of type emptyDir`,
   ]);
-  assert.equal(told({ volumeName: 'conf', path: '/env', key: 'A' }), [
+  assert.equal(errorsForKeyRef({ volumeName: 'conf', path: '/env', key: 'A' }), [
     `${at}.path: Invalid value: "/env": must be a relative path`,
   ]);
-  assert.equal(told({ volumeName: 'conf', path: 'a/../../env', key: 'A' }), [
+  assert.equal(errorsForKeyRef({ volumeName: 'conf', path: 'a/../../env', key: 'A' }), [
     `${at}.path: Invalid value: "a/../../env": must not contain '..'`,
   ]);
 });
 
 test('an overridden host name is one that the kernel takes, and the only one', () => {
-  const told = (more: object) => problems('Pod', { spec: podSpec(more) });
-  assert.equal(told({ hostnameOverride: 'db.example.com', subdomain: 'x' }), []);
+  const errorsForKeyRef = (more: object) => problems('Pod', { spec: podSpec(more) });
+  assert.equal(errorsForKeyRef({ hostnameOverride: 'db.example.com', subdomain: 'x' }), []);
   const long = `${'x'.repeat(60)}.long`;
-  assert.equal(told({ hostnameOverride: long }), [
+  assert.equal(errorsForKeyRef({ hostnameOverride: long }), [
     `spec.hostnameOverride: Invalid value: "${long}": must be no more than 64 characters`,
   ]);
-  assert.equal(told({ hostnameOverride: 'db', setHostnameAsFQDN: true }), [
+  assert.equal(errorsForKeyRef({ hostnameOverride: 'db', setHostnameAsFQDN: true }), [
     'spec.hostnameOverride: Forbidden: may not be specified when setHostnameAsFQDN is true',
   ]);
 });

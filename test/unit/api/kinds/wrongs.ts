@@ -7,7 +7,7 @@ const template = podTemplate();
 const subdomain =
   "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
 
-export const wrongs: [kind: string, fields: Record<string, unknown>, message: string][] = [
+export const invalidExamples: [kind: string, fields: Record<string, unknown>, message: string][] = [
   ['ClusterSettings', { spec: { alert: {} } }, 'spec.alert: Invalid value: is not a known key; did you mean alerts?'],
   [
     'ClusterSettings',

@@ -16,8 +16,8 @@ async function signedIn({ request, agents: { nobody } }: ListeningApi) {
 
 test('a browser that opens / is redirected to the dashboard, and other clients get the list of paths', async () => {
   const api = await listeningApi();
-  const led = await api.request('/', { headers: { accept: 'text/html,application/xhtml+xml' } }, api.agents.nobody);
-  assert.equal([led.code, led.headers.location], [302, '/ui/']);
+  const redirected = await api.request('/', { headers: { accept: 'text/html,application/xhtml+xml' } }, api.agents.nobody);
+  assert.equal([redirected.code, redirected.headers.location], [302, '/ui/']);
   assert.ok((await api.request('/')).json<{ paths: string[] }>().paths.includes('/version'));
   await api.close();
 });
@@ -99,9 +99,9 @@ test('a session by a token ends with the token', async () => {
   const client = api.api.client();
   await client.create(r.serviceAccounts, { metadata: { name: 'ann' } }, { namespace: 'default' });
   const path = '/api/v1/namespaces/default/serviceaccounts/ann/token';
-  const wish = JSON.stringify({ apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: {} });
+  const tokenRequest = JSON.stringify({ apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: {} });
   const { status } = (
-    await api.request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: wish })
+    await api.request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: tokenRequest })
   ).json<{ status: { token: string } }>();
   const body = JSON.stringify({ token: ` ${status.token}\n` });
   const answer = await api.request('/ui/session', { method: 'POST', headers: page, body }, api.agents.nobody);

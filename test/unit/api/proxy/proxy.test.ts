@@ -237,9 +237,9 @@ test('an unreachable, misnamed or forbidden target is reported as a Status', asy
   assert.is((await world.request(`${podPath}/missing/proxy/`)).code, 404);
   assert.is((await world.request(`${podPath}/web:none/proxy/`)).code, 400);
   assert.is((await world.request(`${podPath}/ftp:web:80/proxy/`)).code, 400);
-  const nobody = await world.request(`${podPath}/web/proxy/`, {}, world.agents.nobody);
-  assert.is(nobody.code, 403);
-  assert.match(nobody.json<{ message: string }>().message, /cannot get resource "pods\/proxy" in API group ""/);
+  const anonymous = await world.request(`${podPath}/web/proxy/`, {}, world.agents.nobody);
+  assert.is(anonymous.code, 403);
+  assert.match(anonymous.json<{ message: string }>().message, /cannot get resource "pods\/proxy" in API group ""/);
 });
 
 test('a node answers for its agent, which is only read, or asked for a checkpoint', async () => {
@@ -340,8 +340,8 @@ test('a preflight of a browser reaches what is behind a proxy, and nothing else'
     assert.equal([seen.method, seen.url, seen.headers.origin], ['OPTIONS', '/x', headers.origin]);
   }
   assert.is((await world.request('/api/v1/namespaces/default/pods/web', { method: 'OPTIONS' })).code, 405);
-  const nobody = await world.request('/api/v1/namespaces/default/pods/web/proxy/', { method: 'OPTIONS' }, world.agents.nobody);
-  assert.is(nobody.code, 403);
+  const anonymous = await world.request('/api/v1/namespaces/default/pods/web/proxy/', { method: 'OPTIONS' }, world.agents.nobody);
+  assert.is(anonymous.code, 403);
 });
 
 test.run();

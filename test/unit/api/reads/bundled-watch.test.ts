@@ -55,7 +55,7 @@ async function runPod(admin: Client, name: string, needed: string[]): Promise<vo
 
 /** An agent's objects, with a client whose watches can be counted, cut and delayed. */
 function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false } = {}) {
-  const news = new EventEmitter();
+  const emitter = new EventEmitter();
   const clock = new ManualClock();
   const open = new Map<AbortController, string[]>();
   const seen = { lists: 0, failures: 0, isAway: false };
@@ -67,7 +67,7 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
     async *watch(resource, { objects, ...options }) {
       const cut = new AbortController();
       open.set(cut, objects?.map(({ name }) => name) ?? []);
-      news.emit('news');
+      emitter.emit('news');
       try {
         if (seen.isAway) throw seen.failures % 2 === 0 ? serviceUnavailable('away') : failure(429, 'TooManyRequests', 'busy');
         const named = objects && !isEarlierRelease ? { objects } : {};
@@ -77,7 +77,7 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
         throw error;
       } finally {
         open.delete(cut);
-        setImmediate(() => news.emit('news'));
+        setImmediate(() => emitter.emit('news'));
       }
     },
   };
@@ -86,7 +86,7 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
   const history = new Map<string, (string | undefined)[]>();
   const until = async (isTrue: () => boolean) => {
     const timeout = AbortSignal.timeout(60_000);
-    while (!isTrue()) await once(news, 'news', { signal: timeout });
+    while (!isTrue()) await once(emitter, 'news', { signal: timeout });
   };
   return {
     clock,
@@ -103,7 +103,7 @@ function agentOf(client: Client, signal: AbortSignal, { isEarlierRelease = false
       for (const name of names) {
         const onChange = () => {
           history.set(name, [...(history.get(name) ?? []), labelOf(one.get())]);
-          news.emit('news');
+          emitter.emit('news');
         };
         const one = objects.holdOne(secrets, namespace, name, onChange);
         held.set(name, one);
@@ -127,17 +127,17 @@ test('it starts with the changes since the given version, then delivers events f
   await put(admin, 'changed', 'new');
   await admin.delete(secrets, 'gone', { namespace });
   const objects = names.map((name) => ({ namespace, name, revision }));
-  const told: string[] = [];
+  const received: string[] = [];
   for await (const { type, object } of node.watch(secrets, { objects, signal })) {
-    told.push(type === 'BOOKMARK' ? type : `${type} ${object.metadata.name} ${labelOf(object) ?? '-'}`);
+    received.push(type === 'BOOKMARK' ? type : `${type} ${object.metadata.name} ${labelOf(object) ?? '-'}`);
     if (type === 'BOOKMARK') {
       for (const name of ['same-but-of-others', 'later', 'same']) await put(admin, name, 'new');
       await admin.delete(secrets, 'changed', { namespace });
     }
-    if (told.length === 7) break;
+    if (received.length === 7) break;
   }
-  assert.equal(told.slice(0, 4), ['MODIFIED changed new', 'DELETED gone -', 'DELETED later -', 'BOOKMARK']);
-  assert.equal(told.slice(4), ['ADDED later new', 'MODIFIED same new', 'DELETED changed new']);
+  assert.equal(received.slice(0, 4), ['MODIFIED changed new', 'DELETED gone -', 'DELETED later -', 'BOOKMARK']);
+  assert.equal(received.slice(4), ['ADDED later new', 'MODIFIED same new', 'DELETED changed new']);
 });
 
 test('a node may name only what its pods need, and the names grant nothing else', async ({ it, admin, identity }) => {

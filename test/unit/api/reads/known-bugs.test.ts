@@ -14,12 +14,12 @@ async function cluster() {
   const parts = await testRegistry();
   const resolved = parts.registry.context.table.find('test.kontiki', 'v1', 'widgets');
   assert.ok(resolved);
-  /** Appends to `told` in delivery order. */
+  /** Appends to `received` in delivery order. */
   const watch = async (request: WatchRequest) => {
-    const told: string[] = [];
+    const received: string[] = [];
     const prepared = await parts.registry.watch({ resolved, namespace, user: systemUser }, request);
-    const stop = prepared.start({ onNotice: (notice) => void told.push(textOf(notice)), onEnd: () => undefined });
-    return { told, stop };
+    const stop = prepared.start({ onNotice: (notice) => void received.push(textOf(notice)), onEnd: () => undefined });
+    return { told: received, stop };
   };
   const create = (name: string) => parts.client.create(widgets, { metadata: { name } }, { namespace });
   const createElsewhere = (name: string) => {

@@ -47,9 +47,9 @@ test('lists by label match a full scan', async () => {
 test('from the second request on, only the objects with the rarest label are scanned', async () => {
   const { store, clock } = await manyObjects();
   const indexes = new LabelIndexes(store, clock);
-  const looked = (labels: Record<string, string>) => indexes.list(prefix, labels)?.records.length ?? 'all';
-  assert.equal([looked({ stage: 'live', app: 'app-1' }), looked({ stage: 'live', app: 'app-2' })], ['all', 10]);
-  assert.equal([looked({ app: 'none' }), looked({ stage: 'live' })], [0, 'all']);
+  const scannedCount = (labels: Record<string, string>) => indexes.list(prefix, labels)?.records.length ?? 'all';
+  assert.equal([scannedCount({ stage: 'live', app: 'app-1' }), scannedCount({ stage: 'live', app: 'app-2' })], ['all', 10]);
+  assert.equal([scannedCount({ app: 'none' }), scannedCount({ stage: 'live' })], [0, 'all']);
 });
 
 test('an index that is unused for a minute is dropped at the next change', async () => {

@@ -29,7 +29,7 @@ test('lists and watches of a node’s pods match a full scan', async () => {
     const seen = new Map(items.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, nameOf(pod)]));
     // Writes before the watch starts, so that it starts from an old revision.
     await change();
-    const follow = async () => {
+    const runWatch = async () => {
       const options = { namespace, fieldSelector, resourceVersion, signal: stop.signal };
       for await (const { type, object } of client.watch(pods, options)) {
         if (type === 'BOOKMARK') continue;
@@ -38,7 +38,7 @@ test('lists and watches of a node’s pods match a full scan', async () => {
         else seen.set(key, nameOf(object));
       }
     };
-    watches.push({ node, namespace, seen, ended: follow().catch((error) => assert.is(error, stop.signal.reason)) });
+    watches.push({ node, namespace, seen, ended: runWatch().catch((error) => assert.is(error, stop.signal.reason)) });
   };
 
   let made = 0;

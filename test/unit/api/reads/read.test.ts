@@ -217,17 +217,17 @@ test('bookmarks come every minute and carry the current version', async () => {
 
 test('a watch that is about to time out reports its position', async () => {
   const { registry, target, clock, store } = await withWidgets(['a']);
-  const told: string[] = [];
+  const received: string[] = [];
   const prepared = await registry.watch(target, {
     ...{ allowWatchBookmarks: true, resourceVersion: String(store.revision), timeoutMs: 70_000 },
   });
   prepared.start({
-    onNotice: ({ type, revision }) => void told.push(`${type} ${revision} at ${clock.monotonicMs()}`),
-    onEnd: (error) => void told.push(`${error} at ${clock.monotonicMs()}`),
+    onNotice: ({ type, revision }) => void received.push(`${type} ${revision} at ${clock.monotonicMs()}`),
+    onEnd: (error) => void received.push(`${error} at ${clock.monotonicMs()}`),
   });
   await clock.advance(100_000);
   const here = `BOOKMARK ${store.revision}`;
-  assert.equal(told, [`${here} at 60000`, `${here} at 68000`, 'undefined at 70000']);
+  assert.equal(received, [`${here} at 60000`, `${here} at 68000`, 'undefined at 70000']);
 });
 
 test('an aborted watch rejects with the reason of its signal', async () => {

@@ -14,7 +14,7 @@ async function watched() {
   const counts = { asked: 0, calls: 0 };
   const put = (key: string) => store.write({ conditions: [], operations: [{ type: 'put', key, value: Buffer.from('x') }] });
   const open = (view: keyof typeof views, prefix: string, after = store.revision, onEvent = () => {}) => {
-    const told: (number | string)[] = [];
+    const received: (number | string)[] = [];
     const { cancel } = watches.watch(view, prefix, after, {
       tells: (event) => {
         counts.asked++;
@@ -22,12 +22,12 @@ async function watched() {
       },
       onEvents: (events) => {
         counts.calls++;
-        told.push(...events.filter(views[view]).map(({ revision }) => revision));
+        received.push(...events.filter(views[view]).map(({ revision }) => revision));
         onEvent();
       },
-      onEnd: (reason) => told.push(reason),
+      onEnd: (reason) => received.push(reason),
     });
-    return { told, cancel };
+    return { told: received, cancel };
   };
   return { store, counts, put, open };
 }

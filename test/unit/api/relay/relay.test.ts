@@ -50,10 +50,10 @@ test.before.each(async (context) => {
   const entry = `${dir}/entry`;
   // The first listener acts for a node of an earlier release, whose relay names the user. Requests on the second are always the
   // agent's.
-  const doors = [true, false].map((namesUsers) =>
+  const listeners = [true, false].map((namesUsers) =>
     createServer({ allowHalfOpen: true }, (socket) => it.api.takeMember(socket, { user: node, namesUsers })),
   );
-  await Promise.all(doors.map((door, n) => once(door.listen(n === 0 ? entry : `${dir}/agents`), 'listening')));
+  await Promise.all(listeners.map((listener, n) => once(listener.listen(n === 0 ? entry : `${dir}/agents`), 'listening')));
   let to: Target = entry;
   const sockets = new Set<Socket>();
   const relay = createRelay({
@@ -82,7 +82,7 @@ test.before.each(async (context) => {
     connections: () => sockets.size,
     async close() {
       await relay.close();
-      for (const door of doors) door.close();
+      for (const listener of listeners) listener.close();
       await it.close();
       await rm(dir, { recursive: true });
     },
@@ -408,17 +408,17 @@ test('a relay that closes ends watches, and finishes a write that has come alrea
   const [watch] = (await once(asking, 'response')) as [http.IncomingMessage];
   watch.on('error', () => undefined).resume();
   const ended = new Promise((resolve) => watch.once('close', resolve));
-  const way = deferred<string>();
+  const pendingTarget = deferred<string>();
   const asked = deferred<void>();
   lead(() => {
     asked.resolve();
-    return way.promise;
+    return pendingTarget.promise;
   });
   const write = ask(context, path, { method: 'POST', headers: json, body: configMap('late') });
   await asked.promise;
   const closed = relay.close();
   await ended;
-  way.resolve(`${dir}/entry`);
+  pendingTarget.resolve(`${dir}/entry`);
   assert.is((await write).code, 201);
   await closed;
 });

@@ -51,10 +51,10 @@ test('an impersonated user has the name that the client sent, also in the audit 
   assert.is(userInfo.username, person);
   assert.equal(userInfo.groups, ['開発者', 'system:authenticated']);
   assert.equal(userInfo.extra?.ort, ['Köln']);
-  const told = () => events.find(({ requestURI }) => requestURI === path);
+  const loggedEvent = () => events.find(({ requestURI }) => requestURI === path);
   // The response arrives before the server has finished the request.
-  while (!told()) await new Promise((resolve) => setImmediate(resolve));
-  const event = told() as AuditEvent & Record<string, { username?: string }>;
+  while (!loggedEvent()) await new Promise((resolve) => setImmediate(resolve));
+  const event = loggedEvent() as AuditEvent & Record<string, { username?: string }>;
   assert.is(event.impersonatedUser?.username, person);
   assert.is(event.userAgent as unknown, 'prüfer/1.0');
 });
@@ -73,8 +73,8 @@ test('a certificate names its user in any letters', async ({ it }) => {
 });
 
 test('extension servers get names in UTF-8', () => {
-  const told = remoteUserHeaders({ name: person, groups: ['開発者'], uid: 'ü', extra: { Straße: ['Kölner Straße'] } });
-  assert.equal(told, {
+  const loggedEvent = remoteUserHeaders({ name: person, groups: ['開発者'], uid: 'ü', extra: { Straße: ['Kölner Straße'] } });
+  assert.equal(loggedEvent, {
     'x-remote-user': raw(person),
     'x-remote-group': [raw('開発者')],
     'x-remote-uid': raw('ü'),

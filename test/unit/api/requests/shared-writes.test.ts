@@ -10,7 +10,7 @@ const test = suite('shared writes');
 const shared = '/counters/one';
 const text = (value: Uint8Array | undefined) => Buffer.from(value ?? []).toString();
 
-async function world(room: number) {
+async function world(capacity: number) {
   const store = await MemoryCluster.open();
   const put = (key: string, value: string) => ({ type: 'put' as const, key, value: Buffer.from(value) });
   await store.write({ conditions: [], operations: [put(shared, '0')] });
@@ -19,7 +19,7 @@ async function world(room: number) {
     key: shared,
     apply(_, value) {
       const next = Number(text(value)) + 1;
-      if (next > room) throw badRequest('no room');
+      if (next > capacity) throw badRequest('no room');
       return Buffer.from(String(next));
     },
   };

@@ -78,7 +78,7 @@ export class AgentSession {
 
   /** Returns false on backpressure. */
   write(channel: number, data: string | Buffer): boolean {
-    return encodeFrames(channel, Buffer.from(data)).reduce((_room, frame) => this.socket.write(frame), true);
+    return encodeFrames(channel, Buffer.from(data)).reduce((_canWrite, frame) => this.socket.write(frame), true);
   }
 
   end(status: Status = success): void {
@@ -129,8 +129,8 @@ export async function startWorld(of: Pod = pod): Promise<World> {
       const head = `HTTP/1.1 ${world.refuse.code} No\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n`;
       return void socket.end(head + body);
     }
-    const told = world.tellsEnds ? `${explicitEofHeader}: ${explicitEofValue}\r\n` : '';
-    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kontiki-stream\r\n${told}\r\n`);
+    const eofHeaderLine = world.tellsEnds ? `${explicitEofHeader}: ${explicitEofValue}\r\n` : '';
+    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kontiki-stream\r\n${eofHeaderLine}\r\n`);
     void world.onSession(new AgentSession(request.url ?? '', socket));
   });
   await new Promise<void>((resolve) => agentServer.listen(socketPath, resolve));

@@ -48,10 +48,10 @@ async function call(leaf: Issued, ...bundle: Issued[]): Promise<[string, number]
   const stop = new AbortController();
   const agents = { connect: () => Promise.reject(new Error('no agents here')) };
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: stop.signal });
-  const place = () => ({ type: 'address' as const, host: '127.0.0.1', port: (server.address() as AddressInfo).port });
+  const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: (server.address() as AddressInfo).port });
   const tls = { serverName: host, ca: bundle.map(({ pem }) => pem).join('\n') };
   const asked = { method: 'POST', path: '/', headers: {}, body: Buffer.from('secret'), bytesMax: 100, signal: stop.signal };
-  const result = await upstreams.ask({ key: 'hook', place, tls }, asked).then(
+  const result = await upstreams.ask({ key: 'hook', place: serverAddress, tls }, asked).then(
     ({ body }) => String(body),
     (error: { code: string }) => error.code,
   );

@@ -32,9 +32,9 @@ const portOf = () => (server.address() as AddressInfo).port;
 async function answerWith(ca: string): Promise<string> {
   const agents = { connect: () => Promise.reject(new Error('no agents here')) };
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: stop.signal });
-  const place = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
+  const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
   const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: stop.signal };
-  return upstreams.ask({ key: ca, place, tls: { serverName: '127.0.0.1', ca } }, asked).then(
+  return upstreams.ask({ key: ca, place: serverAddress, tls: { serverName: '127.0.0.1', ca } }, asked).then(
     ({ body }) => String(body),
     (error: { code: string }) => error.code,
   );
@@ -44,17 +44,17 @@ test('a bundle may hold the root, an intermediate or the certificate of the serv
   assert.is(await answerWith(root.ca), 'welcome');
   assert.is(await answerWith(middle.ca), 'welcome');
   assert.is(await answerWith(own.cert), 'welcome');
-  const stranger = await testCa();
-  assert.is(await answerWith(stranger.ca), 'CERT_SIGNATURE_FAILURE');
+  const untrustedCa = await testCa();
+  assert.is(await answerWith(untrustedCa.ca), 'CERT_SIGNATURE_FAILURE');
 });
 
 test('hundreds of requests that are given up while their connections begin end nothing else', async () => {
   const agents = { connect: () => Promise.reject(new Error('no agents here')) };
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: stop.signal });
   const gone = new AbortController();
-  const place = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
+  const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
   const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: gone.signal };
-  const of = { key: 'many', place, tls: { serverName: '127.0.0.1', ca: root.ca } };
+  const of = { key: 'many', place: serverAddress, tls: { serverName: '127.0.0.1', ca: root.ca } };
   const all = Array.from({ length: 300 }, () => upstreams.ask(of, asked));
   setImmediate(() => gone.abort(new Error('given up')));
   assert.ok((await Promise.allSettled(all)).some(({ status }) => status === 'rejected'));

@@ -147,7 +147,7 @@ test('an unresponsive, invalid or untrusted webhook fails the write or is ignore
   const gone = await webhookServer();
   const slow = await serve(() => new Promise(() => undefined));
   const odd = await serve(() => ({ uid: 'another' }));
-  const stranger = await serve();
+  const untrusted = await serve();
   const broken = await httpsServer((_, response) => response.writeHead(500).end('out of order'));
   servers.push(broken);
   // Close only after the others listen, or one of them could get its port.
@@ -157,7 +157,7 @@ test('an unresponsive, invalid or untrusted webhook fails the write or is ignore
     ['slow', hook(slow, 'slow.example.com', { timeoutSeconds: 1 }), /\?timeout=1s": context deadline exceeded$/],
     [
       'stranger',
-      hook({ ...stranger, caBundle: odd.caBundle }, 'stranger.example.com'),
+      hook({ ...untrusted, caBundle: odd.caBundle }, 'stranger.example.com'),
       /tls: failed to verify certificate: x509: certificate signed by unknown authority$/,
     ],
     [

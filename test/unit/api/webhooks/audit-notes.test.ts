@@ -18,9 +18,9 @@ const test = suite('webhooks in the audit log');
 
 /** The webhook annotations of one creation, audited at `level`. */
 async function annotationsAt(level: AuditLevel): Promise<Record<string, unknown>> {
-  const told = Promise.withResolvers<AuditEvent>();
+  const logged = Promise.withResolvers<AuditEvent>();
   const record = (event: AuditEvent) => {
-    if (event.stage === 'ResponseComplete' && String(event.requestURI).endsWith('?seen')) told.resolve(event);
+    if (event.stage === 'ResponseComplete' && String(event.requestURI).endsWith('?seen')) logged.resolve(event);
   };
   const { policy } = parsePolicy({ apiVersion: 'audit.k8s.io/v1', kind: 'Policy', rules: [{ level }] });
   const it = await listeningApi({ audit: { policy, sink: { record }, confidential: () => [] } });
@@ -41,7 +41,7 @@ async function annotationsAt(level: AuditLevel): Promise<Record<string, unknown>
     });
     assert.is(made.code, 201, made.text);
     assert.equal((await client.get(configMaps, 'a', { namespace: 'default' })).data, { by: 'first' });
-    const event = await told.promise;
+    const event = await logged.promise;
     const annotations = (event as AuditEvent & { annotations: Record<string, string> }).annotations;
     return Object.fromEntries(Object.entries(annotations).filter(([key]) => key.includes('webhook.admission.k8s.io/')));
   } finally {
@@ -50,10 +50,10 @@ async function annotationsAt(level: AuditLevel): Promise<Record<string, unknown>
   }
 }
 
-const said = (webhook: string, mutated: boolean) => JSON.stringify({ configuration: 'change', webhook, mutated });
+const mutationAnnotation = (webhook: string, mutated: boolean) => JSON.stringify({ configuration: 'change', webhook, mutated });
 const metadata = {
-  'mutation.webhook.admission.k8s.io/round_0_index_1': said('first.example.com', true),
-  'mutation.webhook.admission.k8s.io/round_0_index_2': said('open.example.com', false),
+  'mutation.webhook.admission.k8s.io/round_0_index_1': mutationAnnotation('first.example.com', true),
+  'mutation.webhook.admission.k8s.io/round_0_index_2': mutationAnnotation('open.example.com', false),
   'failed-open.mutation.webhook.admission.k8s.io/round_0_index_2': 'open.example.com',
   'failed-open.validating.webhook.admission.k8s.io/round_0_index_0': 'open.example.com',
 };

@@ -32,7 +32,7 @@ test.after(async () => {
 const client = () => world.api.client();
 const refused = { allowed: false, reason: '' };
 /** Conversion needs no authorization. */
-const nobody: Authorizer = { decide: () => refused, decidePath: () => refused, rulesFor: () => [] };
+const denyAll: Authorizer = { decide: () => refused, decidePath: () => refused, rulesFor: () => [] };
 
 function endpoint(pod: string, ready = true) {
   const targetRef = { kind: 'Pod', name: pod, namespace };
@@ -103,8 +103,8 @@ async function converting(answer: (request: ConversionAsked) => object) {
   });
   const stop = new AbortController();
   const upstreams = new Upstreams({ agents: agents.connector, clock: systemClock, closing: stop.signal });
-  const surroundings = { store: world.store, clock: systemClock, random: seededRandom(1), logger: silentLogger };
-  const hooks = createWebhooks({ ...surroundings, upstreams, authorizer: nobody });
+  const dependencies = { store: world.store, clock: systemClock, random: seededRandom(1), logger: silentLogger };
+  const hooks = createWebhooks({ ...dependencies, upstreams, authorizer: denyAll });
   const clientConfig = { url: `${server.url}/convert`, caBundle: server.caBundle };
   const crd = { crdName: 'things.example.com', clientConfig, reviewVersions: ['v2', 'v1'] };
   return {
@@ -162,7 +162,7 @@ test('a conversion webhook cannot change which object it is', async () => {
 });
 
 test('what a conversion may not do is refused', async () => {
-  const wrongs: [change: (objects: KubeObject[]) => object, why: RegExp][] = [
+  const invalidCases: [change: (objects: KubeObject[]) => object, why: RegExp][] = [
     [() => success([]), /invalid converted object: webhook returned 0 objects, expected 1$/],
     [() => ({ result: { status: 'Failure', message: 'cannot' } }), /failed: cannot$/],
     [() => ({}), /response\.result\.status was absent$/],
@@ -177,7 +177,7 @@ test('what a conversion may not do is refused', async () => {
       /expected response\.uid="[-0-9a-f]+", got "x"$/,
     ],
   ];
-  for (const [change, why] of wrongs) {
+  for (const [change, why] of invalidCases) {
     const world = await converting(({ objects }) => change(objects));
     const { code, message } = await failureOf(world.convert([thing('a')]));
     assert.is(code, 500);

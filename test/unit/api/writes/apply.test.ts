@@ -307,12 +307,12 @@ test('server-allocated fields have no manager, so a service can be applied repea
 
 test('the plain text of a Secret is seen by admission, and owned, as data', async () => {
   const seen: unknown[] = [];
-  const look: AdmissionPlugin = {
+  const spyPlugin: AdmissionPlugin = {
     name: 'Look',
     handles: ({ target }) => target.resolved.kind.plural === 'secrets',
     mutate: ({ object }) => void seen.push((object as Secret).data, 'stringData' in object!),
   };
-  const { client } = await testRegistry({ plugins: [look] });
+  const { client } = await testRegistry({ plugins: [spyPlugin] });
   const made = await client.create(secrets, { metadata: { name: 's' }, stringData: { a: 'x' } }, as('me'));
   assert.equal(seen, [{ a: 'eA==' }, false]);
   assert.equal(entries(made)[0]!.fieldsV1, { 'f:data': { '.': {}, 'f:a': {} }, 'f:type': {} });

@@ -49,14 +49,14 @@ test('what is there cannot be changed or removed, and nothing else of the pod is
 
 test('what ephemeral containers cannot have is refused by name', async () => {
   const { client, patch } = await podIn();
-  const said = async (more: object) => (await failureOf(patch(container('d', more)))).message;
+  const refusalOf = async (more: object) => (await failureOf(patch(container('d', more)))).message;
   const at = (field: string) => `spec.ephemeralContainers[0].${field}: Forbidden: cannot be set for an Ephemeral Container`;
-  assert.match(await said({ ports: [{ containerPort: 1 }] }), at('ports'));
-  assert.match(await said({ resources: { limits: { cpu: '1' } } }), at('resources'));
-  assert.match(await said({ livenessProbe: { tcpSocket: { port: 1 } } }), at('livenessProbe'));
-  assert.match(await said({ name: 'main' }), 'spec.ephemeralContainers[0].name: Duplicate value: "main"');
-  assert.match(await said({ targetContainerName: 'none' }), 'targetContainerName: Not found: "none"');
-  assert.match(await said({ image: '' }), 'spec.ephemeralContainers[0].image: Required value');
+  assert.match(await refusalOf({ ports: [{ containerPort: 1 }] }), at('ports'));
+  assert.match(await refusalOf({ resources: { limits: { cpu: '1' } } }), at('resources'));
+  assert.match(await refusalOf({ livenessProbe: { tcpSocket: { port: 1 } } }), at('livenessProbe'));
+  assert.match(await refusalOf({ name: 'main' }), 'spec.ephemeralContainers[0].name: Duplicate value: "main"');
+  assert.match(await refusalOf({ targetContainerName: 'none' }), 'targetContainerName: Not found: "none"');
+  assert.match(await refusalOf({ image: '' }), 'spec.ephemeralContainers[0].image: Required value');
   const early = { metadata: { name: 'early' }, spec: { ...spec, ephemeralContainers: [container('a')] } };
   const refused = await failureOf(client.create(pods, early, { namespace }));
   assert.match(refused.message, 'spec.ephemeralContainers: Forbidden: cannot be set on create');

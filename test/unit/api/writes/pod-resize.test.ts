@@ -190,10 +190,10 @@ test('limit ranges and quotas judge a resize as they judge a new pod', async () 
   const tooMuch = await failureOf(resize({ limits: { cpu: '2' } }));
   assert.is(tooMuch.code, 403);
   assert.match(tooMuch.message, 'maximum cpu usage per Container is 1, but limit is 2');
-  const noRoom = await failureOf(resize({ requests: { cpu: '190m' } }));
-  assert.is(noRoom.code, 403);
+  const overCapacity = await failureOf(resize({ requests: { cpu: '190m' } }));
+  assert.is(overCapacity.code, 403);
   assert.match(
-    noRoom.message,
+    overCapacity.message,
     'exceeded quota: quota, requested: requests.cpu=90m, used: requests.cpu=100m, limited: requests.cpu=180m',
   );
   await resize({ requests: { cpu: '180m' } });

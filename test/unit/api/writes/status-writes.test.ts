@@ -76,7 +76,7 @@ const holding = (...types: string[]) => types.map((type) => ({ type, status: 'Tr
 const done = { ...times, succeeded: 1, conditions: holding('SuccessCriteriaMet', 'Complete') };
 const later = '2026-01-01T00:02:00Z';
 
-const turns: [what: string, before: object, after: object, error: RegExp][] = [
+const transitions: [what: string, before: object, after: object, error: RegExp][] = [
   [
     'forgets that it has ended',
     done,
@@ -95,7 +95,7 @@ const turns: [what: string, before: object, after: object, error: RegExp][] = [
   ['starts once more', { startTime: times.startTime }, { startTime: later }, /startTime cannot be removed for unsuspended job/],
 ];
 
-for (const [what, before, after, error] of turns) {
+for (const [what, before, after, error] of transitions) {
   test(`no job ${what}`, async () => {
     const { client } = await testRegistry();
     const spec = { template: { spec: podSpec({ restartPolicy: 'Never' }) } };
@@ -112,15 +112,15 @@ test('a job that is suspended may start anew, and one with indexes may shrink', 
   const template = { spec: podSpec({ restartPolicy: 'Never' }) };
   const spec = { template, completionMode: 'Indexed', completions: 3, parallelism: 3 };
   await client.create(jobs, { metadata: { name: 'j' }, spec }, inDefault);
-  const tell = (status: object) => client.patch(jobs, 'j', 'merge', { status }, toStatus);
-  await tell({ startTime: times.startTime, succeeded: 2, completedIndexes: '0,2' });
+  const patchStatus = (status: object) => client.patch(jobs, 'j', 'merge', { status }, toStatus);
+  await patchStatus({ startTime: times.startTime, succeeded: 2, completedIndexes: '0,2' });
   await client.patch(jobs, 'j', 'merge', { spec: { completions: 1, parallelism: 1, suspend: true } }, inDefault);
   // Status fields that the spec change invalidated do not block writes to the others.
-  await tell({ startTime: null, conditions: holding('Suspended') });
+  await patchStatus({ startTime: null, conditions: holding('Suspended') });
   await client.patch(jobs, 'j', 'merge', { spec: { suspend: false } }, inDefault);
-  const { status } = await tell({ startTime: later, succeeded: 1, completedIndexes: '0', conditions: [] });
+  const { status } = await patchStatus({ startTime: later, succeeded: 1, completedIndexes: '0', conditions: [] });
   assert.equal(status, { startTime: later, succeeded: 1, completedIndexes: '0' });
-  const mended = await tell({ startTime: times.startTime });
+  const mended = await patchStatus({ startTime: times.startTime });
   assert.is(mended.status?.startTime, times.startTime, 'after a clock that was ahead');
 });
 

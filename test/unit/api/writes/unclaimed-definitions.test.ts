@@ -33,7 +33,7 @@ const theirs = (version = 'v1alpha1', metadata: object = {}) => ({
 const send = (it: ListeningApi, method: string, path: string, type: string, body: object, agent = 'Helm/4.2.0') =>
   it.request(path, { method, headers: { 'content-type': type, 'user-agent': agent }, body: JSON.stringify(body) });
 
-const ways: Record<string, (it: ListeningApi, version?: string) => ReturnType<ListeningApi['request']>> = {
+const installMethods: Record<string, (it: ListeningApi, version?: string) => ReturnType<ListeningApi['request']>> = {
   'server-side apply': (it, version) =>
     send(it, 'PATCH', `${definitions}/${name}?fieldManager=helm&force=false`, 'application/apply-patch+yaml', theirs(version)),
   create: (it, version) => send(it, 'POST', `${definitions}?fieldManager=helm`, 'application/json', theirs(version)),
@@ -45,7 +45,7 @@ const ways: Record<string, (it: ListeningApi, version?: string) => ReturnType<Li
   },
 };
 
-for (const [way, bring] of Object.entries(ways)) {
+for (const [way, bring] of Object.entries(installMethods)) {
   test(`${way}: a definition of the cluster's becomes the caller's, and stays it`, async () => {
     const it = await listeningApi();
     try {
@@ -73,7 +73,7 @@ for (const [way, bring] of Object.entries(ways)) {
   });
 }
 
-for (const [way, install] of Object.entries(ways)) {
+for (const [way, install] of Object.entries(installMethods)) {
   test(`${way}: discovery lists the installed group before the built-in CRDs, so kubectl resolves a plain name to it`, async () => {
     const it = await listeningApi();
     try {
@@ -102,12 +102,12 @@ test('versions with objects stay: no definition may lose them', async () => {
     }
     const tls = { group: 'traefik.io', version: 'v1alpha1', resource: 'tlsoptions', kind: 'TLSOption', namespaced: true };
     await client.create(tls, { metadata: { name: 'modern' }, spec: {} } as never, { namespace: 'default' });
-    for (const bring of Object.values(ways)) {
+    for (const bring of Object.values(installMethods)) {
       const { code, text } = await bring(it, 'v9');
       assert.is(code, 422, text);
       assert.match(text, /v1alpha1 was previously a storage version/);
     }
-    assert.is((await ways.create!(it)).code, 201);
+    assert.is((await installMethods.create!(it)).code, 201);
     assert.equal((await client.get(tls, 'modern', { namespace: 'default' })).metadata.name, 'modern');
   } finally {
     await it.close();
@@ -121,7 +121,7 @@ test('Helm, which refuses templates whose objects exist without its labels, find
       (await it.request(`${definitions}/${name}`, { headers: { 'user-agent': agent } })).code;
     const all = () => Promise.all(['kubectl/v1.33.0', 'Helm/3.15.1', 'helm-controller/v1'].map(seenBy));
     assert.equal(await all(), [200, 404, 404]);
-    await ways.create!(it);
+    await installMethods.create!(it);
     assert.equal(await all(), [200, 200, 200]);
   } finally {
     await it.close();
@@ -136,7 +136,7 @@ test('a label is no definition: it leaves all to the cluster', async () => {
     const path = `${definitions}/${name}?fieldManager=labeller`;
     const answer = await send(it, 'PATCH', path, 'application/apply-patch+yaml', label);
     assert.is(answer.code, 200, answer.text);
-    assert.is((await ways['server-side apply']!(it)).code, 200);
+    assert.is((await installMethods['server-side apply']!(it)).code, 200);
   } finally {
     await it.close();
   }

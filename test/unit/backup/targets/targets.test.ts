@@ -11,7 +11,7 @@ import { S3Target } from '../../../../src/backup/targets/s3.ts';
 import { S3Client } from '../../../../src/backup/targets/s3-client.ts';
 import { readCredentials, withoutKeys } from '../../../../src/backup/targets/s3-credentials.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
-import { accessKey, type S3Manners, type S3Server, signatureOf, startS3Server } from '../../../support/s3-server.ts';
+import { accessKey, type S3Quirks, type S3Server, signatureOf, startS3Server } from '../../../support/s3-server.ts';
 
 const instant = {
   wallMs: () => Date.now(),
@@ -47,11 +47,11 @@ async function withDir(work: (dir: string) => Promise<void>): Promise<void> {
 }
 
 async function withServer(
-  work: (server: S3Server, place: S3Target) => Promise<void>,
+  work: (server: S3Server, backupTarget: S3Target) => Promise<void>,
   secret = accessKey.secret,
-  manners: S3Manners = {},
+  behavior: S3Quirks = {},
 ): Promise<void> {
-  const server = await startS3Server(manners);
+  const server = await startS3Server(behavior);
   const settings = { endpoint: server.url, addressing: 'auto' as const };
   const client = new S3Client({
     bucket: 'backups',
@@ -63,51 +63,51 @@ async function withServer(
 }
 
 test('a new bucket gets no unencrypted data before an explicit choice, and one with backups keeps working', () =>
-  withServer(async (_, place) => {
+  withServer(async (_, backupTarget) => {
     const settings = (to: string) => ({ to, onRootDisk: false, s3: { addressing: 'auto' as const } });
-    const ask = () => refused(requireEncryptionChoice(settings('s3://backups/of us'), place));
+    const ask = () => refused(requireEncryptionChoice(settings('s3://backups/of us'), backupTarget));
     assert.match(await ask(), /^Undecided: .*kontiki backup key create/);
-    assert.is(await refused(requireEncryptionChoice(settings('/nas'), place)), 'no error');
-    await place.write('a', pieces('content'), sizeOf);
+    assert.is(await refused(requireEncryptionChoice(settings('/nas'), backupTarget)), 'no error');
+    await backupTarget.write('a', pieces('content'), sizeOf);
     assert.is(await ask(), 'no error');
   }));
 
 /** The contract of every backup target. */
-async function keeps(place: BackupTarget): Promise<void> {
-  assert.equal(await place.list(''), []);
+async function keeps(backupTarget: BackupTarget): Promise<void> {
+  assert.equal(await backupTarget.list(''), []);
   for (const name of ['b', 'a', 'c & d', 'sub/e', 'f'])
-    assert.is(await place.write(name, pieces('con', 'tent', ' of ', name), sizeOf), 11 + name.length);
-  assert.equal(await place.list(''), [
+    assert.is(await backupTarget.write(name, pieces('con', 'tent', ' of ', name), sizeOf), 11 + name.length);
+  assert.equal(await backupTarget.list(''), [
     { name: 'a', bytes: 12 },
     { name: 'b', bytes: 12 },
     { name: 'c & d', bytes: 16 },
     { name: 'f', bytes: 12 },
   ]);
-  assert.equal(await place.list('sub'), [{ name: 'e', bytes: 16 }]);
-  assert.equal([await place.folders(''), await place.folders('sub')], [['sub'], []]);
-  assert.is((await all(place.read('sub/e'))).toString(), 'content of sub/e');
-  assert.match(await refused(all(place.read('g'))), /^NoSuchBackup: /);
+  assert.equal(await backupTarget.list('sub'), [{ name: 'e', bytes: 16 }]);
+  assert.equal([await backupTarget.folders(''), await backupTarget.folders('sub')], [['sub'], []]);
+  assert.is((await all(backupTarget.read('sub/e'))).toString(), 'content of sub/e');
+  assert.match(await refused(all(backupTarget.read('g'))), /^NoSuchBackup: /);
   const bad = async () => {
     throw new Error('damaged');
   };
-  assert.match(await refused(place.write('g', pieces('x'), bad)), /damaged/);
+  assert.match(await refused(backupTarget.write('g', pieces('x'), bad)), /damaged/);
   const broken = async function* () {
     yield* pieces('long enough', 'for two');
     throw new Error('broken off');
   };
-  assert.match(await refused(place.write('h', broken(), sizeOf)), /broken off/);
-  for (const name of ['a', 'a', 'b', 'c & d']) await place.remove(name);
-  assert.equal(await place.list(''), [{ name: 'f', bytes: 12 }]);
+  assert.match(await refused(backupTarget.write('h', broken(), sizeOf)), /broken off/);
+  for (const name of ['a', 'a', 'b', 'c & d']) await backupTarget.remove(name);
+  assert.equal(await backupTarget.list(''), [{ name: 'f', bytes: 12 }]);
 }
 
 test('a directory keeps completely written files, readable by their owner only', async () => {
   await withDir(async (dir) => {
-    const place = new DirectoryTarget({ dir, onRootDisk: true });
-    await keeps(place);
+    const backupTarget = new DirectoryTarget({ dir, onRootDisk: true });
+    await keeps(backupTarget);
     assert.is(statSync(join(dir, 'f')).mode & 0o777, 0o600);
     for (const name of ['mine.0123abcd.partial', 'yours.0123abcd.partial']) writeFileSync(join(dir, name), '');
-    assert.is((await place.list('')).length, 1);
-    await place.tidy('', (name) => name === 'mine');
+    assert.is((await backupTarget.list('')).length, 1);
+    await backupTarget.tidy('', (name) => name === 'mine');
     assert.equal(readdirSync(dir).sort(), ['f', 'sub', 'yours.0123abcd.partial']);
   });
 });
@@ -127,46 +127,46 @@ test('an unmounted disk is detected, whether its directory is missing or empty',
 });
 
 test('a bucket keeps what was written whole, in one piece or in parts, listed by pages', async () => {
-  await withServer(async (server, place) => {
-    await place.checkWritable();
-    await keeps(place);
+  await withServer(async (server, backupTarget) => {
+    await backupTarget.checkWritable();
+    await keeps(backupTarget);
     assert.equal([...server.objects.keys()].sort(), ['backups/of us/f', 'backups/of us/sub/e']);
     assert.is(server.uploads.size, 0);
     for (const key of ['of us/mine', 'of us/yours']) server.uploads.set(key, { key, parts: new Map() });
-    await place.tidy('', (name) => name === 'mine');
+    await backupTarget.tidy('', (name) => name === 'mine');
     assert.equal([...server.uploads.keys()], ['of us/yours']);
   });
 });
 
-const others: Record<string, S3Manners> = {
+const others: Record<string, S3Quirks> = {
   'with an object lock': { demandsChecksum: true },
   'that demands equal parts': { demandsEqualParts: true },
   'that does not know unfinished uploads': { uploadList: 'ignored' },
   'whose unfinished uploads the account may not see': { uploadList: 'denied' },
 };
-for (const [which, manners] of Object.entries(others)) {
+for (const [which, behavior] of Object.entries(others)) {
   test(`backups are kept in a bucket ${which}`, async () => {
     await withServer(
-      async (server, place) => {
-        await keeps(place);
+      async (server, backupTarget) => {
+        await keeps(backupTarget);
         // Chunks from a pipe, not aligned with the parts.
-        await place.write('long', pieces('a', 'bcdef', 'ghijklmno', 'pq'), sizeOf);
-        await place.tidy('', () => true);
-        assert.is((await all(place.read('long'))).toString(), 'abcdefghijklmnopq');
-        assert.equal((await place.list('')).length, 2);
+        await backupTarget.write('long', pieces('a', 'bcdef', 'ghijklmno', 'pq'), sizeOf);
+        await backupTarget.tidy('', () => true);
+        assert.is((await all(backupTarget.read('long'))).toString(), 'abcdefghijklmnopq');
+        assert.equal((await backupTarget.list('')).length, 2);
         assert.is(server.uploads.size, 0);
       },
       accessKey.secret,
-      manners,
+      behavior,
     );
   });
 }
 
 test('what a server ignores of a question does no harm', async () => {
   await withServer(
-    async (server, place) => {
-      for (const name of ['a', 'sub/b']) await place.write(name, pieces('0123456789'), sizeOf);
-      assert.equal(await place.list(''), [{ name: 'a', bytes: 10 }]);
+    async (server, backupTarget) => {
+      for (const name of ['a', 'sub/b']) await backupTarget.write(name, pieces('0123456789'), sizeOf);
+      assert.equal(await backupTarget.list(''), [{ name: 'a', bytes: 10 }]);
       let left = 1;
       server.disturb = (_, response) => {
         if (left-- < 1) return false;
@@ -174,7 +174,7 @@ test('what a server ignores of a question does no harm', async () => {
         response.write('0123', () => response.destroy());
         return true;
       };
-      assert.match(await refused(all(place.read('a'))), /^Server: .* the download of a cannot be resumed$/);
+      assert.match(await refused(all(backupTarget.read('a'))), /^Server: .* the download of a cannot be resumed$/);
     },
     accessKey.secret,
     { ignoresDelimiter: true, ignoresRange: true },
@@ -200,10 +200,10 @@ test('slashes too many in the name of a bucket change nothing', async () => {
 });
 
 test('a busy server is retried, a broken connection is resumed, and no secret is leaked', async () => {
-  await withServer(async (server, place) => {
+  await withServer(async (server, backupTarget) => {
     let left = 3;
     server.disturb = (_, response) => left-- > 0 && !!response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
-    await place.write('a', pieces('0123456789'), sizeOf);
+    await backupTarget.write('a', pieces('0123456789'), sizeOf);
     left = 1;
     server.disturb = (request, response) => {
       if (request.method !== 'GET' || left-- < 1) return false;
@@ -211,15 +211,15 @@ test('a busy server is retried, a broken connection is resumed, and no secret is
       response.write('0123', () => response.destroy());
       return true;
     };
-    assert.is((await all(place.read('a'))).toString(), '0123456789');
+    assert.is((await all(backupTarget.read('a'))).toString(), '0123456789');
     server.disturb = (_, response) => !!response.writeHead(501).end();
-    await place.tidy('', () => true);
+    await backupTarget.tidy('', () => true);
     server.disturb = (_, response) => !!response.writeHead(503).end();
-    assert.match(await refused(place.list('')), /^Server: http:\S+ responded with 503$/);
+    assert.match(await refused(backupTarget.list('')), /^Server: http:\S+ responded with 503$/);
   });
-  await withServer(async (_, place) => {
+  await withServer(async (_, backupTarget) => {
     assert.match(
-      await refused(place.list('')),
+      await refused(backupTarget.list('')),
       /^Server: .* 403: SignatureDoesNotMatch: It & is SignatureDoesNotMatch; check the secret/,
     );
   }, 'wrong');

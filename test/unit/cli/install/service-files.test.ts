@@ -18,8 +18,8 @@ for (const init of inits.filter((init) => init !== 'systemd')) {
 
 test("a joining node's environment file is valid for both a shell and systemd", () => {
   const text = environmentText({ address: '10.0.0.1:7420', token: 'kontiki.a.b' });
-  const said = execFileSync('sh', ['-c', `${text}echo "$KONTIKI_OPTIONS $KONTIKI_TOKEN"`], { encoding: 'utf8' });
-  assert.is(said, '--join 10.0.0.1:7420 kontiki.a.b\n');
+  const echoed = execFileSync('sh', ['-c', `${text}echo "$KONTIKI_OPTIONS $KONTIKI_TOKEN"`], { encoding: 'utf8' });
+  assert.is(echoed, '--join 10.0.0.1:7420 kontiki.a.b\n');
   assert.is(environmentText(undefined), '');
 });
 

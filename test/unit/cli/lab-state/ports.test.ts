@@ -19,22 +19,22 @@ const service = (name: string, type: string, ports: ServicePort[], ...addresses:
     spec: { type, ports },
     status: { loadBalancer: { ingress: addresses.map((ip) => ({ ip })) } },
   }) as Service;
-const placesOf = (...services: Service[]) =>
+const targetsOf = (...services: Service[]) =>
   servedPorts(services, nodes).map(({ address, port }) => (address ? `${address}:${port}` : port));
 
 test('ports that Services and Gateways open on nodes are served once each: node ports, load balancer ports, listeners', () => {
-  assert.equal(placesOf(), [80, 443, 9000]);
-  assert.equal(placesOf(service('inside', 'ClusterIP', [{ port: 80 }])), [80, 443, 9000]);
-  assert.equal(placesOf(service('a', 'NodePort', [{ port: 80, nodePort: 30_001 }])), [80, 443, 30_001, 9000]);
+  assert.equal(targetsOf(), [80, 443, 9000]);
+  assert.equal(targetsOf(service('inside', 'ClusterIP', [{ port: 80 }])), [80, 443, 9000]);
+  assert.equal(targetsOf(service('a', 'NodePort', [{ port: 80, nodePort: 30_001 }])), [80, 443, 30_001, 9000]);
   const everywhere = service('b', 'LoadBalancer', [{ port: 5432, nodePort: 30_002 }], '10.77.0.1', '10.77.0.2', 'fd00::1');
-  assert.equal(placesOf(everywhere), [80, 443, 30_002, 5432, 9000]);
-  assert.equal(placesOf(service('pending', 'LoadBalancer', [{ port: 5432 }])), [80, 443, 9000]);
-  assert.equal(placesOf(service('udp', 'NodePort', [{ port: 53, nodePort: 30_003, protocol: 'UDP' }])), [80, 443, 9000]);
+  assert.equal(targetsOf(everywhere), [80, 443, 30_002, 5432, 9000]);
+  assert.equal(targetsOf(service('pending', 'LoadBalancer', [{ port: 5432 }])), [80, 443, 9000]);
+  assert.equal(targetsOf(service('udp', 'NodePort', [{ port: 53, nodePort: 30_003, protocol: 'UDP' }])), [80, 443, 9000]);
 });
 
 test('a load balancer port on its own IP address is distinct from the same port on the nodes', () => {
   const pooled = service('c', 'LoadBalancer', [{ port: 80 }], '10.77.0.200');
-  assert.equal(placesOf(pooled), [80, 443, '10.77.0.200:80', 9000]);
+  assert.equal(targetsOf(pooled), [80, 443, '10.77.0.200:80', 9000]);
 });
 
 test('each port is tried at its own number or, where only root may have it, 8000 above, then at those behind it', () => {

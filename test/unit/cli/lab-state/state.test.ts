@@ -22,14 +22,14 @@ test.after(() => rmSync(dir, { recursive: true }));
 const written = (pid: number | undefined) => writeFileSync(peer.pidFile, String(pid));
 
 test('a daemon runs at every moment while it replaces one program by the next, and not when it has ended', async () => {
-  let looks = 0;
+  let polls = 0;
   for (let round = 0; round < 20; round++) {
     // Each shell execs the next; in between, the command line is empty.
     const chain = 'n=$1; [ $n = 0 ] && exec sleep 60; exec sh -c "$0" "$0" $((n - 1)) "$2"';
     const child = spawn('sh', ['-c', chain, chain, '10', peer.configFile], { stdio: 'ignore' });
     written(child.pid);
     // The final sleep no longer names the configuration; until then every poll must find the process.
-    while (pidOf(peer) === child.pid) looks++;
+    while (pidOf(peer) === child.pid) polls++;
     const { stdout } = spawn('ps', ['-o', 'args=', '-p', String(child.pid)], { stdio: ['ignore', 'pipe', 'ignore'] });
     let args = '';
     for await (const chunk of stdout) args += chunk;
@@ -40,7 +40,7 @@ test('a daemon runs at every moment while it replaces one program by the next, a
     assert.is(pidOf(peer), undefined);
   }
   // On a busy host a round may end before the first poll, but not every round.
-  assert.ok(looks > 0);
+  assert.ok(polls > 0);
 });
 
 test('a daemon that was killed runs until its last thread has ended, since its files are open until then', async () => {

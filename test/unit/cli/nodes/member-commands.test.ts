@@ -6,16 +6,16 @@ import { joinCommand, nodesOf, tokenRow } from '../../../../src/cli/nodes/member
 test('the command for another node is one line, and passes the token in no argument', () => {
   for (const [isWitness, options] of [[false, ''] as const, [true, '--witness '] as const]) {
     const line = joinCommand({ address: '10.0.0.1:7420', token: 'kontiki.a.b.c' }, isWitness);
-    const said = execFileSync('sh', ['-c', `kontiki() { echo "$@"; cat; }; ${line}`], { encoding: 'utf8' });
-    assert.is(said, `install ${options}--join 10.0.0.1:7420 --token-file -\nkontiki.a.b.c\n`);
+    const echoed = execFileSync('sh', ['-c', `kontiki() { echo "$@"; cat; }; ${line}`], { encoding: 'utf8' });
+    assert.is(echoed, `install ${options}--join 10.0.0.1:7420 --token-file -\nkontiki.a.b.c\n`);
   }
 });
 
 test('a token shows how many more nodes it admits', () => {
   const token = { id: 'a', expiresMs: 0, expired: false };
-  const told = (nodesLeft?: number) => tokenRow({ ...token, machinesLeft: nodesLeft }).slice(2);
+  const cellsOf = (nodesLeft?: number) => tokenRow({ ...token, machinesLeft: nodesLeft }).slice(2);
   assert.equal(
-    [told(), told(2), told(0)],
+    [cellsOf(), cellsOf(2), cellsOf(0)],
     [
       ['valid', 'any'],
       ['valid', '2'],

@@ -10,15 +10,15 @@ test('pods stop on host shutdown, and keep running when only the daemon stops or
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-systemctl-'));
   const systemctl = join(dir, 'systemctl');
   /** As with systemd, only a host without failed units is a success. */
-  const says = (state: string) => {
+  const isShutdownWhen = (state: string) => {
     writeFileSync(systemctl, `#!/bin/sh\necho ${state}\n[ ${state} = running ]\n`, { mode: 0o755 });
     return isHostShuttingDown(systemctl);
   };
   try {
     assert.is(await isHostShuttingDown(systemctl), false, 'there is no systemd');
-    assert.is(await says('running'), false);
-    assert.is(await says('degraded'), false);
-    assert.is(await says('stopping'), true);
+    assert.is(await isShutdownWhen('running'), false);
+    assert.is(await isShutdownWhen('degraded'), false);
+    assert.is(await isShutdownWhen('stopping'), true);
   } finally {
     rmSync(dir, { recursive: true });
   }

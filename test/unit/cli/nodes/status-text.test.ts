@@ -17,7 +17,7 @@ test('a healthy node takes a few lines', () => {
 
 test('what stands still, waits, or is passed over is named with its key', () => {
   const parts = [part('agent', 31_000), part('control-loops/a', 5_000, 'x/y'), part('control-loops/b', 40_000, 'x/z')];
-  const setAside = [{ loop: 'b', key: 'x/w', untilMs: 0 }];
+  const quarantined = [{ loop: 'b', key: 'x/w', untilMs: 0 }];
   const fillingUp = ['the disk of b will be full in about 9 hours'];
   assert.equal(
     statusText({
@@ -28,7 +28,7 @@ test('what stands still, waits, or is passed over is named with its key', () => 
       fillingUp,
       consensus,
       parts,
-      setAside,
+      setAside: quarantined,
     })
       .split('\n')
       .slice(1, -1),
@@ -46,16 +46,16 @@ test('what stands still, waits, or is passed over is named with its key', () => 
 });
 
 test('whether any one node may fail, and otherwise the impact of the worst failure', () => {
-  const told = (losses: NodeStatus['losses']) =>
+  const render = (losses: NodeStatus['losses']) =>
     statusText({ nodeName: 'a', pid: 7, consensus, losses: losses ?? [] })
       .split('\n')
       .slice(1, -1);
-  assert.equal(told([]), [
+  assert.equal(render([]), [
     'the cluster tolerates the failure of any one node: all workloads would keep running or be rescheduled',
   ]);
   const loss = (node: string, effect: string) => ({ machine: node, effects: [effect], harm: 'some' as const });
   const losses = [loss('b', 'shop/db would be down until it is back, for volumes on its disk'), loss('c', 'x would be gone')];
-  assert.equal(told(losses), [
+  assert.equal(render(losses), [
     'if b failed now, shop/db would be down until it is back, for volumes on its disk; 1 more node cannot fail without impact (kontiki why failures)',
   ]);
 });
@@ -85,14 +85,14 @@ test('a removed node, and a worker', () => {
 });
 
 test('after a key rotation it shows who still has the former keys, and what to do', () => {
-  const told = (newKeys: NodeStatus['newKeys']) =>
+  const render = (newKeys: NodeStatus['newKeys']) =>
     statusText({ nodeName: 'a', pid: 7, consensus, newKeys }).split('\n').slice(1, -1);
-  const nobody = { count: 0, names: [] };
-  assert.equal(told(undefined), []);
-  assert.equal(told({ step: 'tokens', certificates: nobody, pods: nobody }), [
+  const noHolders = { count: 0, names: [] };
+  assert.equal(render(undefined), []);
+  assert.equal(render({ step: 'tokens', certificates: noHolders, pods: noHolders }), [
     'key rotation in progress: issuing new service account tokens to pods',
   ]);
-  assert.equal(told({ certificates: { count: 1, names: ['ann'] }, pods: { count: 12, names: ['a/b', 'a/c'] } }), [
+  assert.equal(render({ certificates: { count: 1, names: ['ann'] }, pods: { count: 12, names: ['a/b', 'a/c'] } }), [
     '1 user has a certificate from the old CA: ann',
     '  to renew: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig',
     '12 pods trust only the old CA: a/b, a/c and others',

@@ -68,14 +68,14 @@ test('status and alerts lose receivers and errors about manifests', () => {
     told: ['MARK'],
     toldEnd: [],
   };
-  const book = {
+  const sample = {
     alerts: [alert, { ...alert, name: 'MachineLost', cause: 'down', cure: 'start it' }],
     receivers: [{ name: 'MARK', problem: 'MARK' }],
     by: 'one',
   };
-  const status = { nodeName: 'one', alerts: book, sealingKeys: ['MARK'], manifests: [{ name: 'a.yaml', problems: ['MARK'] }] };
+  const status = { nodeName: 'one', alerts: sample, sealingKeys: ['MARK'], manifests: [{ name: 'a.yaml', problems: ['MARK'] }] };
   assert.equal(summaries.statusSummary(status), { nodeName: 'one', manifests: [{ name: 'a.yaml' }] });
-  const text = JSON.stringify(summaries.alertsSummary(book));
+  const text = JSON.stringify(summaries.alertsSummary(sample));
   assert.not.match(text, 'MARK');
   assert.match(text, '"cause":"down"');
 });

@@ -51,7 +51,7 @@ test('a missing file, a missing directory and a directory in place of a file are
 });
 
 /** Runs as a non-root user; only the effective UID governs file access. */
-async function asNobody<T>(run: () => Promise<T>): Promise<T> {
+async function asUnprivilegedUser<T>(run: () => Promise<T>): Promise<T> {
   const { getuid } = process;
   process.seteuid!(65_534);
   process.getuid = () => 65_534;
@@ -69,7 +69,7 @@ asRoot(test)('who is not root learns that only root may ask the daemon', async (
   await once(server, 'listening');
   chmodSync(`${dir}/run`, 0o700);
   const asked = () => callDaemon(`${dir}/run/control.sock`, 'GET /status').catch(errorMessage);
-  assert.is(await asNobody(asked), 'only root can connect to the daemon: run this as root');
+  assert.is(await asUnprivilegedUser(asked), 'only root can connect to the daemon: run this as root');
   server.close();
 });
 
@@ -86,7 +86,7 @@ test('credentials that have ended are called that, with the command that makes n
 });
 
 test('a subcommand known from other tools suggests the intended command', async () => {
-  const said = async (...words: string[]) => {
+  const stderrOf = async (...words: string[]) => {
     const program = kontikiProgram();
     const parts: string[] = [];
     const quiet = (command: typeof program) => {
@@ -97,9 +97,9 @@ test('a subcommand known from other tools suggests the intended command', async 
     await program.parseAsync(words, { from: 'user' }).catch(() => {});
     return parts.join('');
   };
-  assert.is(await said('member', 'rm', 'a'), "error: unknown command 'rm'\n(Did you mean remove?)\n");
-  assert.match(await said('token', 'rm', 'a'), /Did you mean revoke\?/);
-  assert.match(await said('member', 'promot', 'a'), /Did you mean promote\?/);
+  assert.is(await stderrOf('member', 'rm', 'a'), "error: unknown command 'rm'\n(Did you mean remove?)\n");
+  assert.match(await stderrOf('token', 'rm', 'a'), /Did you mean revoke\?/);
+  assert.match(await stderrOf('member', 'promot', 'a'), /Did you mean promote\?/);
 });
 
 test('a node that never reported is not shown as silent for decades', () => {

@@ -23,13 +23,13 @@ test("disks and volumes fill up according to their nodes' recent measurements, n
     lastTimestamp: new Date(clock.wallMs()).toISOString(),
   } as Event);
   assert.equal(await fillingUp(client, clock), []);
-  const told = (value: string) => ({ annotations: { [fillsUpAnnotation]: value } });
+  const annotated = (value: string) => ({ annotations: { [fillsUpAnnotation]: value } });
   const claimRef = { kind: 'PersistentVolumeClaim', namespace: 'shop', name: 'db' };
-  const node = (name: string, value: string) => ({ ...nodeNamed(name), metadata: { name, ...told(value) } });
+  const node = (name: string, value: string) => ({ ...nodeNamed(name), metadata: { name, ...annotated(value) } });
   await client.create(nodes, node('one', fillsUpValue(clock.wallMs(), 9 * hour)));
   await client.create(nodes, node('silent', fillsUpValue(clock.wallMs() - hour, 9 * hour)));
   await client.create(nodes, node('edited', 'soon'));
-  const volume = { metadata: { name: 'pv', ...told(fillsUpValue(clock.wallMs(), 2 * hour)) }, spec: { claimRef } };
+  const volume = { metadata: { name: 'pv', ...annotated(fillsUpValue(clock.wallMs(), 2 * hour)) }, spec: { claimRef } };
   await client.create(persistentVolumes, volume as unknown as PersistentVolume);
   assert.equal(await fillingUp(client, clock), [
     { what: 'disk', name: 'one', inMs: 9 * hour },

@@ -39,12 +39,12 @@ async function cluster() {
     async check() {
       if (now.lacksFile === now.leader) throw new Error('no such file');
     },
-    async send(news) {
+    async send(notification) {
       if (now.fails) throw new Error('no way there');
-      got.push(...news.map(({ id, endedMs }) => `${id} ${endedMs === undefined ? 'begins' : 'is over'}`));
+      got.push(...notification.map(({ id, endedMs }) => `${id} ${endedMs === undefined ? 'begins' : 'is over'}`));
     },
   };
-  const keepers = ['a', 'b'].map(
+  const notifiers = ['a', 'b'].map(
     (nodeName) =>
       new AlertReconciler({
         ...{ nodeName, store, clock, logger: silentLogger, receivers: () => [receiver] },
@@ -53,8 +53,8 @@ async function cluster() {
         explain: async (alert: Alert) => ({ ...alert, cause: `${alert.cause}: no power` }),
       }),
   );
-  for (const keeper of keepers) keeper.start();
-  const stop = () => Promise.all(keepers.map((keeper) => keeper.stop()));
+  for (const notifier of notifiers) notifier.start();
+  const stop = () => Promise.all(notifiers.map((notifier) => notifier.stop()));
   return { store, clock, now, got, stop };
 }
 
@@ -151,23 +151,23 @@ test('resolved alerts and alerts of another kind do not suppress a new one', () 
   const problems = (area: string, count: number) =>
     Array.from({ length: count }, (_, n) => ({ ...problem, id: `${area}/${n}`, afterMs: 0 }));
   let alerts: readonly Alert[] = [];
-  const look = (atMs: number, found: Findings) => {
+  const evaluate = (atMs: number, found: Findings) => {
     alerts = ledger.after(alerts, found, { wallMs: 1e12 + atMs, monotonicMs: atMs });
     return alerts.filter(({ endedMs }) => endedMs === undefined).length;
   };
-  assert.is(look(0, { workloads: problems('workloads', 150), machines: [] }), 100);
-  assert.is(look(minute, { workloads: problems('workloads', 150), machines: problems('machines', 1) }), 101);
-  look(2 * minute, { workloads: [], machines: [] });
-  assert.is(look(5 * minute, { workloads: [], machines: [] }), 0);
-  assert.is(look(6 * minute, { workloads: problems('workloads', 150), machines: [] }), 100);
+  assert.is(evaluate(0, { workloads: problems('workloads', 150), machines: [] }), 100);
+  assert.is(evaluate(minute, { workloads: problems('workloads', 150), machines: problems('machines', 1) }), 101);
+  evaluate(2 * minute, { workloads: [], machines: [] });
+  assert.is(evaluate(5 * minute, { workloads: [], machines: [] }), 0);
+  assert.is(evaluate(6 * minute, { workloads: problems('workloads', 150), machines: [] }), 100);
   assert.ok(alerts.length <= 201, 'those that are over do not pile up');
 });
 
 test('a clock step does not fire a pending alert, and the state gets the right time', () => {
   const ledger = new AlertTracker();
-  const looks = (wallMs: number, monotonicMs: number) =>
+  const evaluateAt = (wallMs: number, monotonicMs: number) =>
     ledger.after([], { machines: [problem] }, { wallMs, monotonicMs }).length;
-  assert.equal([looks(0, 0), looks(1e12, minute)], [0, 0]);
+  assert.equal([evaluateAt(0, 0), evaluateAt(1e12, minute)], [0, 0]);
   assert.equal(ledger.waiting, [{ id: 'machines/b', sinceMs: 1e12 - minute }]);
   const next = new AlertTracker(ledger.waiting);
   assert.is(next.after([], { machines: [problem] }, { wallMs: 1e12 + minute, monotonicMs: 7 }).length, 1);
@@ -219,18 +219,18 @@ test('each alert is a group of its own for a webhook: the end of one ends no oth
   const clock = new ManualClock();
   const other = { ...problem, id: 'machines/c', about: 'machine c' };
   let nodes = [problem, other];
-  const keeper = new AlertReconciler({
+  const notifier = new AlertReconciler({
     ...{ nodeName: 'a', store, clock, logger: silentLogger },
     receivers: () => receiversOf([{ type: 'webhook', url: 'http://127.0.0.1/' }], { ...receiverIo, post }),
     leads: async () => true,
     check: async () => ({ machines: nodes }),
     explain: async (alert) => alert,
   });
-  keeper.start();
+  notifier.start();
   await clock.advance(5 * minute);
   nodes = [problem];
   await clock.advance(5 * minute);
-  await keeper.stop();
+  await notifier.stop();
   const [b, c, end] = bodies;
   assert.equal([bodies.length, b?.status, c?.status, end?.status], [3, 'firing', 'firing', 'resolved']);
   assert.is(end?.groupKey, c?.groupKey);
@@ -279,10 +279,11 @@ test('a receiver gets the credentials in its URL, may redirect, and its rejectio
 test('human-readable notifications give the problem, the fix, and the resolution', () => {
   const over = { ...alert, endedMs: alert.sinceMs + minute };
   const url = 'https://example.com/x';
-  const bodyOf = (...[receiver, news]: Parameters<typeof messageOf>) => messageOf(receiver, news).body;
+  const bodyOf = (...[receiver, notification]: Parameters<typeof messageOf>) => messageOf(receiver, notification).body;
   assert.is(bodyOf({ type: 'ntfy', url }, [alert]), 'b does not answer\n→ switch it on');
   assert.is(messageOf({ type: 'ntfy', url }, [over]).headers.priority, 'default');
-  const textIn = (type: 'slack' | 'telegram', news: Alert[]): string => JSON.parse(bodyOf({ type, url }, news)).text;
+  const textIn = (type: 'slack' | 'telegram', notification: Alert[]): string =>
+    JSON.parse(bodyOf({ type, url }, notification)).text;
   assert.is(textIn('slack', [over]), 'Resolved: node b (b does not answer)');
   const crafty = { ...alert, cause: '<!channel> a && b', cure: '[x](http://example.com)' };
   assert.is(textIn('slack', [crafty]), '&lt;!channel&gt; a &amp;&amp; b\n→ [x](http://example.com)');

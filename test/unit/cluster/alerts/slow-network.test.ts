@@ -7,7 +7,7 @@ type Bad = Pick<NonNullable<NodeHealthView['badLinks']>[number], 'trouble' | 'am
 const loss: Bad = { trouble: 'loss', amount: 0.05 };
 
 /** Each of `links` is measured by the first of its two nodes. All but `w` are voters. */
-function told(nodes: string, links: string[], bad = loss): string[] {
+function alertsFor(nodes: string, links: string[], bad = loss): string[] {
   const views = [...nodes].map((nodeName) => ({
     nodeName,
     badLinks: links.filter((link) => link[0] === nodeName).map((link) => ({ to: link[1]!, ...bad })),
@@ -17,18 +17,18 @@ function told(nodes: string, links: string[], bad = loss): string[] {
 
 test('the alert names the node whose links are bad, or else the link', () => {
   const lost = (between: string) => `the network between ${between} has 5 % packet loss`;
-  assert.equal(told('abc', []), []);
-  assert.equal(told('abc', ['ab']), [lost('a and b')]);
-  assert.equal(told('ab', ['ab', 'ba']), [lost('a and b')]);
-  assert.equal(told('abc', ['ab', 'cb']), [lost('b and the other nodes')]);
-  assert.equal(told('abcde', ['ab', 'ac', 'da', 'ce']), [lost('a and the other nodes'), lost('c and e')]);
-  assert.equal(told('abc', ['ab', 'bc', 'ca']), [lost('the nodes')]);
+  assert.equal(alertsFor('abc', []), []);
+  assert.equal(alertsFor('abc', ['ab']), [lost('a and b')]);
+  assert.equal(alertsFor('ab', ['ab', 'ba']), [lost('a and b')]);
+  assert.equal(alertsFor('abc', ['ab', 'cb']), [lost('b and the other nodes')]);
+  assert.equal(alertsFor('abcde', ['ab', 'ac', 'da', 'ce']), [lost('a and the other nodes'), lost('c and e')]);
+  assert.equal(alertsFor('abc', ['ab', 'bc', 'ca']), [lost('the nodes')]);
 });
 
 test('high latency matters between voters', () => {
   const far: Bad = { trouble: 'delay', amount: 200 };
-  assert.match(told('abc', ['ab'], far).join(), /round-trip time between .* is 200 ms/);
-  assert.equal(told('abw', ['aw', 'wb'], far), []);
+  assert.match(alertsFor('abc', ['ab'], far).join(), /round-trip time between .* is 200 ms/);
+  assert.equal(alertsFor('abw', ['aw', 'wb'], far), []);
 });
 
 test('the disk is named that takes long for writes', () => {

@@ -65,7 +65,7 @@ async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number 
         busy.delete(nodeName);
       }
     };
-  const keepers = names.map(
+  const schedulers = names.map(
     (nodeName) =>
       new BackupScheduler({
         ...{
@@ -81,10 +81,10 @@ async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number 
         snapshot: async () => (async function* () {})(),
       }),
   );
-  for (const keeper of keepers) keeper.start();
-  const news = () => stored.read(new AbortController().signal);
-  const stop = () => Promise.all(keepers.map((keeper) => keeper.stop()));
-  return { clock, store, fails, cut, busy, overlaps, saved, decided, pruned, keepers, news, stop };
+  for (const scheduler of schedulers) scheduler.start();
+  const readRecord = () => stored.read(new AbortController().signal);
+  const stop = () => Promise.all(schedulers.map((scheduler) => scheduler.stop()));
+  return { clock, store, fails, cut, busy, overlaps, saved, decided, pruned, keepers: schedulers, news: readRecord, stop };
 }
 
 test('one node at a time makes the backups, one per period', async () => {
@@ -132,11 +132,11 @@ test('unencrypted backups are reported until an explicit choice is made', async 
   const { store, put } = await storeOfOne();
   const signal = new AbortController().signal;
   const makers = [{ nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 }];
-  const told = () => {
+  const reported = () => {
     const status = backupStatus({ ...backupStateIn(store), makers }, 0);
     return [backupLines(status).length, unencryptedBackups(status).length, examineBackups(status).length];
   };
-  assert.equal(told(), [2, 1, 1]);
+  assert.equal(reported(), [2, 1, 1]);
   assert.equal(unencryptedBackups({ makers: [] }), []);
   const { recipient } = await newRecoveryKey();
   const set = (asked: Record<string, unknown>) =>
@@ -147,13 +147,13 @@ test('unencrypted backups are reported until an explicit choice is made', async 
   for (const bad of [{ recipient }, { revision: 0 }, { recipient: `${recipient.slice(0, -1)}1`, revision: 0 }])
     assert.is(await set(bad), 400);
   assert.is(await set({ recipient, revision: 0 }), recipient);
-  assert.equal(told(), [1, 0, 0]);
+  assert.equal(reported(), [1, 0, 0]);
   assert.is(await set({ recipient: '', revision: 0 }), 409);
   const { revision, ...key } = await currentBackupKey(store, signal);
   assert.equal(key, { recipient, sinceMs: 5 });
   await put('/unrelated', Buffer.from('x'));
   assert.is(await set({ recipient: '', revision }), null);
-  assert.equal(told(), [1, 0, 0]);
+  assert.equal(reported(), [1, 0, 0]);
 });
 
 test('a backup passes to its target whether an encryption choice was made', async () => {
@@ -187,20 +187,20 @@ test('changed settings apply at once: another target, none, and one again', asyn
   const { clock, saved, keepers, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
   await clock.until(() => saved.length > 0, 'the first is made');
   const makers = async () => (await news()).makers.map(({ to, everyMs }) => `${to} ${everyMs / minute}`);
-  const follow = async (to: string | undefined, every: number) => {
-    const place = to === undefined ? undefined : { to, onRootDisk: false, s3: { addressing: 'auto' as const } };
-    for (const keeper of keepers) keeper.follow(place && { place, everyMs: every, keep: 3 });
+  const applySettings = async (to: string | undefined, every: number) => {
+    const backupTarget = to === undefined ? undefined : { to, onRootDisk: false, s3: { addressing: 'auto' as const } };
+    for (const scheduler of keepers) scheduler.follow(backupTarget && { place: backupTarget, everyMs: every, keep: 3 });
     await clock.advance(1_000);
   };
-  await follow('s3://other', 10 * minute);
+  await applySettings('s3://other', 10 * minute);
   assert.equal(await makers(), Array(3).fill('s3://other 10'));
   await clock.until(() => saved.length > 1, 'the next is made by the new period', 11 * minute);
-  await follow(undefined, 0);
+  await applySettings(undefined, 0);
   assert.equal(await makers(), []);
   const before = saved.length;
   await clock.advance(hour);
   assert.is(saved.length, before);
-  await follow('/nas', hour);
+  await applySettings('/nas', hour);
   await clock.until(() => saved.length > before, 'an overdue one is made', minute);
   await stop();
 });
@@ -227,8 +227,8 @@ test('a manual backup waits until the same node has finished the scheduled one',
 test('a time in the future, which only a wrong clock writes, holds up no backup', () => {
   const maker = { nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 };
   const last = { name: 'x', to: '/nas', nodeName: 'one', savedMs: 100 * hour, bytes: 1 };
-  const news: BackupState = { makers: [maker], last };
-  assert.is(backupStatus(news, 10 * hour).nextMs, 10 * hour);
+  const readRecord: BackupState = { makers: [maker], last };
+  assert.is(backupStatus(readRecord, 10 * hour).nextMs, 10 * hour);
   assert.is(backupStatus({ makers: [], last }, 500 * hour).isOverdue, false);
 });
 

@@ -90,7 +90,7 @@ export const maps = (names: string) =>
 
 function nodeAt(dir: string, nodeName: string, { store, clock }: WholeCluster): Node {
   mkdirSync(dir);
-  const keeper = new DirectorySync({ fs: linuxGitops(clock).fs, dir, nodeName, store, clock, logger: silentLogger });
+  const directorySync = new DirectorySync({ fs: linuxGitops(clock).fs, dir, nodeName, store, clock, logger: silentLogger });
   let writes = 0;
   return {
     dir,
@@ -103,7 +103,7 @@ function nodeAt(dir: string, nodeName: string, { store, clock }: WholeCluster): 
     },
     remove: (name) => rmSync(join(dir, name), { recursive: true }),
     async check(times = 2) {
-      for (let time = 0; time < times; time++) await keeper.sync(signal);
+      for (let time = 0; time < times; time++) await directorySync.sync(signal);
     },
   };
 }
@@ -144,8 +144,8 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   const removals: unknown[] = [];
   const programs: World['programs'] = { kustomize: async () => ({ failure: 'kustomize is not installed' }) };
   const noSandbox = () => Promise.reject(new NodeError('ProgramFailed', 'no sandbox'));
-  const lead = () => {
-    const keeper = new ManifestsReconciler({
+  const startLeader = () => {
+    const directorySync = new ManifestsReconciler({
       store,
       cluster: clusterOf({ api, store, clock }),
       tools: (signal) => ({
@@ -168,10 +168,10 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
         warn: (fields) => void ('error' in fields && warnings.push(fields.error)),
       },
     });
-    keeper.start();
-    return keeper;
+    directorySync.start();
+    return directorySync;
   };
-  let keeper = lead();
+  let directorySync = startLeader();
   const poll = async () => {
     for (const one of Object.values(nodes)) if (!one.isAway) await one.check();
     fetch();
@@ -185,9 +185,9 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
       if (warnings.length > 0) throw warnings[0];
     },
     async restart(between) {
-      await keeper.stop();
+      await directorySync.stop();
       await between?.();
-      keeper = lead();
+      directorySync = startLeader();
     },
     async confirm(id = pruneReport(store).id) {
       const answer = pruneHandlers(store, clock)['POST /manifests/prune']({ id }, signal);
@@ -215,6 +215,6 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   try {
     await run(world);
   } finally {
-    await keeper.stop();
+    await directorySync.stop();
   }
 }

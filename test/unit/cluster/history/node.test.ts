@@ -21,12 +21,12 @@ async function node(id: string, open: (peer: string) => RemoteHistory) {
   const disk = { state: { low: false, totalBytes: 100 * gib, freeBytes: 50 * gib, lowBytes: 0, reserveBytes: 0 } };
   const status = { id, membership: { voters: ['a', 'b'], votersOutgoing: [], learners: [] } } as unknown as ConsensusStatus;
   const settings = { keepMs: 7 * 86_400_000, bytesMax: gib };
-  const keeper = new HistoryReconciler({
+  const reconciler = new HistoryReconciler({
     ...{ store, archive, settings, disk, open, clock, missed: [], logger: silentLogger },
     isTrusted: () => true,
     status: () => status,
   });
-  return { store, dir, archive, clock, disk, keeper };
+  return { store, dir, archive, clock, disk, keeper: reconciler };
 }
 
 const noOther = (): RemoteHistory => ({ files: async () => [], read: async () => assert.unreachable() as never });
@@ -89,7 +89,7 @@ test('a clock that is ahead for some seconds drops nothing; what is old goes', a
   const { archive, clock, keeper } = await node('a', noOther);
   const day = 86_400_000;
   /** The node polls once after this time. */
-  const look = async (ms: number) => {
+  const pollAfter = async (ms: number) => {
     await clock.advance(ms);
     keeper.start();
     await keeper.close();
@@ -99,15 +99,15 @@ test('a clock that is ahead for some seconds drops nothing; what is old goes', a
     const atMs = clock.wallMs() - (7 - revision) * day;
     await archive.add(`state-${revision}-${revision}-${atMs}-${atMs}`, [Buffer.from('a state')]);
   }
-  const count = await look(0);
-  assert.equal([await look(day / 48), await look(day / 48)], [count, count]);
+  const count = await pollAfter(0);
+  assert.equal([await pollAfter(day / 48), await pollAfter(day / 48)], [count, count]);
   const right = clock.wallMs.bind(clock);
   clock.wallMs = () => right() + 30 * day;
-  assert.is(await look(10_000), count);
+  assert.is(await pollAfter(10_000), count);
   clock.wallMs = right;
-  assert.is(await look(10_000), count);
-  await look(3 * day);
-  assert.ok((await look(day / 24)) < count);
+  assert.is(await pollAfter(10_000), count);
+  await pollAfter(3 * day);
+  assert.ok((await pollAfter(day / 24)) < count);
 });
 
 test('a full disk drops the history, which restarts when there is free space', async () => {

@@ -48,7 +48,7 @@ function node(text: string): Node {
 }
 
 function viewOf(nodes: Node[], more: Partial<ConsensusStatus> = {}): MembershipView {
-  const at = (place: Node['place']) => nodes.filter((one) => one.place === place).map((one) => one.peer);
+  const at = (raftRole: Node['place']) => nodes.filter((one) => one.place === raftRole).map((one) => one.peer);
   const others = nodes.filter(({ peer, place }) => peer !== 'a' && place !== 'none');
   const status: ConsensusStatus = {
     ...{ id: 'a', role: 'leader', term: 3, leader: 'a', committed: lastIndex, applied: lastIndex, firstIndex: 1, lastIndex },
@@ -66,7 +66,7 @@ function viewOf(nodes: Node[], more: Partial<ConsensusStatus> = {}): MembershipV
 }
 
 const cluster = (text: string, more?: Partial<ConsensusStatus>) => viewOf(text.split(' ').map(node), more);
-function said(step: MembershipStep | undefined): string {
+function stepText(step: MembershipStep | undefined): string {
   if (!step) return 'nothing';
   if (step.type === 'exchange') return `+${step.enter.join(' +')}${step.leave.map((peer) => ` -${peer}`).join('')}`;
   return `${step.type === 'log' ? step.to : step.type} ${step.peer}`;
@@ -171,7 +171,7 @@ const table: [string, string, string][] = [
 ];
 
 for (const [what, before, step] of table) {
-  test(`${what}: ${before}`, () => assert.is(said(nextMembershipStep(cluster(before))), step));
+  test(`${what}: ${before}`, () => assert.is(stepText(nextMembershipStep(cluster(before))), step));
 }
 
 test('nothing is done by a follower or during a joint change', () => {
@@ -210,19 +210,19 @@ test('what becomes of the quorum with one more', () => {
 
 /** The nodes after consensus has applied a step; a promoted or removed node keeps its log. */
 function after(nodes: Node[], step: MembershipStep): Node[] {
-  const place = { addLearner: 'learner', promote: 'voter', remove: 'none', transfer: 'voter' } as const;
+  const raftRole = { addLearner: 'learner', promote: 'voter', remove: 'none', transfer: 'voter' } as const;
   if (step.type === 'exchange') {
     const { enter, leave } = step;
     return nodes.map((one) =>
       enter.includes(one.peer) ? { ...one, place: 'voter' } : leave.includes(one.peer) ? { ...one, place: 'none' } : one,
     );
   }
-  const change = step.type === 'log' ? { log: step.to } : { place: place[step.type] };
+  const change = step.type === 'log' ? { log: step.to } : { place: raftRole[step.type] };
   return nodes.map((one) => (one.peer === step.peer ? { ...one, ...change } : one));
 }
 
 /** How nodes react: a called node starts a log, a dismissed one drops it. */
-const followed = (nodes: Node[]) =>
+const afterNodesReact = (nodes: Node[]) =>
   nodes.map((one): Node => {
     if (one.deadForMs !== undefined) return one;
     if (one.log === 'called') return { ...one, log: 'held', match: lastIndex };
@@ -279,31 +279,31 @@ test('whatever happens: the quorum lives through every step, healthy voters stay
       for (let round = 0; ; round++) {
         assert.ok(round < 60, 'it comes to rest');
         const step = nextMembershipStep(viewOf(nodes));
-        if (!step && followed(nodes).every((one, index) => one.log === nodes[index]?.log)) break;
+        if (!step && afterNodesReact(nodes).every((one, index) => one.log === nodes[index]?.log)) break;
         const before = nodes;
-        nodes = followed(step ? after(nodes, step) : nodes);
+        nodes = afterNodesReact(step ? after(nodes, step) : nodes);
         if (!step) continue;
-        assert.ok(isQuorum(nodes), `${said(step)} keeps a quorum`);
+        assert.ok(isQuorum(nodes), `${stepText(step)} keeps a quorum`);
         const named = (peer: string) => before.find((candidate) => candidate.peer === peer) as Node;
         const entering = step.type === 'exchange' ? step.enter : step.type === 'promote' ? [step.peer] : [];
         for (const peer of entering) {
-          assert.ok(live(named(peer)) && named(peer).match >= 900, `${said(step)} is of one that can vote at once`);
+          assert.ok(live(named(peer)) && named(peer).match >= 900, `${stepText(step)} is of one that can vote at once`);
           const died = nodes.map((one) => (one.peer === peer ? { ...one, active: false } : one));
           const pair = nodes.filter(({ place }) => place === 'voter').length === 2;
-          assert.ok(pair || isQuorum(died), `${said(step)} does not hang on ${peer}`);
+          assert.ok(pair || isQuorum(died), `${stepText(step)} does not hang on ${peer}`);
         }
         for (const peer of step.type === 'exchange' ? step.leave : step.type === 'remove' ? [step.peer] : []) {
           const { place, recorded, wanted, deadForMs } = named(peer);
-          const gaveWay = named(peer).log === 'witness' && entering.some((other) => named(other).log !== 'witness');
-          const unwanted = gaveWay || !recorded || wanted === 'gone' || wanted === 'client';
+          const isWitnessReplaced = named(peer).log === 'witness' && entering.some((other) => named(other).log !== 'witness');
+          const unwanted = isWitnessReplaced || !recorded || wanted === 'gone' || wanted === 'client';
           if (place !== 'voter') continue;
-          assert.ok(unwanted || (deadForMs ?? 0) >= deadVoterGraceMs, `${said(step)} has a reason`);
+          assert.ok(unwanted || (deadForMs ?? 0) >= deadVoterGraceMs, `${stepText(step)} has a reason`);
         }
         if (step.type === 'exchange') continue;
         const one = named(step.peer);
         if (step.type === 'log' || step.type === 'addLearner') {
-          assert.is(one.place, 'none', `${said(step)} is of one outside`);
-          assert.ok(step.type === 'log' || one.log === 'held' || one.log === 'witness', `${said(step)} is of one with a log`);
+          assert.is(one.place, 'none', `${stepText(step)} is of one outside`);
+          assert.ok(step.type === 'log' || one.log === 'held' || one.log === 'witness', `${stepText(step)} is of one with a log`);
         }
       }
       // In the steady state no healthy node is left that would improve the number of live voters.

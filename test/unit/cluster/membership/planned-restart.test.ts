@@ -19,17 +19,17 @@ const view = (verdict: NodeHealthView['verdict']): NodeHealthView => ({
 });
 
 test('a node that announced a restart is not declared dead until its deadline has passed', () => {
-  let away: PlannedRestart | undefined = { untilMs: 30_000, incarnation: 4 };
-  const table = new HealthTable(() => away);
-  const heard: string[] = [];
-  table.onChange(({ verdict }) => heard.push(verdict));
+  let announced: PlannedRestart | undefined = { untilMs: 30_000, incarnation: 4 };
+  const table = new HealthTable(() => announced);
+  const received: string[] = [];
+  table.onChange(({ verdict }) => received.push(verdict));
   table.update([view('alive')]);
   table.update([view('dead')]);
   assert.is(table.get('a')?.verdict, 'suspect');
-  away = undefined;
+  announced = undefined;
   table.update([view('dead')]);
   assert.is(table.get('a')?.verdict, 'dead');
-  assert.equal(heard, ['alive', 'suspect', 'dead']);
+  assert.equal(received, ['alive', 'suspect', 'dead']);
 });
 
 test("a restarting node is expected until its new daemon's first heartbeat, and can die like any other from then on", async () => {
@@ -63,7 +63,7 @@ test('a node whose clock is an hour behind is expected like others, but not beca
   const clock = new ManualClock();
   const behind = new ManualClock(clock.startMs - 3_600_000);
   const { store } = await storeOfOne();
-  const table = new HealthTable((nodeName, heard) => plannedRestartOf(store, nodeName, clock, heard));
+  const table = new HealthTable((nodeName, received) => plannedRestartOf(store, nodeName, clock, received));
   const after = (verdict: NodeHealthView['verdict'], incarnation: number) => {
     table.update([{ ...view(verdict), incarnation }]);
     return table.get('a')?.verdict;
@@ -79,8 +79,8 @@ test('a node whose clock is an hour behind is expected like others, but not beca
 });
 
 test('a restarting node itself reports when its API is up, and a dead one is lost to the API', () => {
-  let away: PlannedRestart | undefined;
-  const table = new HealthTable(() => away);
+  let announced: PlannedRestart | undefined;
+  const table = new HealthTable(() => announced);
   const after = (verdict: NodeHealthView['verdict'], incarnation: number, agentReady = true) => {
     table.update([{ ...view(verdict), incarnation, agentReady }]);
     return table.apiState('a');
@@ -88,7 +88,7 @@ test('a restarting node itself reports when its API is up, and a dead one is los
   assert.is(table.apiState('a'), undefined, 'nobody has been heard yet');
   assert.equal([after('alive', 4), after('suspect', 4), after('dead', 4)], [undefined, undefined, 'lost']);
   assert.is(after('alive', 4, false), 'restarts', 'a slow start');
-  away = { untilMs: 30_000, incarnation: 4 };
+  announced = { untilMs: 30_000, incarnation: 4 };
   assert.equal([after('alive', 4), after('dead', 4), after('alive', 5)], ['restarts', 'restarts', 'restarts']);
   assert.is(after('dead', 5), 'lost');
 });

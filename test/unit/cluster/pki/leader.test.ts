@@ -52,14 +52,14 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
   const running = new Map<string, Process>();
   const files = (id: string) => join(dir, `${id}.key`);
   /** What agents have reported about their pods' tokens. */
-  const told = new Map<string, string>();
+  const tokenReports = new Map<string, string>();
   const revoked: string[] = [];
   const api = {
     client: () => ({
       list: async ({ resource }: Resource) => ({
         items:
           resource === 'nodes'
-            ? ids.map((name) => ({ metadata: { name, annotations: { [tokenKeyAnnotation]: told.get(name) } } }))
+            ? ids.map((name) => ({ metadata: { name, annotations: { [tokenKeyAnnotation]: tokenReports.get(name) } } }))
             : [],
       }),
     }),
@@ -103,10 +103,10 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
       await delay(clock, slowMs(), signal);
       return ask(address, request);
     };
-    const keeper = clusterKeySync({ ...common, ask: askSlowly });
+    const keySync = clusterKeySync({ ...common, ask: askSlowly });
     const task = new RotationTask({ ...common, encryption, api, nodeHealth, host: hostWith(clock) });
-    running.set(id, { keys, encryption, keeper, task });
-    keeper.start();
+    running.set(id, { keys, encryption, keeper: keySync, task });
+    keySync.start();
   };
   const stop = async (id: string) => {
     const { encryption, keeper } = running.get(id)!;
@@ -137,7 +137,7 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
   };
   const begin = () =>
     store.write({ conditions: [], operations: [rotationRecord.put({ begunMs: clock.wallMs(), step: 'cluster-key' })] });
-  return { clock, store, ids, running, start, stop, told, disksWithKey, begin, first, revoked };
+  return { clock, store, ids, running, start, stop, told: tokenReports, disksWithKey, begin, first, revoked };
 }
 
 async function withDir(run: (dir: string) => Promise<void>): Promise<void> {
@@ -160,7 +160,7 @@ test('whenever leaders and nodes crash, the state never needs a key that a major
       const majority = Math.floor(count / 2) + 1;
       await begin();
       const anyOf = (all: readonly string[]) => all[random.int(all.length)]!;
-      const lead = async (id: string) => {
+      const makeLeader = async (id: string) => {
         await running.get(id)!.task.round(signal);
         await clock.advance([0, 300, 12_000][random.int(3)]!);
       };
@@ -168,7 +168,7 @@ test('whenever leaders and nodes crash, the state never needs a key that a major
         const dead = ids.filter((id) => !running.has(id));
         if (random.int(4) === 0 && running.size > majority) await stop(anyOf([...running.keys()]));
         else if (random.int(4) === 0 && dead.length > 0) await start(anyOf(dead));
-        await lead(anyOf([...running.keys()]));
+        await makeLeader(anyOf([...running.keys()]));
         assert.ok(disksWithKey() >= majority, `seed ${seed}, step ${step}: only ${disksWithKey()} disks have the key`);
       }
       for (const id of ids) if (!running.has(id)) await start(id);
@@ -231,10 +231,11 @@ test('no new key is generated while the lost node is still a member, and pods ke
     await clock.advance(60_000);
     await task.round(signal);
     assert.is(caOf(encryption.store).former, undefined, 'nobody uses it any more');
-    const past = await historySource({ stateAt: async () => then } as unknown as HistoryReader, encryption.clusterKeys).stateAt(
-      1,
-    );
-    assert.is(Buffer.from(past.get(secretKey)!.value).toString(), 'password', 'the history opens as before');
+    const historical = await historySource(
+      { stateAt: async () => then } as unknown as HistoryReader,
+      encryption.clusterKeys,
+    ).stateAt(1);
+    assert.is(Buffer.from(historical.get(secretKey)!.value).toString(), 'password', 'the history opens as before');
     for (const id of ids) await stop(id);
   }));
 

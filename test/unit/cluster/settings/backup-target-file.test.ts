@@ -17,20 +17,20 @@ test('the backup target is known without the cluster, even after a reset, unless
     const configOf = (backup: string) =>
       parseConfig(`{nodeName: a, dataDir: ${join(dir, 'data')}, agent: {cgroupRoot: ktk-none}, backup: ${backup}}`, 'x');
     const [taken, none, changed] = ['{to: /mnt/old}', '{}', '{to: /mnt/mine}'].map(configOf);
-    const places = () => [taken, none, changed].map((config) => knownBackup(linuxFiles, config!).to);
-    assert.equal(places(), ['/mnt/old', undefined, '/mnt/mine']);
+    const knownTargets = () => [taken, none, changed].map((config) => knownBackup(linuxFiles, config!).to);
+    assert.equal(knownTargets(), ['/mnt/old', undefined, '/mnt/mine']);
     const { backup } = configOf('{to: "s3://new", s3: {accessKeyId: id, secretAccessKey: secret}}');
-    const writePlace = backupTargetWriter({ host: linuxHost(), clock: linuxHost().clock, config: none!, logger: silentLogger });
-    writePlace({ backup, backupOfFiles: backupFingerprint(taken!) });
-    assert.equal(places(), ['s3://new', 's3://new', '/mnt/mine']);
+    const writeTarget = backupTargetWriter({ host: linuxHost(), clock: linuxHost().clock, config: none!, logger: silentLogger });
+    writeTarget({ backup, backupOfFiles: backupFingerprint(taken!) });
+    assert.equal(knownTargets(), ['s3://new', 's3://new', '/mnt/mine']);
     assert.is(knownBackup(linuxFiles, none!).s3.secretAccessKey, 'secret');
     assert.is(statSync(none!.placeFile).mode & 0o777, 0o600);
     await resetNode(none!);
-    assert.is(places()[1], 's3://new');
-    writePlace({ backup: undefined, backupOfFiles: backupFingerprint(taken!) });
-    assert.equal(places(), [undefined, undefined, '/mnt/mine'], 'a worker does not go by an old file');
+    assert.is(knownTargets()[1], 's3://new');
+    writeTarget({ backup: undefined, backupOfFiles: backupFingerprint(taken!) });
+    assert.equal(knownTargets(), [undefined, undefined, '/mnt/mine'], 'a worker does not go by an old file');
     await resetNode(none!, 'delete');
-    assert.is(places()[0], '/mnt/old');
+    assert.is(knownTargets()[0], '/mnt/old');
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -22,16 +22,22 @@ const spread = (topologyKey: string) => [{ topologyKey, maxSkew: 1, whenUnsatisf
 
 async function cluster() {
   const { store, client, clock } = await testRegistry();
-  const lead = async (nodeName: string, text: string) => {
+  const runLeader = async (nodeName: string, text: string) => {
     // Simultaneous Events may get the same name.
     await clock.advance(1);
     await seedSettings({ client, nodeName, file: fileOf(text), clock, logger: silentLogger }, signal);
   };
-  const told = async () => (await client.list(events)).items.map(({ reason, message }) => [reason, message]);
-  return { store, client, lead, told, spec: async () => (await client.get(clusterSettings, 'cluster')).spec };
+  const recordedEvents = async () => (await client.list(events)).items.map(({ reason, message }) => [reason, message]);
+  return {
+    store,
+    client,
+    lead: runLeader,
+    told: recordedEvents,
+    spec: async () => (await client.get(clusterSettings, 'cluster')).spec,
+  };
 }
 
-const follow = (
+const watchSettingsOn = (
   store: MemoryCluster,
   text: string,
   logger = silentLogger,
@@ -57,7 +63,7 @@ test("one node's small history does not truncate that of others: each file appli
   const { store, client, lead, spec } = await cluster();
   await lead('a', 'history: {maxSizeMiB: 0}');
   assert.equal(await spec(), {});
-  const b = follow(store, 'history: {keep: 30d}');
+  const b = watchSettingsOn(store, 'history: {keep: 30d}');
   assert.is(b.now.history.keep, '30d');
   await client.patch(clusterSettings, 'cluster', 'merge', { spec: { history: { keep: '1d' } } });
   assert.equal(b.now.history, { keep: '1d', maxSizeMiB: 2048 });
@@ -73,10 +79,10 @@ test("backups use the cluster's settings where a file matches what was adopted, 
   assert.equal(await spec(), { backup: { to: '/mnt/nas', keep: 5 } });
   const notes: (BackupTargetFile | undefined)[] = [];
   const [a, repeats, own, none] = [ofA, 'backup: {keep: 5, every: 6h, to: /mnt/nas}', 'backup: {to: /mnt/own}', ''].map((text) =>
-    follow(store, text, silentLogger, (note) => void notes.push(note)),
+    watchSettingsOn(store, text, silentLogger, (note) => void notes.push(note)),
   );
-  const places = () => [a, repeats, own, none].map((each) => each!.now.backup.to);
-  assert.equal(places(), ['/mnt/nas', '/mnt/nas', '/mnt/own', '/mnt/nas']);
+  const backupTargets = () => [a, repeats, own, none].map((each) => each!.now.backup.to);
+  assert.equal(backupTargets(), ['/mnt/nas', '/mnt/nas', '/mnt/own', '/mnt/nas']);
   assert.equal(
     notes.map((note) => note?.backup?.to),
     ['/mnt/nas', '/mnt/nas', undefined, '/mnt/nas'],
@@ -89,18 +95,18 @@ test("backups use the cluster's settings where a file matches what was adopted, 
     spec: { backup: { to: '/mnt/new' } },
   };
   await client.update(clusterSettings, replaced);
-  assert.equal(places(), ['/mnt/new', '/mnt/new', '/mnt/own', '/mnt/new']);
+  assert.equal(backupTargets(), ['/mnt/new', '/mnt/new', '/mnt/own', '/mnt/new']);
   assert.equal([a!.report().unheeded, own!.report().unheeded], [['backup.to', 'backup.keep'], []]);
   assert.equal([own!.report().held, own!.news().held, own!.news().backup?.to], [[], ['backup'], '/mnt/new']);
   await client.patch(clusterSettings, 'cluster', 'merge', { spec: { backup: null } });
-  assert.equal(places(), [undefined, undefined, '/mnt/own', undefined]);
+  assert.equal(backupTargets(), [undefined, undefined, '/mnt/own', undefined]);
   for (const each of [a, repeats, own, none]) each!.close();
 });
 
 test("workers do not receive a bucket's keys", async () => {
   const { store, client, lead } = await cluster();
   await lead('a', '');
-  const a = follow(store, '');
+  const a = watchSettingsOn(store, '');
   const s3 = { accessKeyId: 'id', secretAccessKey: 'secret' };
   await client.patch(clusterSettings, 'cluster', 'merge', { spec: { backup: { to: 's3://b', s3 } } });
   assert.is(a.backup?.s3.secretAccessKey, 'secret');
@@ -120,7 +126,7 @@ test('a removed section reverts to its defaults, and no file restores it', async
   await client.patch(clusterSettings, 'cluster', 'merge', { spec: { loadBalancer: null } });
   await lead('a', text);
   assert.equal(await spec(), { loadBalancer: {} });
-  const a = follow(store, text);
+  const a = watchSettingsOn(store, text);
   assert.equal([a.now.loadBalancer, a.report().unheeded], [{ addresses: [] }, ['loadBalancer.addresses']]);
   a.close();
 });
@@ -145,7 +151,7 @@ test('an API address that is invalid for the network is skipped and reported, an
     (await told())[0]?.[1] ?? '',
     /^api\.sharedAddress in the configuration of a is ignored: .*192\.0\.2\.9 is in use$/,
   );
-  const a = follow(store, text);
+  const a = watchSettingsOn(store, text);
   const shared: (string | undefined)[] = [];
   a.onChange(() => shared.push(a.sharedAddress));
   assert.is(a.sharedAddress, undefined, 'the file alone does not count');
@@ -161,7 +167,11 @@ test('a change applies at once, and a node reports which keys of its file have n
   const { store, client, lead } = await cluster();
   const logged: unknown[][] = [];
   const logger = { ...silentLogger, warn: (...line: unknown[]) => void logged.push(line) };
-  const b = follow(store, 'encryption: {resources: [secrets, configmaps]}\nscheduler: {rebalancing: {enabled: true}}', logger);
+  const b = watchSettingsOn(
+    store,
+    'encryption: {resources: [secrets, configmaps]}\nscheduler: {rebalancing: {enabled: true}}',
+    logger,
+  );
   let changes = 0;
   b.onChange(() => changes++);
   await lead('a', 'encryption: {resources: [secrets, leases.coordination.k8s.io]}');
@@ -205,7 +215,7 @@ test('what an older release or a restored state has left wrong does not count; t
     const key = '/registry/kontiki.io/clustersettings/cluster';
     await store.write({ conditions: [], operations: [{ type: 'put', key, value: Buffer.from(JSON.stringify(object)) }] });
   };
-  const a = follow(store, 'alerts: {receivers: [{type: ntfy, url: "https://of.file/a"}]}');
+  const a = watchSettingsOn(store, 'alerts: {receivers: [{type: ntfy, url: "https://of.file/a"}]}');
   await write({ alerts: { receivers: [{ type: 'pigeon' }] }, history: { keep: '2d' } });
   assert.equal([a.now.alerts.receivers[0]?.url, a.now.history.keep], ['https://of.file/a', '2d']);
   await write({ alerts: { receivers: [] }, colours: 7 });

@@ -13,7 +13,7 @@ import { ManualClock, settle } from '../../../support/manual-clock.ts';
 
 /** A single-peer log in which the test decides the outcome of each proposal. */
 async function replicated(
-  fate: (attempt: number) => 'commit' | 'drop' | 'commitButFail',
+  outcomeOf: (attempt: number) => 'commit' | 'drop' | 'commitButFail',
   readIndexes: Promise<void>[] = [],
   solePeriod = () => 0,
 ) {
@@ -23,7 +23,7 @@ async function replicated(
   const consensus: ConsensusCalls = {
     async propose(data) {
       attempts += 1;
-      const outcome = fate(attempts);
+      const outcome = outcomeOf(attempts);
       if (outcome === 'drop') throw new KontikiError('ProposalDropped', 'no leader');
       commit(data);
       if (outcome === 'commitButFail') throw new KontikiError('ProposalUnknown', 'the leader was lost');

@@ -173,8 +173,8 @@ test('each write takes effect once, whatever happens to leaders and peers, and n
   clearInterval(watch);
   for (const peer of peers) await peer.stop();
   assert.equal(problems, []);
-  const told = `${unknown} of ${writes} writes were of unknown fate, ${stalls} stalls`;
-  assert.ok(unknown < writes / 10 + stalls * writers.length, told);
+  const summary = `${unknown} of ${writes} writes were of unknown fate, ${stalls} stalls`;
+  assert.ok(unknown < writes / 10 + stalls * writers.length, summary);
 });
 
 test.run();

@@ -39,19 +39,19 @@ async function kept(content: Buffer) {
 /** `there`: a node that is already running. */
 async function node(
   content: Buffer,
-  told?: Partial<UpgradeSpec['files']['amd64']>,
+  fileOverrides?: Partial<UpgradeSpec['files']['amd64']>,
   there?: { place: string; build: string },
   /** Which request for the upgrade spec gets no reply. */
   silentAt = -1,
 ) {
   const { files, sha256 } = await kept(content);
   const { version, architecture: _own, ...file } = await files.finish(sha256);
-  const place = there?.place ?? join(mkdtempSync(join(dir, 'machine-')), 'kontiki');
-  if (!there) writeFileSync(place, programOf('1'), { mode: 0o755 });
+  const binaryPath = there?.place ?? join(mkdtempSync(join(dir, 'machine-')), 'kontiki');
+  if (!there) writeFileSync(binaryPath, programOf('1'), { mode: 0o755 });
   const order: UpgradeSpec = {
     id: 'o',
     version,
-    files: { [architecture]: { ...file, ...told } },
+    files: { [architecture]: { ...file, ...fileOverrides } },
     holder: 'h',
     to: 'new',
     turn: 'me',
@@ -62,7 +62,7 @@ async function node(
   const part = new NodeUpgrade({
     id: 'me',
     program: new InstalledBinary(
-      { KONTIKI_FILE: place, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' },
+      { KONTIKI_FILE: binaryPath, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' },
       'file:///x',
     ),
     channel: {
@@ -83,7 +83,7 @@ async function node(
     clock: { ...systemClock, setTimer: (_ms, callback) => systemClock.setTimer(0, callback) },
     logger: createLogger('test', 'fatal' as 'error'),
   });
-  return { part, seen, place, order };
+  return { part, seen, place: binaryPath, order };
 }
 
 async function* cutOff(all: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -133,12 +133,12 @@ test('a version on trial is confirmed when its turn is over, or there is another
 });
 
 test('what is damaged, or does not run here, is refused, and the daemon runs on', async () => {
-  for (const [content, told, why] of [
+  for (const [content, fileOverrides, why] of [
     [programOf('2'), { sha256: 'f'.repeat(64) }, /checksum mismatch/],
     [programOf('2', 'echo this machine has no room >&2; exit 1'), {}, /no room/],
     [programOf('2', 'echo 3'), {}, /the binary reports 3/],
   ] as const) {
-    const { part, seen, place } = await node(content, told);
+    const { part, seen, place } = await node(content, fileOverrides);
     await part.reconcile(signal);
     assert.is(seen.restarts, 0);
     assert.equal([seen.facts?.failed?.order, seen.facts?.failed?.what], ['o', 'refused']);

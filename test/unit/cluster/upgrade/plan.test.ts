@@ -35,20 +35,20 @@ const cluster = () => [
   node('e', { inControlPlane: false, program: { owner: 'apt', architecture: 'amd64' } }),
 ];
 
-/** Runs until nothing changes. `follow` is the reaction of the node being upgraded. Returns the nodes in upgrade order. */
-function play(nodes: UpgradeNode[], record: UpgradeRecord, follow: (node: UpgradeNode, to: 'new' | 'old') => void) {
-  const turns: string[] = [];
+/** Runs until nothing changes. `react` is the reaction of the node being upgraded. Returns the nodes in upgrade order. */
+function play(nodes: UpgradeNode[], record: UpgradeRecord, react: (node: UpgradeNode, to: 'new' | 'old') => void) {
+  const upgradeOrder: string[] = [];
   let present = record;
   for (let round = 0; round < 100 && present.endedMs === undefined; round++) {
     // Every timeout has expired.
     const step = nextStep(present, nodes, [], () => Number.POSITIVE_INFINITY);
     if (step.do === 'wait') break;
-    if (step.do === 'begin') turns.push(step.peer);
+    if (step.do === 'begin') upgradeOrder.push(step.peer);
     present = after(present, step, {}, 1);
-    const turn = nodes.find(({ id }) => id === present.turn);
-    if (turn) follow(turn, present.to);
+    const currentNode = nodes.find(({ id }) => id === present.turn);
+    if (currentNode) react(currentNode, present.to);
   }
-  return { turns, record: present, builds: nodes.map(({ program }) => program?.build) };
+  return { turns: upgradeOrder, record: present, builds: nodes.map(({ program }) => program?.build) };
 }
 
 const obey = (one: UpgradeNode, to: 'new' | 'old') => {

@@ -18,14 +18,14 @@ interface Order {
 }
 
 /** External account binding credentials, without which the CA creates no account. */
-export interface Customer {
+export interface ExternalAccount {
   keyId: string;
   hmacKey: string;
 }
 
 function isBound(
   binding: Record<string, string> | undefined,
-  { keyId, hmacKey }: Customer,
+  { keyId, hmacKey }: ExternalAccount,
   url: string,
   jwk: JsonWebKey,
 ): boolean {
@@ -35,7 +35,7 @@ function isBound(
   return signature === expected && isDeepStrictEqual(decode(payload), jwk);
 }
 
-export async function acmeCa(hostPort: () => number, validMs: number, customer?: Customer) {
+export async function acmeCa(hostPort: () => number, validMs: number, customer?: ExternalAccount) {
   const nonces = new Set<string>();
   const accounts: { jwk: JsonWebKey; thumbprint: string }[] = [];
   const orders: Order[] = [];

@@ -80,13 +80,14 @@ test('an Ingress that requests a certificate gets one, or a reason why not', asy
   await ask('good', 'a.test', 'b.test');
   await ask('bad', 'elsewhere.test');
   const secret = () => client.get(r.secrets, 'good', { namespace: 'default' }).catch(() => undefined);
-  const told = async () => (await client.list(r.events)).items.map(({ reason, message }) => `${reason}: ${message}`).sort();
+  const eventMessages = async () =>
+    (await client.list(r.events)).items.map(({ reason, message }) => `${reason}: ${message}`).sort();
   const untilMs = performance.now() + 240_000;
-  while ((await told()).length < 2) {
-    assert.ok(performance.now() < untilMs, JSON.stringify(await told()));
+  while ((await eventMessages()).length < 2) {
+    assert.ok(performance.now() < untilMs, JSON.stringify(await eventMessages()));
     await delay(systemClock, 50);
   }
-  assert.equal(await told(), [
+  assert.equal(await eventMessages(), [
     'CertificateIssued: Stored a new certificate for a.test, b.test in Secret good',
     'CertificateNotIssued: Failed to obtain a certificate from the ACME CA: elsewhere.test was not validated: elsewhere.test answers nothing. This will be retried',
   ]);
@@ -173,15 +174,15 @@ test('nodes answer challenges for the hosts of requesting Ingresses, using the c
     metadata: { name: 'a', namespace: 'default', annotations: { 'kubernetes.io/tls-acme': 'true' } },
     spec: { ingressClassName: 'kontiki', tls: [{ secretName: 'a', hosts: ['a.test', '*.a.test'] }] },
   } as never;
-  const told = (annotations: object) => {
+  const eventMessages = (annotations: object) => {
     const { routes, ports } = challengeRouting(wantedCertificates([ingress], [ownClass(annotations)], [], []));
     return [...routes.map(({ port, host, path, toTls }) => `${port} ${host}${path} ${toTls}`), ports.length];
   };
   const directory = { 'kontiki.io/acme-directory': 'http://127.0.0.1:1/' };
-  assert.equal(told({}), [0]);
-  assert.equal(told(directory), [0]);
+  assert.equal(eventMessages({}), [0]);
+  assert.equal(eventMessages(directory), [0]);
   const known = { ...directory, [thumbprintAnnotation]: 'x'.repeat(43) };
-  assert.equal(told(known), ['80 a.test/.well-known/acme-challenge false', 1]);
+  assert.equal(eventMessages(known), ['80 a.test/.well-known/acme-challenge false', 1]);
 });
 
 test('a private CA is reached through a certificate that the host trusts', async () => {

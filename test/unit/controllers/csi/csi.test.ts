@@ -14,7 +14,7 @@ import { name, namespace, withStorage } from '../csi-storage.ts';
 
 const test = suite('csi');
 /** The operation in progress on the PVC's storage. */
-const underWay = (claim: PersistentVolumeClaim | undefined) =>
+const inProgress = (claim: PersistentVolumeClaim | undefined) =>
   (claim?.status?.conditions ?? []).filter(({ type }) => type !== 'Unused');
 
 test('a claim gets a volume from its driver, grows it, and takes it along when it goes', () =>
@@ -49,7 +49,7 @@ test('a claim gets a volume from its driver, grows it, and takes it along when i
     assert.equal([request.parameters, request.secrets], [{ kind: 'fast', ...added }, { token: 'x' }]);
     const resources = { requests: { storage: '2Gi' } };
     await storage.client.patch(r.persistentVolumeClaims, 'db', 'merge', { spec: { resources } }, { namespace });
-    await storage.until(() => underWay(storage.found('db'))[0]?.type === 'FileSystemResizePending', 'it waits for a pod');
+    await storage.until(() => inProgress(storage.found('db'))[0]?.type === 'FileSystemResizePending', 'it waits for a pod');
     assert.is(storage.books.volumes.get(id)?.bytes, 2 * 2 ** 30);
     await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
     await storage.until(() => storage.client.all(r.persistentVolumes).length === 0, 'the volume is gone');
@@ -145,7 +145,7 @@ test('a volume is fully expanded for a pod whose init container fails until ther
     );
     const resources = { requests: { storage: '2Gi' } };
     await storage.client.patch(r.persistentVolumeClaims, 'db', 'merge', { spec: { resources } }, { namespace });
-    const pending = () => underWay(storage.found('db'))[0]?.type === 'FileSystemResizePending';
+    const pending = () => inProgress(storage.found('db'))[0]?.type === 'FileSystemResizePending';
     await storage.until(pending, 'it waits for the pod');
     const failed = { state: { waiting: { reason: 'CrashLoopBackOff' } }, lastState: { terminated: { exitCode: 1 } } };
     const status = { phase: 'Pending', initContainerStatuses: [failed] };
@@ -161,8 +161,8 @@ test('a volume that is smaller than requested is released, and its PVC shows why
     const answer = driver.answer.bind(driver);
     let bytes = 5;
     driver.answer = async (method, request) => {
-      const told = (await answer(method, request)) as { volume?: object };
-      return method.endsWith('CreateVolume') ? { volume: { ...told.volume, capacityBytes: bytes } } : told;
+      const response = (await answer(method, request)) as { volume?: object };
+      return method.endsWith('CreateVolume') ? { volume: { ...response.volume, capacityBytes: bytes } } : response;
     };
     await storage.claim('db');
     const why = 'created volume capacity 5 less than requested capacity 1073741824';
@@ -179,8 +179,8 @@ test('volumes that are too small are not made again and again for a claim that i
     const driver = storage.drivers.get('one')!;
     const answer = driver.answer.bind(driver);
     driver.answer = async (method, request) => {
-      const told = (await answer(method, request)) as { volume?: object };
-      return method.endsWith('CreateVolume') ? { volume: { ...told.volume, capacityBytes: 5 } } : told;
+      const response = (await answer(method, request)) as { volume?: object };
+      return method.endsWith('CreateVolume') ? { volume: { ...response.volume, capacityBytes: 5 } } : response;
     };
     driver.after = ({ name: method }) => {
       if (method.endsWith('CreateVolume')) throw new GrpcError('DeadlineExceeded', 'context deadline exceeded');
@@ -203,8 +203,8 @@ test('a PVC reports that its volume was expanded, even if the first write of tha
     const driver = storage.drivers.get('one')!;
     const answer = driver.answer.bind(driver);
     driver.answer = async (method, request) => {
-      const told = await answer(method, request);
-      return method.endsWith('ExpandVolume') ? { ...told, nodeExpansionRequired: false } : told;
+      const response = await answer(method, request);
+      return method.endsWith('ExpandVolume') ? { ...response, nodeExpansionRequired: false } : response;
     };
     await storage.claim('db');
     await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
@@ -216,7 +216,7 @@ test('a PVC reports that its volume was expanded, even if the first write of tha
     const resources = { requests: { storage: '2Gi' } };
     await storage.client.patch(r.persistentVolumeClaims, 'db', 'merge', { spec: { resources } }, { namespace });
     await storage.until(() => storage.found('db')?.status?.capacity?.storage === '2Gi', 'it says so');
-    assert.equal([refusals < 1, underWay(storage.found('db'))], [true, []]);
+    assert.equal([refusals < 1, inProgress(storage.found('db'))], [true, []]);
   }));
 
 test('a volume moves with its pod, and is detached only when the node has released it', () =>
@@ -340,7 +340,7 @@ test('a volume has the attributes of its class, and gets those of another one wh
     await change('gold');
     await storage.until(isModified('gold'), 'it is gold');
     assert.equal([setting(), volume().spec?.volumeAttributesClassName], [{ iops: '1000' }, 'gold']);
-    assert.equal(underWay(storage.found('db')), []);
+    assert.equal(inProgress(storage.found('db')), []);
     assert.equal(storage.events('VolumeModifySuccessful'), ['external resizer modified volume db with vac gold successfully']);
     for (const each of ['silver', 'gold']) await storage.client.delete(r.volumeAttributesClasses, each);
     await storage.until(() => classes().join() === 'gold', 'the one in use stays');
@@ -353,7 +353,7 @@ test('a volume has the attributes of its class, and gets those of another one wh
     await addClass('platinum', 'endless');
     await storage.until(() => state()?.status === 'Infeasible', 'the driver refuses it');
     const refused = 'rpc error: code = InvalidArgument desc = iops=endless is not supported';
-    const [condition] = underWay(storage.found('db'));
+    const [condition] = inProgress(storage.found('db'));
     assert.equal(
       [condition?.type, condition?.message],
       ['ModifyVolumeError', `ModifyVolume failed with error: ${refused}. Waiting for retry.`],

@@ -103,9 +103,9 @@ test('a volume that a driver has made without the content of the snapshot is giv
     const answer = driver.answer.bind(driver);
     let isSilent = true;
     driver.answer = async (method, request) => {
-      const told = (await answer(method, request)) as { volume?: { contentSource?: object } };
-      if (isSilent) delete told.volume?.contentSource;
-      return told;
+      const response = (await answer(method, request)) as { volume?: { contentSource?: object } };
+      if (isSilent) delete response.volume?.contentSource;
+      return response;
     };
     await storage.claim('copy', '1Gi', { dataSource: { apiGroup: s.snapshotGroup, kind: 'VolumeSnapshot', name: 'old' } });
     await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');

@@ -216,8 +216,8 @@ test('from any start, repeated planning ends with one pod on each node, and neve
         const plan = planPods(input);
         assert.is(new Set(plan.delete).size, plan.delete.length, 'none is deleted twice');
         const left = pods.filter((pod) => !plan.delete.includes(pod));
-        const away = serving(pods) - serving(left);
-        if (away > 0) assert.ok(4 - serving(left) <= (rollingUpdate.maxUnavailable || 0), `${away} more away`);
+        const takenDown = serving(pods) - serving(left);
+        if (takenDown > 0) assert.ok(4 - serving(left) <= (rollingUpdate.maxUnavailable || 0), `${takenDown} more away`);
         if (plan.create.length + plan.delete.length === 0 && pods.every(isReady)) {
           assert.equal(pods.map(nodeOf).sort(), ['n0', 'n1', 'n2', 'n3']);
           assert.is(planStatus(input).updatedNumberScheduled, 4);

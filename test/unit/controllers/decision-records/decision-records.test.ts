@@ -19,14 +19,14 @@ test('a rollout is recorded step by step, and a pod with its candidate nodes', a
       if (spec) spec.replicas = 5;
     });
     await cluster.clock.until(() => cluster.isRolledOut('web'), 'five');
-    const told = () => cluster.decisions.get('deployments/default/web') ?? [];
-    const steps = () => told().flatMap((each) => (each.type === 'rollout-step' ? [[each.from, each.to, each.maxSurge]] : []));
+    const recorded = () => cluster.decisions.get('deployments/default/web') ?? [];
+    const steps = () => recorded().flatMap((each) => (each.type === 'rollout-step' ? [[each.from, each.to, each.maxSurge]] : []));
     assert.equal(steps(), [
       [0, 4, 1],
       [4, 5, 2],
     ]);
-    assert.ok(told().some((each) => each.type === 'resized' && each.from === 4 && each.to === 5));
-    assert.ok(told().some((each) => each.type === 'rollout' && each.is === 'done' && each.revision === '1'));
+    assert.ok(recorded().some((each) => each.type === 'resized' && each.from === 4 && each.to === 5));
+    assert.ok(recorded().some((each) => each.type === 'rollout' && each.is === 'done' && each.revision === '1'));
     const [pod] = cluster.pods();
     const [placed] = cluster.decisions.get(`pods/default/${pod?.metadata.name}`) ?? [];
     assert.is(placed?.type === 'placed' && `${placed.fitting} of ${placed.machines}`, '2 of 2');

@@ -11,7 +11,7 @@ test('slices mirror the endpoints of a service without a selector, and are delet
   withControllers(async ({ client, make, check }) => {
     const slices = async () =>
       (await client.list(r.endpointSlices, { ...inDefault, labelSelector: 'kubernetes.io/service-name=db' })).items;
-    const told = async () =>
+    const reported = async () =>
       (await slices()).flatMap(({ endpoints, ports }) =>
         (endpoints ?? []).map(({ addresses, conditions }) => `${addresses[0]}:${ports?.[0]?.port} ${conditions?.ready}`),
       );
@@ -19,11 +19,11 @@ test('slices mirror the endpoints of a service without a selector, and are delet
     await make('Service', { metadata: { name: 'db' }, spec: { ports: [{ port: 5432 }] } });
     const subset = { addresses: [{ ip: '192.0.2.1' }], notReadyAddresses: [{ ip: '192.0.2.2' }], ports };
     await make('Endpoints', { metadata: { name: 'db' }, subsets: [subset] });
-    await check(async () => (await told()).length === 2, 'there is a slice');
-    assert.equal((await told()).sort(), ['192.0.2.1:5432 true', '192.0.2.2:5432 false']);
+    await check(async () => (await reported()).length === 2, 'there is a slice');
+    assert.equal((await reported()).sort(), ['192.0.2.1:5432 true', '192.0.2.2:5432 false']);
 
     await client.patch(r.endpoints, 'db', 'merge', { subsets: [{ addresses: [{ ip: '192.0.2.3' }], ports }] }, inDefault);
-    await check(async () => (await told()).join() === '192.0.2.3:5432 true', 'the slice follows');
+    await check(async () => (await reported()).join() === '192.0.2.3:5432 true', 'the slice follows');
     await client.patch(
       r.endpoints,
       'db',

@@ -13,10 +13,10 @@ test('a new cluster has the levels and schemas of Kubernetes 1.33, and every sch
   withControllers(async ({ client, check }) => {
     const all = async () => (await client.list(r.flowSchemas)).items;
     await check(async () => (await all()).length === 13 && (await all()).every((each) => dangling(each)), 'all told');
-    const told = (await all()).map(({ metadata, spec }) => [
+    const summary = (await all()).map(({ metadata, spec }) => [
       ...[metadata.name, spec?.priorityLevelConfiguration.name, spec?.matchingPrecedence, spec?.distinguisherMethod?.type ?? '-'],
     ]);
-    assert.equal(told.map((each) => each.join(' ')).sort(), [
+    assert.equal(summary.map((each) => each.join(' ')).sort(), [
       'catch-all catch-all 10000 ByUser',
       'endpoint-controller workload-high 150 ByUser',
       'exempt exempt 1 -',
@@ -87,8 +87,8 @@ test('the mandatory ones cannot be changed, apart from what others may borrow fr
     assert.is(await refused(precedence), "spec of 'catch-all' must equal the fixed value");
     const shares = client.patch(r.priorityLevels, 'catch-all', 'merge', { spec: { limited: { nominalConcurrencyShares: 9 } } });
     assert.is(await refused(shares), "spec of 'catch-all' must equal the fixed value");
-    const lent = { spec: { exempt: { lendablePercent: 50 } } };
-    await client.patch(r.priorityLevels, 'exempt', 'merge', lent);
+    const lendingPatch = { spec: { exempt: { lendablePercent: 50 } } };
+    await client.patch(r.priorityLevels, 'exempt', 'merge', lendingPatch);
     await client.delete(r.flowSchemas, 'exempt');
     await check(async () => (await names()).includes('exempt'), 'made again, after the level was looked at');
     assert.is((await client.get(r.priorityLevels, 'exempt')).spec?.exempt?.lendablePercent, 50);
@@ -103,14 +103,14 @@ test('a schema reports that its level is missing, and when it appears', () =>
       metadata: { name: 'mine' },
       spec: { priorityLevelConfiguration: { name: 'fast' }, rules },
     });
-    const told = async () => dangling(await client.get(r.flowSchemas, 'mine'));
-    await check(async () => (await told())?.status === 'True', 'told that it dangles');
+    const summary = async () => dangling(await client.get(r.flowSchemas, 'mine'));
+    await check(async () => (await summary())?.status === 'True', 'told that it dangles');
     const text = 'This FlowSchema references the PriorityLevelConfiguration object named "fast"';
-    assert.is((await told())?.message, `${text} but there is no such object`);
+    assert.is((await summary())?.message, `${text} but there is no such object`);
     const limited = { limitResponse: { type: 'Reject' } };
     await client.create(r.priorityLevels, { metadata: { name: 'fast' }, spec: { type: 'Limited', limited } });
-    await check(async () => (await told())?.status === 'False', 'told that it does not');
-    assert.is((await told())?.message, `${text} and it exists`);
+    await check(async () => (await summary())?.status === 'False', 'told that it does not');
+    assert.is((await summary())?.message, `${text} and it exists`);
   }));
 
 test.run();

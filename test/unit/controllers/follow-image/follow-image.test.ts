@@ -65,11 +65,11 @@ test('a moved tag replaces the pods once, and the next poll comes after the inte
   /** Where the registry's tag points, and what the pods run, by name. */
   let tag = first;
   const runs = new Map<string, string>();
-  let looks = 0;
-  let isAway = false;
+  let polls = 0;
+  let isUnreachable = false;
   const movedTags = async ({ name }: { name: string }): Promise<MovedTag[]> => {
-    looks += 1;
-    if (isAway) throw serviceUnavailable('the registry is away');
+    polls += 1;
+    if (isUnreachable) throw serviceUnavailable('the registry is away');
     const pod = cluster.client.find(r.pods, name, 'default');
     // Nodes run the digest in a pod's annotation, or else the image they have.
     if (!runs.has(name)) runs.set(name, requiredDigests(pod!)['web:1'] ?? first);
@@ -83,28 +83,28 @@ test('a moved tag replaces the pods once, and the next poll comes after the inte
     await client.create(r.deployments, deploymentFollowing('10m') as never);
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     await clock.advance(2 * minuteMs);
-    assert.equal([looks, rollouts()], [1, 1]);
+    assert.equal([polls, rollouts()], [1, 1]);
     tag = second;
     await clock.advance(5 * minuteMs);
-    assert.equal([looks, rollouts()], [1, 1]);
+    assert.equal([polls, rollouts()], [1, 1]);
     await clock.advance(5 * minuteMs);
-    assert.equal([looks, rollouts()], [2, 2]);
+    assert.equal([polls, rollouts()], [2, 2]);
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out again');
     const text = 'because image web:1 has changed';
     assert.equal(cluster.events('ImageChanged'), [`Rolling out new pods ${text}`]);
     const decisions = cluster.decisions.get('deployments/default/web') ?? [];
     assert.ok(decisions.map(decisionText).includes(`its pods are being replaced ${text}`));
     await clock.advance(30 * minuteMs);
-    assert.equal([looks, rollouts()], [5, 2]);
-    isAway = true;
+    assert.equal([polls, rollouts()], [5, 2]);
+    isUnreachable = true;
     await clock.advance(10 * minuteMs);
     assert.match(cluster.events('ImageNotFollowed')[0] ?? '', 'the registry is away');
     await cluster.change('web', ({ metadata }) => {
       metadata.annotations = {};
     });
-    const before = looks;
+    const before = polls;
     await clock.advance(30 * minuteMs);
-    assert.equal([looks, rollouts()], [before, 2]);
+    assert.equal([polls, rollouts()], [before, 2]);
   } finally {
     await cluster.stop();
   }

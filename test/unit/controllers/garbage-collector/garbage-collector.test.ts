@@ -196,9 +196,9 @@ test('who names an owner of another namespace goes; those of that owner stay', (
       ['wrong', 'right', 'owner'].filter((name) => names.includes(name)),
       ['right', 'owner'],
     );
-    const told = (await client.list(r.events)).items.filter(({ reason }) => reason === 'OwnerRefInvalidNamespace');
+    const reported = (await client.list(r.events)).items.filter(({ reason }) => reason === 'OwnerRefInvalidNamespace');
     const ownerIn = (where: string) => `[v1/ConfigMap, namespace: ${where}, name: owner, uid: ${owner.metadata.uid}]`;
-    assert.equal(told.map(({ type, message, involvedObject: { kind, name } = {} }) => [type, kind, name, message]).sort(), [
+    assert.equal(reported.map(({ type, message, involvedObject: { kind, name } = {} }) => [type, kind, name, message]).sort(), [
       ['Warning', 'ConfigMap', 'wrong', `ownerRef ${ownerIn('other')} does not exist in namespace "other"`],
       ['Warning', 'Namespace', 'all', `ownerRef ${ownerIn('')} does not exist in namespace ""`],
     ]);

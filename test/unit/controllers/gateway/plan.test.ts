@@ -21,13 +21,13 @@ const shortly = (conditions: readonly GatewayCondition[]) =>
 type Status = any;
 
 /** The status of the object with this name. */
-function told(seen: GatewayView, name: string, addresses = ['10.0.0.1']): Status {
+function plannedStatus(seen: GatewayView, name: string, addresses = ['10.0.0.1']): Status {
   const found = gatewayStatuses(seen, () => addresses, 0).find(({ object }) => object.metadata.name === name);
   return found?.status;
 }
 
-const gatewayTold = (seen: GatewayView, addresses?: string[]) => {
-  const { conditions, listeners } = told(seen, 'g', addresses);
+const gatewayStatus = (seen: GatewayView, addresses?: string[]) => {
+  const { conditions, listeners } = plannedStatus(seen, 'g', addresses);
   const lines = listeners.map((one: Status) => {
     const kinds = one.supportedKinds.map(({ kind }: { kind: string }) => kind.replace('Route', '')).join('+');
     return `${kinds} ${one.attachedRoutes}: ${shortly(one.conditions)}`;
@@ -125,12 +125,12 @@ test('Gateways and their listeners', () => {
       ['!Accepted InvalidParameters, !Programmed Invalid, ResolvedRefs', `HTTP+GRPC 0: ${fine}`],
     ],
   ];
-  for (const [name, seen, expected] of table) assert.equal(gatewayTold(seen), expected, name);
+  for (const [name, seen, expected] of table) assert.equal(gatewayStatus(seen), expected, name);
   const checking = (reference: object, more = {}) => {
     const validation = { caCertificateRefs: [{ kind: 'ConfigMap', name: 'ca', ...reference }], ...more };
     const listeners = [https({ name: 'cert' }), { port: 80 }];
     const configMap = (_: string, name: string) => (name === 'ca' ? ({ data: { 'ca.crt': cert } } as never) : undefined);
-    return gatewayTold(
+    return gatewayStatus(
       view([gateway('g', listeners, { tls: { frontend: { default: { validation } } } })], {}, { secrets, configMap }),
     );
   };
@@ -151,26 +151,29 @@ test('Gateways and their listeners', () => {
     const expected = [halfResolved, `HTTP+GRPC 0: ${refused}`, bothFine[1]];
     assert.equal(checking(reference), expected, 'GatewayInvalidFrontendClientCertificateValidation');
   }
-  assert.equal(gatewayTold(view([gateway('g', [{}])]), [])[0], 'Accepted, !Programmed AddressNotAssigned, ResolvedRefs');
+  assert.equal(gatewayStatus(view([gateway('g', [{}])]), [])[0], 'Accepted, !Programmed AddressNotAssigned, ResolvedRefs');
   const other = gateway('g', [{}], { addresses: [{ type: 'IPAddress', value: '192.0.2.1' }] });
-  assert.equal(gatewayTold(view([other]))[0], 'Accepted, !Programmed AddressNotUsable, ResolvedRefs');
+  assert.equal(gatewayStatus(view([other]))[0], 'Accepted, !Programmed AddressNotUsable, ResolvedRefs');
 });
 
 test('GatewayInvalidTLSBackendConfiguration', () => {
-  const toldWith = (clientCertificateRef: object) =>
-    gatewayTold(view([gateway('g', [{}], { tls: { backend: { clientCertificateRef } } })], {}, { secrets }))[0];
-  assert.is(toldWith({ name: 'cert' }), 'Accepted, Programmed, ResolvedRefs');
+  const statusWithClientCertificate = (clientCertificateRef: object) =>
+    gatewayStatus(view([gateway('g', [{}], { tls: { backend: { clientCertificateRef } } })], {}, { secrets }))[0];
+  assert.is(statusWithClientCertificate({ name: 'cert' }), 'Accepted, Programmed, ResolvedRefs');
   const invalid = 'Accepted, Programmed, !ResolvedRefs InvalidClientCertificateRef';
   for (const reference of [{ name: 'missing' }, { name: 'cert', kind: 'Odd' }, { name: 'cert', group: 'example.com' }])
-    assert.is(toldWith(reference), invalid, JSON.stringify(reference));
-  assert.is(toldWith({ name: 'cert', namespace: 'web' }), 'Accepted, Programmed, !ResolvedRefs RefNotPermitted');
+    assert.is(statusWithClientCertificate(reference), invalid, JSON.stringify(reference));
+  assert.is(
+    statusWithClientCertificate({ name: 'cert', namespace: 'web' }),
+    'Accepted, Programmed, !ResolvedRefs RefNotPermitted',
+  );
 });
 
 test('listeners whose port another program has', () => {
   const node = (name: string, ports?: string) =>
     ({ metadata: { name, annotations: ports ? { 'kontiki.io/taken-ports': ports } : {} } }) as never;
   const of = (...nodes: never[]) =>
-    gatewayTold(
+    gatewayStatus(
       view(
         [gateway('g', [{ port: 8080 }, { port: 808 }])],
         {},
@@ -203,7 +206,7 @@ test('listeners whose port another program has', () => {
     {},
     { taken: ({ port }) => takenAt({ port, protocol: 'UDP' }, [encrypting]) },
   );
-  assert.match(gatewayTold(seen)[1]!, '!Accepted PortUnavailable');
+  assert.match(gatewayStatus(seen)[1]!, '!Accepted PortUnavailable');
 });
 
 const parents = (status: Status) => status?.parents.map((one: Status) => shortly(one.conditions)).join('; ');
@@ -277,19 +280,23 @@ test('routes and what they refer to', () => {
     ['HTTPRoute of another controller', route('r', 'theirs', [to('a')]), undefined],
   ];
   for (const [name, ofRoute, expected] of table)
-    assert.equal(parents(told(view(gateways(), { HTTPRoute: [ofRoute] }), 'r')), expected, name);
+    assert.equal(parents(plannedStatus(view(gateways(), { HTTPRoute: [ofRoute] }), 'r')), expected, name);
   const tls = (hostname: string) => view(gateways(), { TLSRoute: [route('r', 'tls', [to('a')], { hostnames: [hostname] })] });
-  assert.equal(parents(told(tls('a.test'), 'r')), 'Accepted, ResolvedRefs', 'TLSRouteSimpleSameNamespace');
+  assert.equal(parents(plannedStatus(tls('a.test'), 'r')), 'Accepted, ResolvedRefs', 'TLSRouteSimpleSameNamespace');
   assert.equal(
-    parents(told(tls('b.test'), 'r')),
+    parents(plannedStatus(tls('b.test'), 'r')),
     '!Accepted NoMatchingListenerHostname, ResolvedRefs',
     'TLSRouteInvalidNoMatchingListenerHostname',
   );
   const tcp = view(gateways(), { TCPRoute: [route('r', at('one'), [to('a')])] });
-  assert.equal(parents(told(tcp, 'r')), '!Accepted NotAllowedByListeners, ResolvedRefs', 'TCPRouteInvalidNonTCPListener');
+  assert.equal(
+    parents(plannedStatus(tcp, 'r')),
+    '!Accepted NotAllowedByListeners, ResolvedRefs',
+    'TCPRouteInvalidNonTCPListener',
+  );
   const grants = [grant('web', { kind: 'HTTPRoute', namespace: 'default' }, { kind: 'Service' })];
   const granted = view(gateways(), { HTTPRoute: [route('r', 'g', [{ backendRefs: [foreign] }])] }, { grants });
-  assert.equal(parents(told(granted, 'r')), 'Accepted, ResolvedRefs', 'HTTPRouteReferenceGrant');
+  assert.equal(parents(plannedStatus(granted, 'r')), 'Accepted, ResolvedRefs', 'HTTPRouteReferenceGrant');
 });
 
 test('routes for connections and datagrams', () => {
@@ -310,7 +317,7 @@ test('routes for connections and datagrams', () => {
         { [kind]: routes },
         { grants },
       );
-      return [parents(told(seen, 'r')), told(seen, 'g').listeners[0].attachedRoutes];
+      return [parents(plannedStatus(seen, 'r')), plannedStatus(seen, 'g').listeners[0].attachedRoutes];
     };
     const foreign = { backendRefs: [{ name: 'a', port: 80, namespace: 'web' }] };
     const granted = (to: object) => [grant('web', { kind, namespace: 'default' }, { kind: 'Service', ...to })];
@@ -339,7 +346,7 @@ test('ListenerSets: who is let in, and who keeps a port or hostname', () => {
     const parentRef = { kind: 'ListenerSet', name: 'first', sectionName: 'l1' };
     const seen = view(gateways, { HTTPRoute: [route('r', parentRef, [to('a')])] }, { listenerSets });
     const of = (name: string) => {
-      const { conditions, listeners } = told(seen, name);
+      const { conditions, listeners } = plannedStatus(seen, name);
       return [
         shortly(conditions),
         ...listeners.map((one: Status) => `${one.attachedRoutes} ${shortly(one.conditions.slice(0, 1))}`),
@@ -348,8 +355,8 @@ test('ListenerSets: who is let in, and who keeps a port or hostname', () => {
     return {
       first: of('first'),
       second: of('second'),
-      route: parents(told(seen, 'r')),
-      count: told(seen, 'g').attachedListenerSets,
+      route: parents(plannedStatus(seen, 'r')),
+      count: plannedStatus(seen, 'g').attachedListenerSets,
     };
   };
   assert.equal(sets({}).first, ['!Accepted NotAllowed, !Programmed NotAllowed'], 'ListenerSetDefaultNotAllowed');
@@ -367,8 +374,8 @@ test('ListenerSets: who is let in, and who keeps a port or hostname', () => {
 test('ListenerSets: whose routes they take', () => {
   const allowed = (from: object, namespace: string) => {
     const gateways = [gateway('g', [{}], { allowedListeners: { namespaces: from } })];
-    return told(view(gateways, {}, { listenerSets: [listenerSet('set', 'g', [{ port: 81 }], namespace)] }), 'set').conditions[0]
-      .status;
+    return plannedStatus(view(gateways, {}, { listenerSets: [listenerSet('set', 'g', [{ port: 81 }], namespace)] }), 'set')
+      .conditions[0].status;
   };
   assert.is(allowed({ from: 'None' }, 'default'), 'False', 'ListenerSetAllowedNamespaceNone');
   assert.equal(
@@ -393,7 +400,7 @@ test('ListenerSets: whose routes they take', () => {
   ];
   const set = (sectionName: string) => ({ kind: 'ListenerSet', name: 'set', namespace: 'default', sectionName });
   const of = (parent: string | object, namespace?: string) =>
-    parents(told(view(gateways, { HTTPRoute: [route('r', parent, [to('a')], {}, namespace)] }, { listenerSets }), 'r'));
+    parents(plannedStatus(view(gateways, { HTTPRoute: [route('r', parent, [to('a')], {}, namespace)] }, { listenerSets }), 'r'));
   assert.is(of(set('narrow')), 'Accepted, ResolvedRefs', 'ListenerSetHTTPRouting');
   assert.is(of(set('narrow'), 'web'), '!Accepted NotAllowedByListeners, ResolvedRefs', 'ListenerSetAllowedRoutesNamespaces');
   assert.is(of(set('wide'), 'web'), 'Accepted, ResolvedRefs', 'ListenerSetAllowedRoutesNamespaces');
@@ -402,7 +409,7 @@ test('ListenerSets: whose routes they take', () => {
   assert.is(ofGateway, '!Accepted NoMatchingParent, ResolvedRefs', 'ListenerSetGatewayParentSectionNameNotFound');
   const both = route('r', 'g', [to('a')], { parentRefs: [{ name: 'g' }, set('calls')] });
   assert.is(
-    parents(told(view(gateways, { HTTPRoute: [both] }, { listenerSets }), 'r')),
+    parents(plannedStatus(view(gateways, { HTTPRoute: [both] }, { listenerSets }), 'r')),
     'Accepted, ResolvedRefs; !Accepted NotAllowedByListeners, ResolvedRefs',
     'ListenerSetDualParentRefIndependence, ListenerSetRouteStatusScopedToParentRef',
   );
@@ -429,30 +436,30 @@ test('BackendTLSPolicyConflictResolution', () => {
   policies[1]!.metadata.name = 'later';
   const configMap = () => ({ data: { 'ca.crt': cert } }) as never;
   const seen = view([gateway('g', [{}])], { HTTPRoute: [route('r', 'g', [to('a')])] }, { policies, configMap });
-  const of = (name: string) => told(seen, name).ancestors.map((one: Status) => shortly(one.conditions.slice(0, 1)));
+  const of = (name: string) => plannedStatus(seen, name).ancestors.map((one: Status) => shortly(one.conditions.slice(0, 1)));
   assert.equal([of('for-a'), of('later')], [['Accepted'], ['!Accepted Conflicted']]);
-  assert.is(parents(told(seen, 'r')), 'Accepted, ResolvedRefs');
+  assert.is(parents(plannedStatus(seen, 'r')), 'Accepted, ResolvedRefs');
 });
 
 test('BackendTLSPolicies', () => {
   const routes = { HTTPRoute: [route('r', 'g', [to('a')])] };
-  const toldOf = (authority: string | undefined, more = {}) => {
+  const statusWithCa = (authority: string | undefined, more = {}) => {
     const configMap = () => (authority === undefined ? undefined : ({ data: { 'ca.crt': authority } } as never));
     const seen = view([gateway('g', [{}])], routes, { policies: [policy('a', 'a.test', more)], configMap });
     return [
-      told(seen, 'for-a')
+      plannedStatus(seen, 'for-a')
         .ancestors.map((one: Status) => shortly(one.conditions))
         .join(),
-      parents(told(seen, 'r')),
+      parents(plannedStatus(seen, 'r')),
     ];
   };
-  assert.equal(toldOf(cert), ['Accepted, ResolvedRefs', 'Accepted, ResolvedRefs']);
+  assert.equal(statusWithCa(cert), ['Accepted, ResolvedRefs', 'Accepted, ResolvedRefs']);
   const refused = 'Accepted, !ResolvedRefs BackendNotFound';
   const missing = ['!Accepted NoValidCACertificate, !ResolvedRefs InvalidCACertificateRef', refused];
-  assert.equal(toldOf(undefined), missing, 'BackendTLSPolicyInvalidCACertificateRef');
+  assert.equal(statusWithCa(undefined), missing, 'BackendTLSPolicyInvalidCACertificateRef');
   const wrong = { caCertificateRefs: [{ group: '', kind: 'Odd', name: 'x' }] };
   const odd = ['!Accepted NoValidCACertificate, !ResolvedRefs InvalidKind', refused];
-  assert.equal(toldOf(cert, wrong), odd, 'BackendTLSPolicyInvalidKind');
+  assert.equal(statusWithCa(cert, wrong), odd, 'BackendTLSPolicyInvalidKind');
 });
 
 test('times stay as long as statuses do', () => {

@@ -13,7 +13,7 @@ const test = suite('horizontal pod autoscalers');
 const nowMs = Date.parse('2026-01-01T01:00:00Z');
 const ago = (seconds: number) => new Date(nowMs - seconds * 1000).toISOString();
 
-interface Look {
+interface PodSample {
   /** Seconds since it was started, and since it became ready or unready. */
   started?: number;
   changed?: number;
@@ -25,7 +25,7 @@ interface Look {
   restarted?: number;
 }
 
-function podOf({ started = 3_000, changed = 2_990, ready = true, phase = 'Running', restarted }: Look, index: number): Pod {
+function podOf({ started = 3_000, changed = 2_990, ready = true, phase = 'Running', restarted }: PodSample, index: number): Pod {
   const conditions = [{ type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime: ago(changed) }];
   const containerStatuses = restarted === undefined ? [] : [{ name: 'web', state: { running: { startedAt: ago(restarted) } } }];
   const status = { phase, startTime: ago(started), conditions, containerStatuses };
@@ -33,20 +33,20 @@ function podOf({ started = 3_000, changed = 2_990, ready = true, phase = 'Runnin
 }
 
 /** Replicas for a target utilization of 50 %. */
-function replicasOf(looks: Look[], current: number, isCpu = true): number {
-  const samples = looks.flatMap(({ percent }, index) =>
+function replicasOf(podSamples: PodSample[], current: number, isCpu = true): number {
+  const samples = podSamples.flatMap(({ percent }, index) =>
     percent === undefined ? [] : [[`pod-${index}`, { amount: percent, atMs: nowMs, windowMs: 15_000 }] as const],
   );
   const ratioOf = (amounts: ReadonlyMap<string, number>) => [...amounts.values()].reduce((a, b) => a + b, 0) / amounts.size / 50;
   const tolerance = { up: 0.1, down: 0.1 };
-  const load = { pods: looks.map(podOf), samples: new Map(samples), current, tolerance, ratioOf, isCpu, nowMs };
+  const load = { pods: podSamples.map(podOf), samples: new Map(samples), current, tolerance, ratioOf, isCpu, nowMs };
   return replicasForPods({ ...load, fullAmountOf: () => 100 }).replicas;
 }
 
-const times = (count: number, look: Look): Look[] => Array(count).fill(look);
+const times = (count: number, podSample: PodSample): PodSample[] => Array(count).fill(podSample);
 const starting = { started: 20, changed: 20, ready: false };
 
-const table: [why: string, looks: Look[], current: number, replicas: number, isCpu?: boolean][] = [
+const table: [why: string, looks: PodSample[], current: number, replicas: number, isCpu?: boolean][] = [
   ['twice the load', times(2, { percent: 100 }), 2, 4],
   ['a third of it', times(6, { percent: 16 }), 6, 2],
   ['a little more than wanted', times(4, { percent: 55 }), 4, 4],
@@ -69,21 +69,21 @@ const table: [why: string, looks: Look[], current: number, replicas: number, isC
   ['an old pod that load has made unready counts', [{ percent: 200, ready: false, changed: 5 }], 1, 4],
   ['finished and leaving pods are not asked for', [{ percent: 100 }], 1, 2],
 ];
-for (const [why, looks, current, replicas, isCpu] of table) {
-  test(`replicas: ${why}`, () => assert.is(replicasOf(looks, current, isCpu), replicas));
+for (const [why, podSamples, current, replicas, isCpu] of table) {
+  test(`replicas: ${why}`, () => assert.is(replicasOf(podSamples, current, isCpu), replicas));
 }
 
 const up = (scaleUp: object) => ({ scaleUp: { stabilizationWindowSeconds: 0, ...scaleUp } });
 const pods = (value: number, periodSeconds = 60) => ({ type: 'Pods', value, periodSeconds });
 const percent = (value: number, periodSeconds = 60) => ({ type: 'Percent', value, periodSeconds });
-type Past = [secondsAgo: number, value: number][];
+type TimedValues = [secondsAgo: number, value: number][];
 
 const behaviors: [
   why: string,
   behavior: object | undefined,
   current: number,
   recommended: number,
-  past: { recommendations?: Past; changes?: Past },
+  past: { recommendations?: TimedValues; changes?: TimedValues },
   is: unknown[],
 ][] = [
   ['four pods more at once', undefined, 1, 9, {}, [5, 'ScaleUpLimit']],

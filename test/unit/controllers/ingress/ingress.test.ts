@@ -24,8 +24,8 @@ test('the addresses are those of ready nodes, external ones where they exist', (
   ];
   assert.equal(publicAddresses(nodes as unknown as Node[]), ['10.0.0.2', '192.0.2.1']);
   const node = { ...nodes[0], spec: { podCIDR: '10.42.1.0/24' } };
-  const told = addressesFor({ metadata: { name: 'kontiki' } }, [node, ...nodes.slice(1)] as unknown as Node[]);
-  assert.equal(told, ['10.0.0.2'], 'nodes with another kubelet serve nothing');
+  const published = addressesFor({ metadata: { name: 'kontiki' } }, [node, ...nodes.slice(1)] as unknown as Node[]);
+  assert.equal(published, ['10.0.0.2'], 'nodes with another kubelet serve nothing');
 });
 
 test('an Ingress gets the addresses, and events for what cannot be served; those of others are left alone', () =>

@@ -258,8 +258,8 @@ test('more pods that end at once than a status may name bring no further ones', 
   })) as Pod[];
   const wanted = jobNamed('j', { parallelism: 1_200, completions: 1_200 });
   const released = new Set<string | undefined>();
-  for (let look = 0; wanted.status?.completionTime === undefined; look++) {
-    assert.ok(look < 20, 'it completes');
+  for (let syncIndex = 0; wanted.status?.completionTime === undefined; syncIndex++) {
+    assert.ok(syncIndex < 20, 'it completes');
     const pods = ended.map((pod) =>
       released.has(pod.metadata.uid) ? { ...pod, metadata: { ...pod.metadata, finalizers: [] } } : pod,
     );
@@ -281,12 +281,12 @@ test('a job with many indexes does not go through all its pods for each of them'
     },
     status: { phase: 'Failed' },
   })) as unknown as Pod[];
-  let looks = 0;
+  let syncCount = 0;
   const [first] = failed as [Pod];
   const counted: Pod = {
     ...first,
     get metadata() {
-      looks += 1;
+      syncCount += 1;
       return first.metadata;
     },
   };
@@ -296,7 +296,7 @@ test('a job with many indexes does not go through all its pods for each of them'
     const plan = planJob({ job: jobNamed('j', spec), pods, nowMs: Date.parse('2030-01-01T00:00:01Z') });
     assert.equal([plan.create.length, plan.againMs !== undefined], [0, true]);
   }
-  assert.ok(looks < 100, `${looks} looks at one pod`);
+  assert.ok(syncCount < 100, `${syncCount} looks at one pod`);
 });
 
 test('the next pod of an index does not wait for the grace period of a deleted one', () => {
@@ -321,8 +321,8 @@ test('the API accepts the status of a job that fails while it is suspended', () 
     status: { phase: 'Failed' },
   })) as Pod[];
   const suspended = jobNamed('j', { backoffLimit: 2, suspend: true });
-  for (let look = 0; look < 4; look++) {
-    const pods = look < 2 ? failed : [];
+  for (let syncIndex = 0; syncIndex < 4; syncIndex++) {
+    const pods = syncIndex < 2 ? failed : [];
     const { status } = planJob({ job: suspended, pods, nowMs: 0 });
     assert.equal(validateJobStatus({ ...suspended, status }, suspended), []);
     suspended.status = status;

@@ -371,15 +371,15 @@ test('pods of a StatefulSet return to their volumes, and go where there is space
       await storage.shows(() => ready() !== undefined && ready()?.metadata.uid !== first, 'another pod');
       assert.is(ready()?.spec?.nodeName, 'two');
       assert.is(storage.claims(), `data-db-0=${volume?.metadata.name} Bound`);
-      const told = (state: string) => {
+      const expectReported = (state: string) => {
         const why = `volume "${volume?.metadata.name}" is on the disk of node "two", which is ${state}`;
         return storage.shows(() => storage.events('FailedScheduling').some((message) => message.includes(why)), `told: ${state}`);
       };
       storage.health.set('two', 'dead');
-      await told('not ready');
+      await expectReported('not ready');
       await storage.client.delete(r.nodes, 'two');
       await storage.client.delete(r.pods, 'db-0', { namespace, gracePeriodSeconds: 0 });
-      await told('gone');
+      await expectReported('gone');
     },
     { scheduler: true },
   ));
@@ -433,9 +433,9 @@ test('pods that share a claim go where its volume is, also when several volumes 
       }
       storage.client.release(r.pods);
       await storage.shows(() => storage.readyPods().length === 2, 'both run');
-      const places = storage.readyPods().map(({ spec }) => `disk-${spec?.nodeName}`);
+      const localVolumeNames = storage.readyPods().map(({ spec }) => `disk-${spec?.nodeName}`);
       const volume = storage.client.find(r.persistentVolumeClaims, 'db', namespace)?.spec?.volumeName;
-      assert.equal(places, [volume, volume]);
+      assert.equal(localVolumeNames, [volume, volume]);
       await storage.settled();
       assert.match(storage.volumes(), /=db Bound/);
       assert.match(storage.volumes(), /= Available/);

@@ -18,15 +18,15 @@ const { values, positionals } = parseArgs({
 const [first, count, steps] = [values.seed, values.seeds, values.steps].map(Number) as [number, number, number];
 for (let seed = first; seed < first + count; seed++) {
   if (positionals[0] === 'workloads') {
-    for (const kind of Object.keys(workloads)) tell(`seed ${seed}, ${kind}`, await runWorkload({ kind, seed }));
+    for (const kind of Object.keys(workloads)) report(`seed ${seed}, ${kind}`, await runWorkload({ kind, seed }));
     continue;
   }
   const { taken, refused, problems } = await runRandom({ seed, steps });
-  tell(`seed ${seed}: ${taken} requests`, problems);
+  report(`seed ${seed}: ${taken} requests`, problems);
   if (count === 1) for (const [why, times] of refused) console.log(`  refused ${times} times: ${why}`);
 }
 
-function tell(what: string, problems: readonly string[]): void {
+function report(what: string, problems: readonly string[]): void {
   console.log(`${what}: ${problems.length === 0 ? 'PASS' : 'FAIL'}`);
   for (const problem of problems) console.log(`  ${problem}`);
   if (problems.length > 0) process.exitCode = 1;

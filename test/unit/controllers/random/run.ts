@@ -26,7 +26,7 @@ interface Stored {
 /** Longer than any deadline or grace period of a controller. */
 const settleMinutes = 30;
 const windowMinutes = 10;
-const calmMinutes = 10;
+const cooldownMinutes = 10;
 const writesInMinuteMax = 500;
 /** Periodic resyncs, and retries at their longest delay. */
 const timersMax = 1_000;
@@ -42,7 +42,7 @@ export async function runRandom({ seed, steps }: { seed: number; steps: number }
     for (let step = 0; step < steps; step++) await user.act();
     outcome.taken = user.taken;
     outcome.refused = user.refused;
-    outcome.problems.push(...(await calm(world)));
+    outcome.problems.push(...(await checkWriteRate(world)));
     await heal(world);
     outcome.problems.push(...(await rest(world, 'with finalizers of others')));
     await liftFinalizers(world);
@@ -52,8 +52,8 @@ export async function runRandom({ seed, steps }: { seed: number; steps: number }
 }
 
 /** Failing pods keep being replaced, but at a low rate. */
-async function calm(world: WholeCluster): Promise<string[]> {
-  await world.clock.advance(calmMinutes * 60_000);
+async function checkWriteRate(world: WholeCluster): Promise<string[]> {
+  await world.clock.advance(cooldownMinutes * 60_000);
   const writes = countWrites(world);
   await world.clock.advance(60_000);
   writes.stop();
@@ -94,8 +94,8 @@ async function rest(world: WholeCluster, when: string): Promise<string[]> {
     const problems = left
       .slice(0, 10)
       .map(([key, count]) => `${when}: ${key} is written ${count} times in ${windowMinutes} minutes`);
-    const looks = world.loopTimers() - timers;
-    if (looks > timersMax) problems.push(`${when}: control loops set ${looks} timers in ${windowMinutes} minutes`);
+    const timersSet = world.loopTimers() - timers;
+    if (timersSet > timersMax) problems.push(`${when}: control loops set ${timersSet} timers in ${windowMinutes} minutes`);
     return problems;
   } finally {
     writes.stop();

@@ -31,7 +31,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
   const isDone = (object: KubeObject) =>
     !cluster.pods().some(({ metadata }) => metadata.deletionTimestamp) && workload.isDone(object, cluster);
   let limits: Limits = { most: 0, leastReady: 0 };
-  const look = () => {
+  const checkInvariants = () => {
     const object = now();
     if (!object) return;
     const wanted = workload.limitsOf(object, cluster);
@@ -40,20 +40,20 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
       ? wanted
       : { most: Math.max(limits.most, wanted.most), leastReady: Math.min(limits.leastReady, wanted.leastReady) };
     const there = activeOf(cluster).length;
-    const tell = (problem: string) => problems.add(`${problem} (after: ${story.join(', ')})`);
-    if (there > limits.most) tell(`${there} pods where ${limits.most} are the most`);
-    if (!isDisturbed && ready < limits.leastReady) tell(`${ready} ready pods where ${limits.leastReady} are the least`);
+    const report = (problem: string) => problems.add(`${problem} (after: ${story.join(', ')})`);
+    if (there > limits.most) report(`${there} pods where ${limits.most} are the most`);
+    if (!isDisturbed && ready < limits.leastReady) report(`${ready} ready pods where ${limits.leastReady} are the least`);
     const problem = workload.problem?.(object, cluster, isDisturbed);
-    if (problem) tell(problem);
+    if (problem) report(problem);
   };
 
   let callsToDeath = Number.POSITIVE_INFINITY;
-  let callsAway = 0;
+  let outageCalls = 0;
   client.intercept = ({ verb, resource }) => {
-    look();
+    checkInvariants();
     if (--callsToDeath === 0) cluster.changeLeader();
-    if (callsAway > 0 && resource !== 'nodes' && verb !== 'watch') {
-      callsAway -= 1;
+    if (outageCalls > 0 && resource !== 'nodes' && verb !== 'watch') {
+      outageCalls -= 1;
       throw serviceUnavailable('away');
     }
   };
@@ -81,7 +81,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
     ['', change],
     ['', change],
     ['the leader dies', () => (callsToDeath = 1 + choices.int(12))],
-    ['the API is away', () => (callsAway = 1 + choices.int(8))],
+    ['the API is away', () => (outageCalls = 1 + choices.int(8))],
     ['pods are seen late', () => client.hold(r.pods)],
     ['the workload is seen late', () => client.hold(workload.resource)],
     ['ReplicaSets are seen late', () => client.hold(r.replicaSets)],
@@ -110,8 +110,8 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
       await act();
     }
     release();
-    callsAway = 0;
-    await ask(() => client.update(workload.resource, mended(now())));
+    outageCalls = 0;
+    await ask(() => client.update(workload.resource, repaired(now())));
     story.push('peace');
     const done = () => isDone(now());
     await clock.until(done, `${kind} as wanted after ${story.join(', ')}`, timeoutMs);
@@ -135,7 +135,7 @@ interface Wanted {
 }
 
 /** The object, changed so that it can run. */
-function mended(object: KubeObject): KubeObject {
+function repaired(object: KubeObject): KubeObject {
   const next = structuredClone(object) as KubeObject & { spec: Wanted };
   delete next.spec.suspend;
   // Pods below the partition keep the previous template, which may be broken.

@@ -17,7 +17,7 @@ import type { Workload } from '../../../../src/controllers/workload.ts';
 import { isReloader } from '../../../../src/machinery/pods/reloader.ts';
 import type { PodSpec, Secret } from '../../../../src/machinery/types.ts';
 
-const everyWay: PodSpec = {
+const everyReference: PodSpec = {
   initContainers: [{ name: 'first', envFrom: [{ secretRef: { name: 'init' } }] }],
   containers: [
     {
@@ -37,7 +37,7 @@ const everyWay: PodSpec = {
   imagePullSecrets: [{ name: 'registry' }],
 };
 
-function workload(annotations: Record<string, string>, spec = everyWay): Workload {
+function workload(annotations: Record<string, string>, spec = everyReference): Workload {
   const metadata = { name: 'web', namespace: 'default', annotations };
   return { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec: { template: { metadata: {}, spec } } };
 }
@@ -147,16 +147,16 @@ test('changes are gathered until there are no more, but not for ever', () => {
 
 test('the workload keeps what it has seen; only a restart changes its template, each time to another one', () => {
   const seen = { key: 'k', digests: { 'ConfigMap/web': 'a' } };
-  const looked = withSeen(workload({ other: 'stays' }), seen, false);
-  assert.equal(seenBy(looked), seen);
-  assert.is(looked.metadata.annotations?.other, 'stays');
-  assert.equal(looked.spec, workload({}).spec);
+  const annotated = withSeen(workload({ other: 'stays' }), seen, false);
+  assert.equal(seenBy(annotated), seen);
+  assert.is(annotated.metadata.annotations?.other, 'stays');
+  assert.equal(annotated.spec, workload({}).spec);
   const digestOf = ({ spec }: Workload) => spec?.template.metadata?.annotations?.[templateAnnotation];
-  const once = withSeen(looked, seen, true);
+  const once = withSeen(annotated, seen, true);
   const twice = withSeen(once, seen, true);
   assert.match(digestOf(once) ?? '', /^[0-9a-f]{16}$/);
   assert.is.not(digestOf(once), digestOf(twice));
-  assert.equal(withSeen(looked, undefined, false).metadata.annotations, { other: 'stays' });
+  assert.equal(withSeen(annotated, undefined, false).metadata.annotations, { other: 'stays' });
   for (const text of ['no JSON', '7', 'null', '{"key":"k"}']) assert.is(seenBy(workload({ [seenAnnotation]: text })), undefined);
 });
 

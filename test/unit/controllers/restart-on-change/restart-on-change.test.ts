@@ -11,7 +11,10 @@ const annotations = { 'kontiki.io/restart-on-change': 'true' };
 const namespace = 'default';
 
 /** A reconciled Deployment of two pods that use the ConfigMap `web` and the Secret `db`. */
-async function withFollower(run: (cluster: Cluster) => Promise<void>, change: (deployment: Deployment) => void = () => {}) {
+async function withWatchingDeployment(
+  run: (cluster: Cluster) => Promise<void>,
+  change: (deployment: Deployment) => void = () => {},
+) {
   const cluster = new Cluster();
   const { client, clock } = cluster;
   try {
@@ -36,7 +39,7 @@ async function withFollower(run: (cluster: Cluster) => Promise<void>, change: (d
 const rollouts = ({ client }: Cluster) => client.all(r.replicaSets).length;
 const recolour = ({ client }: Cluster, colour: string) =>
   client.patch(r.configMaps, 'web', 'merge', { data: { colour } }, { namespace });
-const told = (cluster: Cluster) =>
+const recordedDecisions = (cluster: Cluster) =>
   (cluster.decisions.get('deployments/default/web') ?? []).filter(({ type }) => type === 'reconfigured').map(decisionText);
 
 /** Waits for any pods that a change creates. */
@@ -46,18 +49,18 @@ async function settled(cluster: Cluster): Promise<void> {
 }
 
 test('a change of the content replaces the pods once, and is named', () =>
-  withFollower(async (cluster) => {
+  withWatchingDeployment(async (cluster) => {
     const before = cluster.pods().map(({ metadata }) => metadata.name);
     await recolour(cluster, 'blue');
     await settled(cluster);
     assert.is(rollouts(cluster), 2);
     assert.not(cluster.pods().some(({ metadata }) => before.includes(metadata.name)));
     assert.equal(cluster.events('ConfigurationChanged'), ['Rolling out new pods because ConfigMap web has changed']);
-    assert.equal(told(cluster), ['its pods are being replaced because ConfigMap web has changed']);
+    assert.equal(recordedDecisions(cluster), ['its pods are being replaced because ConfigMap web has changed']);
   }));
 
 test('a Reloader pattern watches every matching ConfigMap of the namespace, also later and unused ones', () =>
-  withFollower(
+  withWatchingDeployment(
     async (cluster) => {
       const { client } = cluster;
       for (const name of ['shop-a', 'other-shop-a']) await client.create(r.configMaps, { metadata: { name, namespace } });
@@ -69,7 +72,7 @@ test('a Reloader pattern watches every matching ConfigMap of the namespace, also
       await settled(cluster);
       await recolour(cluster, 'blue');
       await settled(cluster);
-      assert.equal(told(cluster), [
+      assert.equal(recordedDecisions(cluster), [
         'its pods are being replaced because ConfigMap shop-a has changed',
         'its pods are being replaced because ConfigMap web has changed',
       ]);
@@ -80,7 +83,7 @@ test('a Reloader pattern watches every matching ConfigMap of the namespace, also
   ));
 
 test('an annotation of Reloader that has no effect gets one Event', () =>
-  withFollower(
+  withWatchingDeployment(
     async (cluster) => {
       await settled(cluster);
       assert.equal(cluster.events('AnnotationIgnored'), [
@@ -93,7 +96,7 @@ test('an annotation of Reloader that has no effect gets one Event', () =>
   ));
 
 test('several changes at about the same time replace the pods once', () =>
-  withFollower(async (cluster) => {
+  withWatchingDeployment(async (cluster) => {
     await recolour(cluster, 'blue');
     await cluster.clock.advance(1_500);
     await cluster.client.patch(r.secrets, 'db', 'merge', { data: { password: 'MTI0' } }, { namespace });
@@ -101,11 +104,11 @@ test('several changes at about the same time replace the pods once', () =>
     await recolour(cluster, 'green');
     await settled(cluster);
     assert.is(rollouts(cluster), 2);
-    assert.equal(told(cluster), ['its pods are being replaced because ConfigMap web and Secret db have changed']);
+    assert.equal(recordedDecisions(cluster), ['its pods are being replaced because ConfigMap web and Secret db have changed']);
   }));
 
 test('a new template after the new configuration is the only rollout', () =>
-  withFollower(async (cluster) => {
+  withWatchingDeployment(async (cluster) => {
     await recolour(cluster, 'blue');
     await cluster.clock.advance(500);
     await cluster.change('web', ({ spec }) => {
@@ -113,14 +116,14 @@ test('a new template after the new configuration is the only rollout', () =>
     });
     await settled(cluster);
     assert.is(rollouts(cluster), 2);
-    assert.equal(told(cluster), []);
+    assert.equal(recordedDecisions(cluster), []);
     await recolour(cluster, 'green');
     await settled(cluster);
     assert.is(rollouts(cluster), 3);
   }));
 
 test('labels, a leader change, a new key and objects that are recreated unchanged replace nothing', () =>
-  withFollower(async (cluster) => {
+  withWatchingDeployment(async (cluster) => {
     const { client, clock } = cluster;
     await client.patch(r.configMaps, 'web', 'merge', { metadata: { labels: { a: 'b' } } }, { namespace });
     await settled(cluster);
@@ -140,7 +143,7 @@ test('labels, a leader change, a new key and objects that are recreated unchange
   }));
 
 test('a change while there is no leader is noticed by the next one', () =>
-  withFollower(async (cluster) => {
+  withWatchingDeployment(async (cluster) => {
     const change = recolour(cluster, 'blue');
     cluster.changeLeader();
     await change;
@@ -149,7 +152,7 @@ test('a change while there is no leader is noticed by the next one', () =>
   }));
 
 test('a workload that has not opted in keeps its pods, and opting in first records a baseline', () =>
-  withFollower(
+  withWatchingDeployment(
     async (cluster) => {
       await recolour(cluster, 'blue');
       await settled(cluster);
@@ -169,7 +172,7 @@ test('a workload that has not opted in keeps its pods, and opting in first recor
   ));
 
 test('an undone rollout does not come again', () =>
-  withFollower(async (cluster) => {
+  withWatchingDeployment(async (cluster) => {
     await recolour(cluster, 'blue');
     await settled(cluster);
     const [first] = cluster.client.all(r.replicaSets).filter(({ spec }) => spec?.replicas === 0);

@@ -18,9 +18,9 @@ test('a deleted IPAddress is recreated, and one without a service is deleted', (
     await check(async () => (await all()).includes(clusterIP), 'the address is held again');
     const { metadata, ...rest } = await client.get(r.ipAddresses, clusterIP);
     assert.equal({ ...rest, labels: metadata.labels }, { ...withoutMetadata(before), labels: before.metadata.labels });
-    const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
+    const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
     await check(
-      async () => (await told()).includes(`Cluster IP [IPv4]: ${clusterIP} is not allocated; repairing`),
+      async () => (await eventMessages()).includes(`Cluster IP [IPv4]: ${clusterIP} is not allocated; repairing`),
       'the service says so',
     );
     const stray = { ...withoutMetadata(before), metadata: { name: '10.43.0.8', labels: before.metadata.labels } };

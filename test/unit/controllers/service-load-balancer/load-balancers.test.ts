@@ -28,11 +28,11 @@ test('services get the nodes’ addresses, one service per port; other load bala
 
     await make('Service', serviceOf('rival'));
     await make('Service', serviceOf('foreign', { loadBalancerClass: 'example.com/other', ports: [{ port: 81 }] }));
-    const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
+    const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
     const taken = 'failed to ensure load balancer: host port 80/TCP is used by Service default/web';
-    await check(async () => (await told()).includes(`Error syncing load balancer: ${taken}`), 'the rival is told why');
+    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${taken}`), 'the rival is told why');
     assert.is(await addresses('rival'), '');
-    assert.ok((await told()).includes('Ensured load balancer'));
+    assert.ok((await eventMessages()).includes('Ensured load balancer'));
     await client.delete(r.services, 'web', inDefault);
     await check(async () => (await addresses('rival')) === '192.0.2.1 192.0.2.2', 'the port is free');
     assert.is(await addresses('foreign'), '');
@@ -65,8 +65,8 @@ test('nodes that serve Ingresses on its port are not among its addresses; if non
     await serve('two', '80,443');
     await check(async () => (await addresses()) === '', 'none is left');
     const why = 'failed to ensure load balancer: host port 80/TCP is used by Ingresses or Gateways';
-    const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
-    await check(async () => (await told()).includes(`Error syncing load balancer: ${why}`), 'its owner is told why');
+    const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
+    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${why}`), 'its owner is told why');
     for (const name of ['one', 'two']) await serve(name, null);
     await check(async () => (await addresses()) === '192.0.2.1 192.0.2.2', 'the port is free');
   }));
@@ -82,20 +82,20 @@ test('ports held by host processes and pods stay theirs, and the service reports
       await make('Node', node(name, address));
     const addresses = async (name: string) =>
       ((await client.get(r.services, name, inDefault)).status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).join(' ');
-    const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
+    const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
     await programs('one', '22,111');
     await make('Service', serviceOf('ssh', { ports: [{ port: 22, nodePort: 30_001 }], selector: { app: 'git' } }));
     await check(async () => (await addresses('ssh')) === '192.0.2.2', 'the machine with an SSH server is left out');
     await check(
-      async () => (await told()).includes('Another process is using port 22 on one. The Service is not served there'),
+      async () => (await eventMessages()).includes('Another process is using port 22 on one. The Service is not served there'),
       'told',
     );
     await programs('two', '22,30001');
     await check(async () => (await addresses('ssh')) === '', 'both machines have one');
     const none = 'Error syncing load balancer: failed to ensure load balancer: Another process is using port 22 on one, two';
-    await check(async () => (await told()).includes(none), 'its owner is told why');
+    await check(async () => (await eventMessages()).includes(none), 'its owner is told why');
     await check(
-      async () => (await told()).includes('Another process is using port 30001 on two. The Service is not served there'),
+      async () => (await eventMessages()).includes('Another process is using port 30001 on two. The Service is not served there'),
       'node port',
     );
 
@@ -114,7 +114,8 @@ test('ports held by host processes and pods stay theirs, and the service reports
     await make('Service', serviceOf('web', { ports: [{ port: 8080 }], selector: { app: 'web' } }));
     await check(async () => (await addresses('web')) === '192.0.2.2', 'its own pod is no obstacle, another one is');
     await check(
-      async () => (await told()).includes('The pod default/edge is using port 8080 on one. The Service is not served there'),
+      async () =>
+        (await eventMessages()).includes('The pod default/edge is using port 8080 on one. The Service is not served there'),
       'told',
     );
     for (const name of ['one', 'two']) await programs(name, null);
@@ -127,17 +128,17 @@ test('each service gets an address of the pool for itself, the one that it asks 
       const noPorts = { allocateLoadBalancerNodePorts: false };
       const address = async (name: string) =>
         (await client.get(r.services, name, inDefault)).status?.loadBalancer?.ingress?.[0]?.ip;
-      const told = async () => (await client.list(r.events)).items.map(({ message }) => message);
+      const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
       await make('Service', serviceOf('asks', { ...noPorts, loadBalancerIP: '192.0.2.11' }));
       await check(async () => (await address('asks')) === '192.0.2.11', 'its wish');
       await Promise.all(['a', 'b', 'late'].map((name) => make('Service', serviceOf(name, noPorts))));
       const given = async () => (await Promise.all(['a', 'b', 'late'].map(address))).filter(Boolean).sort().join(' ');
       await check(async () => (await given()) === '192.0.2.10 192.0.2.12', 'two of the three');
       const none = 'Error syncing load balancer: failed to ensure load balancer: no free IP address in loadBalancer.addresses';
-      await check(async () => (await told()).includes(none), 'the third is told why');
+      await check(async () => (await eventMessages()).includes(none), 'the third is told why');
       await make('Service', serviceOf('elsewhere', { ...noPorts, loadBalancerIP: '192.0.2.99' }));
       await check(
-        async () => (await told()).some((text) => text?.includes('192.0.2.99 is not in loadBalancer.addresses')),
+        async () => (await eventMessages()).some((text) => text?.includes('192.0.2.99 is not in loadBalancer.addresses')),
         'told',
       );
       await client.delete(r.services, 'asks', inDefault);

@@ -24,29 +24,30 @@ const running = (name: string, images: Record<string, string>): Pod => ({
 
 test('each image that runs by tag is resolved once, with the pull secrets, and retried while its registry is unreachable', async () => {
   const asked: TaggedImage[] = [];
-  let isAway = false;
+  let isUnreachable = false;
   const keepTag = async (image: TaggedImage) => {
     asked.push(image);
-    return !isAway;
+    return !isUnreachable;
   };
   const cluster = new Cluster({ scheduler: false, drivers: { keepTag } });
   const { client, clock } = cluster;
-  const told = () => asked.splice(0).map((one) => [one.image, one.digest, one.secrets.map(({ metadata }) => metadata.name)]);
+  const takeRequests = () =>
+    asked.splice(0).map((one) => [one.image, one.digest, one.secrets.map(({ metadata }) => metadata.name)]);
   try {
     await client.create(r.secrets, { metadata: { name: 'there', namespace: 'default' } });
     const pinned = `web@sha256:${'2'.repeat(64)}`;
     const imported = `sha256:${'3'.repeat(64)}`;
     await client.create(r.pods, running('one', { 'web:1': digest('1'), [pinned]: digest('2'), 'own:1': imported, 'new:1': '' }));
     await clock.advance(1_000);
-    assert.equal(told(), [['web:1', digest('1'), ['there']]]);
+    assert.equal(takeRequests(), [['web:1', digest('1'), ['there']]]);
     await client.create(r.pods, running('two', { 'web:1': digest('1') }));
     await clock.advance(1_000);
-    assert.equal(told(), []);
-    isAway = true;
+    assert.equal(takeRequests(), []);
+    isUnreachable = true;
     await client.create(r.pods, running('three', { 'web:1': digest('4') }));
     await clock.advance(60_000);
-    assert.equal(told(), [['web:1', digest('4'), ['there']]]);
-    isAway = false;
+    assert.equal(takeRequests(), [['web:1', digest('4'), ['there']]]);
+    isUnreachable = false;
     // These pods are on no existing node, so they are deleted meanwhile.
     for (const [pod, waitMs, times, runs = '4'] of [
       ['four', 9.5 * 60_000, 0],
@@ -59,7 +60,7 @@ test('each image that runs by tag is resolved once, with the pull secrets, and r
     ] as const) {
       await client.create(r.pods, running(pod, { 'web:1': digest(runs) }));
       await clock.advance(waitMs);
-      assert.is(told().length, times, pod);
+      assert.is(takeRequests().length, times, pod);
     }
   } finally {
     await cluster.stop();

@@ -9,7 +9,7 @@ const test = suite('copies of volumes');
 const at = '2026-12-23T12:00:00Z';
 const minuteMs = 60_000;
 
-const place = (name: string, fields: Partial<ReplicaCandidate> = {}): ReplicaCandidate => ({
+const candidateOf = (name: string, fields: Partial<ReplicaCandidate> = {}): ReplicaCandidate => ({
   ...{ name, zone: undefined, others: 0, isOpen: true, diskBytes: 100, usedBytes: 0, promisedBytes: 0 },
   ...fields,
 });
@@ -47,7 +47,7 @@ function plan(current: string, behind: Record<string, { since: string; mixed?: b
     places: () =>
       [...machines]
         .filter((name) => !gone.includes(name))
-        .map((name) => place(name, { isOpen: !away[name] && !cordoned.includes(name) })),
+        .map((name) => candidateOf(name, { isOpen: !away[name] && !cordoned.includes(name) })),
     awayMs: (name) => (gone.includes(name) ? Number.POSITIVE_INFINITY : (away[name] ?? 0) * minuteMs),
     hasStopped: (name) => stopped.includes(name) || gone.includes(name),
     isGone: (name) => gone.includes(name),
@@ -163,8 +163,8 @@ test('an evacuated node gives up its replica only when enough others are in sync
 });
 
 test('the volumes of a pending pod go together to a node that can take them all', () => {
-  const places = [place('c', { usedBytes: 70 }), place('d'), place('e')];
-  const volume = (...holders: string[]) => ({ size: 50, used: 20, holders, places });
+  const candidateNodes = [candidateOf('c', { usedBytes: 70 }), candidateOf('d'), candidateOf('e')];
+  const volume = (...holders: string[]) => ({ size: 50, used: 20, holders, places: candidateNodes });
   assert.is(siteFor(['c', 'd'], [volume('a')]), 'c');
   assert.is(siteFor(['c', 'd'], [volume('a'), volume('a')]), 'd');
   assert.is(siteFor(['d', 'e'], [volume('a'), volume('a', 'e')]), 'e');
@@ -173,17 +173,20 @@ test('the volumes of a pending pod go together to a node that can take them all'
 
 test('a replica prefers its pods’ other volumes, another zone and the emptier disk, and goes only where it fits', () => {
   const volume = { group: 'v', size: 50, used: 20 };
-  const here = place('a', { zone: 'x' });
+  const here = candidateOf('a', { zone: 'x' });
   const to = (...others: ReplicaCandidate[]) => nodeForReplica(volume, ['a'], [here, ...others]);
-  assert.is(to(place('b', { zone: 'x' }), place('c', { zone: 'y', promisedBytes: 90 })), 'c');
-  assert.is(to(place('b', { promisedBytes: 10 }), place('c', { promisedBytes: 9 })), 'c');
-  assert.is(to(place('b', { zone: 'x', promisedBytes: 90, others: 1 }), place('c', { zone: 'y' })), 'b');
-  assert.is(to(place('b', { diskBytes: 49 }), place('c', { usedBytes: 81 }), place('d', { isOpen: false })), undefined);
+  assert.is(to(candidateOf('b', { zone: 'x' }), candidateOf('c', { zone: 'y', promisedBytes: 90 })), 'c');
+  assert.is(to(candidateOf('b', { promisedBytes: 10 }), candidateOf('c', { promisedBytes: 9 })), 'c');
+  assert.is(to(candidateOf('b', { zone: 'x', promisedBytes: 90, others: 1 }), candidateOf('c', { zone: 'y' })), 'b');
+  assert.is(
+    to(candidateOf('b', { diskBytes: 49 }), candidateOf('c', { usedBytes: 81 }), candidateOf('d', { isOpen: false })),
+    undefined,
+  );
 });
 
 test('equal nodes share the volumes', () => {
   const chosen = Array.from({ length: 40 }, (_, index) =>
-    nodeForReplica({ group: `v${index}`, size: 1, used: 0 }, ['a'], [place('b'), place('c')]),
+    nodeForReplica({ group: `v${index}`, size: 1, used: 0 }, ['a'], [candidateOf('b'), candidateOf('c')]),
   );
   const count = chosen.filter((name) => name === 'b').length;
   assert.ok(count > 8 && count < 32, `${count} of 40`);
@@ -192,18 +195,18 @@ test('equal nodes share the volumes', () => {
 test('replicas that fall out of sync and recover are reported', () => {
   const before: ReplicaRecord = { wanted: 2, step: 1, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
   const now: ReplicaRecord = { ...before, current: ['a'], behind: { b: late } };
-  const told = (one: ReplicaRecord, other: ReplicaRecord) =>
+  const reportedChanges = (one: ReplicaRecord, other: ReplicaRecord) =>
     replicaEvents(one, other).map(({ reason, message }) => `${reason}: ${message}`);
-  assert.equal(told(before, now), ['CopyLost: The replica on b is out of sync: 1 of 2 replicas is in sync']);
-  assert.equal(told(now, before), ['CopyRestored: The replica on b is in sync: 2 of 2 replicas are in sync']);
-  assert.equal(told(before, { ...before, current: ['a'] }), []);
+  assert.equal(reportedChanges(before, now), ['CopyLost: The replica on b is out of sync: 1 of 2 replicas is in sync']);
+  assert.equal(reportedChanges(now, before), ['CopyRestored: The replica on b is in sync: 2 of 2 replicas are in sync']);
+  assert.equal(reportedChanges(before, { ...before, current: ['a'] }), []);
   const { writer: _, ...ended } = before;
-  assert.equal(told(before, ended), []);
-  assert.equal(told(before, { ...ended, current: ['b'] }), [
+  assert.equal(reportedChanges(before, ended), []);
+  assert.equal(reportedChanges(before, { ...ended, current: ['b'] }), [
     'DiskFailed: The disk of a failed, and its replica was removed: 1 of 2 replicas is in sync',
   ]);
   const more = { ...before, current: ['a', 'b', 'c'] };
-  assert.equal(told({ ...before, behind: { c: late } }, more), [
+  assert.equal(reportedChanges({ ...before, behind: { c: late } }, more), [
     'CopyRestored: The replica on c is in sync: 3 replicas are in sync',
   ]);
 });

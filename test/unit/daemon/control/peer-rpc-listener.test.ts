@@ -22,7 +22,7 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
   await put(memberKey('b'), encodeRecord(member));
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-door-'));
   const given = Promise.withResolvers<CallingNode>();
-  const door = await listenForPeers(join(dir, 'door'), {
+  const rpcListener = await listenForPeers(join(dir, 'door'), {
     host: linuxHost(),
     store,
     api: {} as never,
@@ -41,7 +41,7 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
     const caller = await given.promise;
     return (name) => authorize(all, name, caller);
   } finally {
-    door.close();
+    rpcListener.close();
     rmSync(dir, { recursive: true });
   }
 }

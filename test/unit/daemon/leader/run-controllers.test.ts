@@ -40,18 +40,18 @@ async function started(given: Partial<RunControllersOptions> = {}) {
   });
   await api.bootstrap(AbortSignal.timeout(timeoutMs));
   /** The key prefixes that the controllers watch. */
-  const followed: string[] = [];
+  const watchedPrefixes: string[] = [];
   const watch = store.watch.bind(store);
   store.watch = (prefix, ...rest) => {
-    followed.push(prefix);
+    watchedPrefixes.push(prefix);
     return watch(prefix, ...rest);
   };
   // Nothing is signed here.
   const ca = { cert: 'a certificate', key: 'its key' };
   const term = new AbortController();
-  let tell: (views: NodeHealthView[]) => void = () => {};
-  const onUpdate = (follower: typeof tell) => {
-    tell = follower;
+  let reportHealth: (views: NodeHealthView[]) => void = () => {};
+  const onUpdate = (follower: typeof reportHealth) => {
+    reportHealth = follower;
     return () => {};
   };
   const health = { list: () => [], onUpdate } as unknown as HealthTable;
@@ -71,7 +71,16 @@ async function started(given: Partial<RunControllersOptions> = {}) {
     ...given,
   };
   const ended = runControllers(options, term.signal);
-  return { options, store, api, followed, client: api.client(), report: (views: NodeHealthView[]) => tell(views), term, ended };
+  return {
+    options,
+    store,
+    api,
+    followed: watchedPrefixes,
+    client: api.client(),
+    report: (views: NodeHealthView[]) => reportHealth(views),
+    term,
+    ended,
+  };
 }
 
 /** Resolves with the first watch event that matches. */
@@ -141,22 +150,22 @@ const replicaSet = (name: string) => {
   return { metadata: { name }, spec: { replicas: 1, selector: { matchLabels: labels }, template } };
 };
 
-/** See spinning-controllers.ts. `standing` resolves when the next defect has triggered. */
+/** See spinning-controllers.ts. `nextStall` resolves when the next defect has triggered. */
 async function withDefects() {
   const clock = new ManualClock(Date.now());
-  let stands = deferred<void>();
+  let stalled = deferred<void>();
   const start: typeof startThread = (_, options) => {
     const worker = new Worker(new URL('./spinning-controllers.ts', import.meta.url), options);
     worker.on('message', (messages: { notice?: string }[]) => {
-      if (messages.some(({ notice }) => notice === 'stands')) stands.resolve();
+      if (messages.some(({ notice }) => notice === 'stands')) stalled.resolve();
     });
     return worker;
   };
-  const standing = async () => {
-    await stands.promise;
-    stands = deferred();
+  const nextStall = async () => {
+    await stalled.promise;
+    stalled = deferred();
   };
-  return { it: await started({ controllerRunner: controllerThreadRunner(clock, start), clock }), clock, standing };
+  return { it: await started({ controllerRunner: controllerThreadRunner(clock, start), clock }), clock, standing: nextStall };
 }
 
 /** `standstill` resolves when the controllers have stalled and the leader has reacted. */

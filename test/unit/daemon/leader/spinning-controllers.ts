@@ -15,9 +15,9 @@ ThreadClient.prototype.create = function (resource, object, options) {
 };
 
 const { streamEvents } = ThreadClient.prototype;
-ThreadClient.prototype.streamEvents = function (told) {
-  if (Buffer.from(told.bytes).includes('"name":"stray"')) spinForEver();
-  streamEvents.call(this, told);
+ThreadClient.prototype.streamEvents = function (listener) {
+  if (Buffer.from(listener.bytes).includes('"name":"stray"')) spinForEver();
+  streamEvents.call(this, listener);
 };
 
 // For ever is soon enough.
@@ -26,17 +26,17 @@ LoopProgress.prototype.report = function () {
   return report.call(this).map((one) => (one.work?.key === 'default/wait' ? { ...one, ageMs: one.ageMs + 3_600_000 } : one));
 };
 
-function tell(): void {
+function announce(): void {
   parentPort?.postMessage([{ notice: 'stands', argument: null }]);
 }
 
 function waitForEver(): Promise<never> {
-  tell();
+  announce();
   return new Promise(() => {});
 }
 
 function spinForEver(): never {
-  tell();
+  announce();
   for (;;) Math.random();
 }
 

@@ -12,10 +12,10 @@ import { delay, systemClock } from '../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
 
 test('a hung agent is reported with its stack, killed, and restarted', async () => {
-  const place = mkdtempSync(join(tmpdir(), 'kontiki-hang-'));
+  const tempDir = mkdtempSync(join(tmpdir(), 'kontiki-hang-'));
   try {
     const program = fileURLToPath(new URL('./hanging-agent.ts', import.meta.url));
-    const args = ['--disable-warning=ExperimentalWarning', program, 'daemon', place];
+    const args = ['--disable-warning=ExperimentalWarning', program, 'daemon', tempDir];
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: 300_000 });
     let text = '';
     child.stderr.on('data', (chunk) => {
@@ -28,14 +28,14 @@ test('a hung agent is reported with its stack, killed, and restarted', async () 
     assert.match(text, /at spinForEver \(.*hanging-agent\.ts:\d+:\d+\)/);
     assert.match(text, /"code":"AgentExited"/);
   } finally {
-    rmSync(place, { recursive: true });
+    rmSync(tempDir, { recursive: true });
   }
 });
 
 test('an agent that dies during host shutdown has a successor that stops the pods', async () => {
-  const place = mkdtempSync(join(tmpdir(), 'kontiki-end-'));
+  const tempDir = mkdtempSync(join(tmpdir(), 'kontiki-end-'));
   const agent = new AgentProcess({
-    agent: { dataDir: place, switchOffGrace: { totalMs: 600_000, criticalMs: 0 } } as AgentOptions,
+    agent: { dataDir: tempDir, switchOffGrace: { totalMs: 600_000, criticalMs: 0 } } as AgentOptions,
     entry: fileURLToPath(new URL('./ending-agent.ts', import.meta.url)),
     clock: systemClock,
     logger: createLogger('node', 'error'),
@@ -43,35 +43,35 @@ test('an agent that dies during host shutdown has a successor that stops the pod
   try {
     agent.start();
     await agent.endPods();
-    assert.equal(readdirSync(place).sort(), ['died', 'ended']);
+    assert.equal(readdirSync(tempDir).sort(), ['died', 'ended']);
   } finally {
     await agent.stop();
-    rmSync(place, { recursive: true });
+    rmSync(tempDir, { recursive: true });
   }
 });
 
 test('an agent that was prepared begins when the daemon does', async () => {
-  const place = mkdtempSync(join(tmpdir(), 'kontiki-begin-'));
+  const tempDir = mkdtempSync(join(tmpdir(), 'kontiki-begin-'));
   const agent = new AgentProcess({
-    agent: { dataDir: place } as AgentOptions,
+    agent: { dataDir: tempDir } as AgentOptions,
     entry: fileURLToPath(new URL('./waiting-agent.ts', import.meta.url)),
     clock: systemClock,
     logger: createLogger('node', 'error'),
   });
-  const told = async (count: number) => {
-    while (readdirSync(place).length < count) await delay(systemClock, 5);
-    return readdirSync(place).sort();
+  const reported = async (count: number) => {
+    while (readdirSync(tempDir).length < count) await delay(systemClock, 5);
+    return readdirSync(tempDir).sort();
   };
   try {
     agent.prepare();
-    assert.equal(await told(1), ['1 waits']);
+    assert.equal(await reported(1), ['1 waits']);
     agent.start();
-    assert.equal(await told(2), ['1 waits', '2 begins']);
+    assert.equal(await reported(2), ['1 waits', '2 begins']);
     process.kill(agent.pid!, 'SIGKILL');
-    assert.equal(await told(3), ['1 waits', '2 begins', '3 works']);
+    assert.equal(await reported(3), ['1 waits', '2 begins', '3 works']);
   } finally {
     await agent.stop();
-    rmSync(place, { recursive: true });
+    rmSync(tempDir, { recursive: true });
   }
 });
 

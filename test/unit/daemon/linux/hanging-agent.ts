@@ -11,8 +11,8 @@ const [, , given = '', dir] = process.argv;
 if (dir === undefined) runAgent((JSON.parse(given) as AgentOptions).dataDir);
 else await runDaemon(dir);
 
-function runAgent(place: string): void {
-  const [hung, well] = [`${place}/hung`, `${place}/well`];
+function runAgent(stateDir: string): void {
+  const [hung, well] = [`${stateDir}/hung`, `${stateDir}/well`];
   process.on('message', () => {
     const answer: AgentAnswer = { executorSilentMs: 0, debugged: false };
     process.send?.(answer);
@@ -27,23 +27,23 @@ function spinForEver(): never {
   for (;;) Math.random();
 }
 
-async function runDaemon(place: string): Promise<void> {
+async function runDaemon(stateDir: string): Promise<void> {
   const clock = new ManualClock();
   const entry = fileURLToPath(import.meta.url);
   const agent = new AgentProcess({
-    agent: { dataDir: place } as AgentOptions,
+    agent: { dataDir: stateDir } as AgentOptions,
     entry,
     clock,
     logger: createLogger('node', 'info'),
   });
   agent.start();
-  await until(() => existsSync(`${place}/hung`));
+  await until(() => existsSync(`${stateDir}/hung`));
   const { pid } = agent;
   await clock.advance(silenceMsMax + 2_000);
   await until(() => !existsSync(`/proc/${pid}`));
   // The restart back-off.
   await clock.advance(1_000);
-  await until(() => existsSync(`${place}/well`));
+  await until(() => existsSync(`${stateDir}/well`));
   await agent.stop();
 }
 

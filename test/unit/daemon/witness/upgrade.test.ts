@@ -74,11 +74,11 @@ async function other() {
     { ...cluster, ...upgradeHandlers({ ownId: 'h', store, files, random: systemRandom }) },
     logger,
   );
-  const door = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, witness));
+  const controlServer = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, witness));
   const path = join(mkdtempSync(join(dir, 'door-')), 'socket');
-  await new Promise<void>((resolve) => door.listen(path, resolve));
+  await new Promise<void>((resolve) => controlServer.listen(path, resolve));
   closing.push(async () => {
-    door.close();
+    controlServer.close();
     control.close();
   });
   const asked: (string | undefined)[] = [];
@@ -120,8 +120,8 @@ test("a call returns the other node's reply, raw bytes, or its error", async () 
 
 test('it reports its version, and installs the new binary in its turn', async () => {
   const node = await other();
-  const place = join(mkdtempSync(join(dir, 'place-')), 'kontiki');
-  writeFileSync(place, programOf('1'), { mode: 0o755 });
+  const binaryPath = join(mkdtempSync(join(dir, 'place-')), 'kontiki');
+  writeFileSync(binaryPath, programOf('1'), { mode: 0o755 });
   const content = programOf('2');
   const sha256 = hash('sha256', content);
   await node.files.add({ sha256, from: 0, data: content.toString('base64') });
@@ -131,7 +131,7 @@ test('it reports its version, and installs the new binary in its turn', async ()
     ...{ holder: 'h', to: 'new' as const, changed: ['w'] },
   };
   await node.store.write({ conditions: [], operations: [upgradeRecord.put({ ...order, turn: 'w' })] });
-  const env = { KONTIKI_FILE: place, KONTIKI_BUILD: '1-b', KONTIKI_SERVICE: 'runit' };
+  const env = { KONTIKI_FILE: binaryPath, KONTIKI_BUILD: '1-b', KONTIKI_SERVICE: 'runit' };
   const start = (build: string, restart: () => void) => {
     const program = new InstalledBinary({ ...env, KONTIKI_BUILD: build }, 'file:///x');
     const upgrade = new NodeUpgrade({
@@ -152,15 +152,15 @@ test('it reports its version, and installs the new binary in its turn', async ()
   assert.is(node.record().program?.build, '1-b');
   assert.is(node.record().log, 'witness');
   assert.ok(node.asked.includes('h'), 'the file comes from the machine that has it');
-  assert.equal(readFileSync(`${place}.next`), content);
+  assert.equal(readFileSync(`${binaryPath}.next`), content);
   // What its wrapper script does at startup.
-  writeFileSync(`${place}.starts`, 'a start\n');
+  writeFileSync(`${binaryPath}.starts`, 'a start\n');
   await node.store.write({ conditions: [], operations: [upgradeRecord.put(order)] });
   const after = start('2-b', () => assert.unreachable());
-  await until(() => !existsSync(`${place}.starts`) && !existsSync(`${place}.trial`));
+  await until(() => !existsSync(`${binaryPath}.starts`) && !existsSync(`${binaryPath}.trial`));
   assert.equal((await node.remote().call('GET /upgrade', undefined, AbortSignal.timeout(60_000))).upgrade?.running, ['small']);
   await after.stop();
-  assert.equal([node.record().program?.build, readFileSync(place, 'utf8')], ['2-b', String(content)]);
+  assert.equal([node.record().program?.build, readFileSync(binaryPath, 'utf8')], ['2-b', String(content)]);
 });
 
 test('where apt manages the binary, it reports that and stops polling', async () => {

@@ -14,7 +14,7 @@ import { releaseLock, runningDaemon, takeLock } from '../../../../src/data-dir/l
 const taker = fileURLToPath(new URL('lock-taker.ts', import.meta.url));
 type Daemon = ChildProcessByStdio<Writable, Readable, null>;
 
-async function said(daemon: Daemon): Promise<string> {
+async function nextOutput(daemon: Daemon): Promise<string> {
   const [line] = (await once(daemon.stdout, 'data')) as [Buffer];
   return line.toString().trim();
 }
@@ -30,8 +30,8 @@ test('of daemons that start together one takes the lock, and another one when th
       }),
     );
     daemons.push(...some);
-    assert.equal(new Set(await Promise.all(some.map(said))), new Set(['ready']));
-    const outcomes = Promise.all(some.map(said));
+    assert.equal(new Set(await Promise.all(some.map(nextOutput))), new Set(['ready']));
+    const outcomes = Promise.all(some.map(nextOutput));
     for (const daemon of some) daemon.stdin.write('go\n');
     return { some, outcomes: await outcomes };
   };
@@ -58,7 +58,7 @@ test('another program that has the process id of a killed daemon since does not 
   // As in: docker compose up
   const other = spawn('sh', ['-c', 'echo on; read line', 'compose', 'up'], { stdio: ['pipe', 'pipe', 'inherit'] });
   try {
-    await said(other);
+    await nextOutput(other);
     mkdirSync(paths.run);
     writeFileSync(paths.lock, String(other.pid));
     assert.is(runningDaemon(paths), undefined);

@@ -16,8 +16,8 @@ const parses = (text: string) => {
 
 test('JSON is complained about exactly when it does not parse', () => {
   fc.assert(
-    fc.property(fc.json(), fc.nat(), fc.constantFrom(...'{}[],:"\\01-.etfn \n'), (text, place, character) => {
-      const at = place % (text.length + 1);
+    fc.property(fc.json(), fc.nat(), fc.constantFrom(...'{}[],:"\\01-.etfn \n'), (text, position, character) => {
+      const at = position % (text.length + 1);
       for (const changed of [
         text,
         text.slice(0, at),

@@ -93,33 +93,33 @@ test('many events that differ only in message are aggregated, with the last mess
   }
   recorder.record(pod, 'Warning', 'BackOff', 'another reason');
   await recorder.flush();
-  const told = () => client.all(events, 'n').map(({ message, count }) => `${message} x${count}`);
+  const recordedEvents = () => client.all(events, 'n').map(({ message, count }) => `${message} x${count}`);
   const apart = Array.from({ length: 9 }, (_, index) => `answer ${index + 1} x1`);
-  assert.equal(told(), [...apart, '(combined from similar events): answer 12 x3', 'another reason x1']);
+  assert.equal(recordedEvents(), [...apart, '(combined from similar events): answer 12 x3', 'another reason x1']);
   await clock.advance(600_001);
   recorder.record(pod, 'Warning', 'Unhealthy', 'answer 13');
   await recorder.flush();
-  assert.is(told().at(-1), 'answer 13 x1');
+  assert.is(recordedEvents().at(-1), 'answer 13 x1');
 });
 
 test('endless events about one object are rate-limited, and others still get through', async () => {
   const { clock, client, recorder } = setUp();
-  const tell = async (about: typeof pod, times: number) => {
+  const recordMany = async (about: typeof pod, times: number) => {
     for (let time = 0; time < times; time++) recorder.record(about, 'Warning', 'Unhealthy', 'no answer');
     await recorder.flush();
   };
-  await tell(pod, 30);
-  await tell({ ...pod, metadata: { ...pod.metadata, name: 'other', uid: 'o' } }, 1);
+  await recordMany(pod, 30);
+  await recordMany({ ...pod, metadata: { ...pod.metadata, name: 'other', uid: 'o' } }, 1);
   const counts = () => client.all(events, 'n').map(({ count }) => count);
   assert.equal(counts(), [25, 1]);
   await clock.advance(300_000);
-  await tell(pod, 3);
+  await recordMany(pod, 3);
   assert.equal(counts(), [26, 1]);
 });
 
 test('events that overflow the queue are dropped; two log lines report that, however many they were', async () => {
-  const said: unknown[] = [];
-  const logger = { ...silentLogger, warn: (fields: Record<string, unknown>) => said.push(fields) };
+  const logged: unknown[] = [];
+  const logger = { ...silentLogger, warn: (fields: Record<string, unknown>) => logged.push(fields) };
   const { client, clock } = setUp();
   const recorder = new EventRecorder({ client, component: 'test', clock, logger });
   for (let number = 0; number < 1_200; number++) {
@@ -132,7 +132,7 @@ test('events that overflow the queue are dropped; two log lines report that, how
   }
   await recorder.flush();
   assert.is(client.all(events, 'n').length, 1_000);
-  assert.equal(said, [{ reason: 'Pulled', name: 'web-1000', namespace: 'n' }, { dropped: 200 }]);
+  assert.equal(logged, [{ reason: 'Pulled', name: 'web-1000', namespace: 'n' }, { dropped: 200 }]);
 });
 
 test('an event that has expired is written anew', async () => {

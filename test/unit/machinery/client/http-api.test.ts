@@ -36,7 +36,7 @@ async function withClients(run: (clients: { tls: HttpClient; socket: HttpClient;
   const ca = await testCa();
   const server = await ca.issue('CN=server');
   const admin = await ca.issue('CN=admin, O=system:masters');
-  const nobody = await ca.issue('CN=nobody');
+  const unprivilegedCertificate = await ca.issue('CN=nobody');
   const socketPath = join(dir, 'api.sock');
   await api.bootstrap(new AbortController().signal);
   const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: ca.ca, ...server } });
@@ -44,7 +44,7 @@ async function withClients(run: (clients: { tls: HttpClient; socket: HttpClient;
   const url = `https://127.0.0.1:${port}`;
   const tls = createHttpClient({ url, ca: ca.ca, ...admin });
   const socket = createHttpClient({ socketPath });
-  const stranger = createHttpClient({ url, ca: ca.ca, ...nobody });
+  const stranger = createHttpClient({ url, ca: ca.ca, ...unprivilegedCertificate });
   try {
     await run({ tls, socket, stranger });
   } finally {

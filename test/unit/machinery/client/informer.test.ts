@@ -160,7 +160,7 @@ test('informers that share a cache list and watch once, and each gets every even
   const { clock, client, create, stop } = setUp();
   const copies = new SharedInformerCaches();
   const options = { client, resource: configMaps, clock, random: seededRandom(1), logger: silentLogger, copies };
-  const follow = () => {
+  const startInformer = () => {
     const informer = new Informer(options);
     const changes: string[] = [];
     informer.onChange(({ type, object }) => changes.push(`${type} ${object.metadata.name}`));
@@ -173,11 +173,11 @@ test('informers that share a cache list and watch once, and each gets every even
     };
     return { informer, changes, end: stop };
   };
-  const first = follow();
+  const first = startInformer();
   await create('a');
   await first.informer.synced();
   await settle();
-  const second = follow();
+  const second = startInformer();
   await create('b');
   await settle();
   assert.equal([first.changes, second.changes], Array(2).fill(['added a', 'added b']));
@@ -188,7 +188,7 @@ test('informers that share a cache list and watch once, and each gets every even
   assert.is(second.informer.byIndex('namespace', 'n').length, 3);
   await second.end();
   await client.delete(configMaps, 'a', { namespace: 'n' });
-  const third = follow();
+  const third = startInformer();
   await settle();
   assert.equal(third.changes, ['added a', 'added b', 'added c', 'deleted a']);
   assert.equal(
@@ -201,9 +201,9 @@ test('informers that share a cache list and watch once, and each gets every even
 
 test('an index costs nothing until it is read', async () => {
   const { informer, create, start, stop } = setUp();
-  let looks = 0;
+  let indexCalls = 0;
   informer.addIndex('color', ({ data }) => {
-    looks++;
+    indexCalls++;
     return [data?.color ?? ''];
   });
   start();
@@ -211,7 +211,7 @@ test('an index costs nothing until it is read', async () => {
   await create('a');
   await create('b', { color: 'red' });
   await settle();
-  assert.is(looks, 0);
+  assert.is(indexCalls, 0);
   assert.is(informer.countIn('color', 'red'), 1);
   await stop();
 });

@@ -123,9 +123,9 @@ export class MemoryClient implements Client {
     const selected = selection(options);
     const version = Number(options.resourceVersion ?? this.#version);
     if (version < this.#oldest) throw this.#tooOld(version);
-    let news = deferred<void>();
-    const past = this.#history.slice(version - this.#oldest).filter((entry) => entry.resource === resource.resource);
-    const watcher: Watcher = { resource: resource.resource, entries: past, wake: () => news.resolve() };
+    let nextChange = deferred<void>();
+    const backlog = this.#history.slice(version - this.#oldest).filter((entry) => entry.resource === resource.resource);
+    const watcher: Watcher = { resource: resource.resource, entries: backlog, wake: () => nextChange.resolve() };
     this.#watchers.add(watcher);
     signal.addEventListener('abort', watcher.wake, { once: true });
     try {
@@ -134,8 +134,8 @@ export class MemoryClient implements Client {
         const next = watcher.entries[0];
         if (next && next.version <= this.#oldest) throw this.#tooOld(next.version);
         if (!next || this.#held.has(resource.resource)) {
-          await news.promise;
-          news = deferred();
+          await nextChange.promise;
+          nextChange = deferred();
           continue;
         }
         watcher.entries.shift();

@@ -16,14 +16,14 @@ test('a kind that stays undefined is reported once, and again when it appears', 
   client.intercept = () => {
     if (++asked <= 5) throw notFound(configMaps, '');
   };
-  const told: number[] = [];
-  const onChange = () => told.push(asked);
+  const reported: number[] = [];
+  const onChange = () => reported.push(asked);
   const informer = new OptionalInformer({ client, resource: configMaps, clock, random, logger: silentLogger, onChange });
   const ended = informer.start(stop.signal);
   await clock.until(() => asked === 5, 'five attempts');
-  assert.equal([informer.isKnown, told], [true, [1]]);
+  assert.equal([informer.isKnown, reported], [true, [1]]);
   await clock.until(() => informer.list().length === 1, 'the list');
-  assert.ok(told.length > 1);
+  assert.ok(reported.length > 1);
   stop.abort(new Error('over'));
   await ended;
 });

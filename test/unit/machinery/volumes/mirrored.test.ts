@@ -33,16 +33,16 @@ const onBoth: ReplicaRecordChange[] = [
   { type: 'place', machine: 'b', at },
   { type: 'join', term: 1, machine: 'b' },
 ];
-const placesOf = (volume: PersistentVolume) =>
+const reachableNodesOf = (volume: PersistentVolume) =>
   ['a', 'b', 'c'].filter((name) => isReachable(volume, { metadata: { name } } as never)).join('');
 
 test('pods can use the volume on the writer’s node, or at any in-sync replica when there is no writer', () => {
   const used = volumeAfter(...onBoth);
-  assert.equal([placesOf(used), localVolumeOf(used)?.node], ['a', 'a']);
+  assert.equal([reachableNodesOf(used), localVolumeOf(used)?.node], ['a', 'a']);
   const free = volumeAfter(...onBoth, { type: 'end', term: 1, equal: false });
-  assert.equal([placesOf(free), localVolumeOf(free)?.node], ['ab', 'a']);
+  assert.equal([reachableNodesOf(free), localVolumeOf(free)?.node], ['ab', 'a']);
   const elsewhere = volumeAfter(...onBoth, { type: 'end', term: 1, equal: false }, { type: 'begin', machine: 'b', at });
-  assert.equal([placesOf(elsewhere), localVolumeOf(elsewhere)?.node], ['b', 'b']);
+  assert.equal([reachableNodesOf(elsewhere), localVolumeOf(elsewhere)?.node], ['b', 'b']);
 });
 
 test('it is lost when no node with an in-sync replica is left', () => {

@@ -6,7 +6,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { transferOnLostLink } from '../../../../src/peer/leader-transfer/lost-link.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-function leading() {
+function leaderFixture() {
   const clock = new ManualClock();
   const world = { role: 'leader' as ConsensusStatus['role'], reaching: new Set(['a', 'b', 'c']), dead: '', endsLease: false };
   const transfers: string[] = [];
@@ -28,7 +28,7 @@ function leading() {
 }
 
 test('a leader without a link to a live node transfers leadership to the voter that reaches all, at a limited rate', async () => {
-  const { clock, world, transfers, handover } = leading();
+  const { clock, world, transfers, handover } = leaderFixture();
   await clock.advance(60_000);
   assert.equal(transfers, []);
   world.reaching = new Set('c');
@@ -42,7 +42,7 @@ test('a leader without a link to a live node transfers leadership to the voter t
 });
 
 test('it does not wait while the unlinked node is about to lose its lease, and with it its pods', async () => {
-  const { clock, world, transfers, handover } = leading();
+  const { clock, world, transfers, handover } = leaderFixture();
   await clock.advance(60_000);
   Object.assign(world, { reaching: new Set('c'), endsLease: true });
   handover.now();
@@ -52,7 +52,7 @@ test('it does not wait while the unlinked node is about to lose its lease, and w
 });
 
 test('no transfer when no voter reaches all, when that voter is dead, or when this node is not the leader', async () => {
-  const { clock, world, transfers, handover } = leading();
+  const { clock, world, transfers, handover } = leaderFixture();
   world.reaching = new Set();
   await clock.advance(20_000);
   world.reaching = new Set('c');

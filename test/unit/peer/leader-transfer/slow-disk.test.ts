@@ -7,7 +7,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { betterLeader, MeasuredLogStorage, transferOnSlowDisk } from '../../../../src/peer/leader-transfer/slow-disk.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
-function leading(): ConsensusStatus {
+function leaderStatus(): ConsensusStatus {
   return {
     id: 'a',
     role: 'leader',
@@ -36,7 +36,7 @@ function slowLeader(health: (peer: string) => VoterHealth = () => fine) {
   const transfers: { to: string; atMs: number }[] = [];
   const handover = transferOnSlowDisk({
     medianMs: () => storage.medianMs(),
-    status: leading,
+    status: leaderStatus,
     health,
     transfer: async (to) => void transfers.push({ to, atMs: clock.monotonicMs() }),
     clock,
@@ -106,13 +106,13 @@ test('a write that does not come to its end counts too', async () => {
 });
 
 test('no transfer to a node that is dead, behind, a learner, without a disk report, or also slow', () => {
-  const better = (health: Record<string, VoterHealth>) => betterLeader(leading(), (peer) => health[peer] ?? fine, 400);
+  const better = (health: Record<string, VoterHealth>) => betterLeader(leaderStatus(), (peer) => health[peer] ?? fine, 400);
   assert.is(better({}), 'c');
   assert.is(better({ c: { alive: false, syncMs: 2 } }), 'b');
   assert.is(better({ c: { alive: true, syncMs: undefined } }), 'b');
   assert.is(better({ c: { alive: true, syncMs: 240 } }), 'b');
   assert.is(better({ b: { alive: false, syncMs: 2 }, c: { alive: true, syncMs: 900 } }), undefined);
-  const behind = leading();
+  const behind = leaderStatus();
   behind.progress.b!.match = 100;
   behind.progress.c!.active = false;
   assert.is(

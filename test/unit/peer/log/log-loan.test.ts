@@ -62,11 +62,11 @@ async function loneNode(random: Random, dir = newDir(), applied: Entry[] = []) {
     borrower.giveBack();
     return call(work);
   };
-  let lookedMs = 0;
+  let fakeNowMs = 0;
   // Each clock read takes as long as a write.
-  const look = () => {
-    lookedMs += world.writeMs;
-    return clock.monotonicMs() + lookedMs;
+  const readClock = () => {
+    fakeNowMs += world.writeMs;
+    return clock.monotonicMs() + fakeNowMs;
   };
   const borrower: LogBorrower = new LogBorrower({
     propose: (data) => ask(() => node.propose(data)),
@@ -79,7 +79,7 @@ async function loneNode(random: Random, dir = newDir(), applied: Entry[] = []) {
       apply([entry]);
       await world.applying;
     },
-    clock: { monotonicMs: look } as never,
+    clock: { monotonicMs: readClock } as never,
   });
   /** Whether the main thread has written it. */
   const isBorrowed = async (text: string) => {

@@ -16,7 +16,7 @@ const test = suite('grpc');
 const dir = mkdtempSync(join(tmpdir(), 'ktk-grpc-'));
 const socket = join(dir, 'server.sock');
 const method = [{ text: string(1) }, { text: string(1), number: int(2) }] as const;
-const patient = { timeoutMs: 30_000 };
+const longTimeout = { timeoutMs: 30_000 };
 let server: GrpcServer;
 let followers = 0;
 
@@ -48,14 +48,14 @@ test.after(async () => {
 test('messages of any size arrive whole', async () => {
   for (const length of [0, 1, 70_000, 3_000_000]) {
     const text = 'é'.repeat(length / 2);
-    assert.is((await call(socket, 'test.Test/Echo', method, { text }, patient)).text ?? '', text);
+    assert.is((await call(socket, 'test.Test/Echo', method, { text }, longTimeout)).text ?? '', text);
   }
 });
 
 test('errors arrive with their code and words', async () => {
-  const refused = call(socket, 'test.Test/Refuse', method, { text: 'no 100 % "é"' }, patient);
+  const refused = call(socket, 'test.Test/Refuse', method, { text: 'no 100 % "é"' }, longTimeout);
   assert.is(await refused.catch(String), 'GrpcError: rpc error: code = NotFound desc = no 100 % "é"');
-  const unknown = call(socket, 'test.Test/Other', method, {}, patient);
+  const unknown = call(socket, 'test.Test/Other', method, {}, longTimeout);
   assert.ok(isGrpcError(await unknown.catch((error) => error), 'Unimplemented'));
 });
 
@@ -121,7 +121,7 @@ test('a server that is silent, speaks another protocol or sends garbage is repor
     for (const client of clients) client.destroy();
     await new Promise((resolve) => other.close(resolve));
   }
-  const missing = call(join(dir, 'none.sock'), 'test.Test/Echo', method, {}, patient);
+  const missing = call(join(dir, 'none.sock'), 'test.Test/Echo', method, {}, longTimeout);
   assert.match(String(await missing.catch(String)), /Unavailable.*ENOENT/);
 });
 

@@ -51,8 +51,8 @@ test('a reader that does not read stops the writer', async () => {
 test('a connection is kept for further requests by HTTP, and closed when it was idle for long', async () => {
   const path = join(tmpdir(), `told-ends-${process.pid}.sock`);
   const web = http.createServer((request, response) => response.end(request.url));
-  const door = createServer((socket) => web.emit('connection', withExplicitEof(socket))).listen(path);
-  await once(door, 'listening');
+  const socketServer = createServer((socket) => web.emit('connection', withExplicitEof(socket))).listen(path);
+  await once(socketServer, 'listening');
   const carriers: Socket[] = [];
   const agent = new http.Agent({ keepAlive: true, timeout: 50 });
   const createConnection = () => {
@@ -70,7 +70,7 @@ test('a connection is kept for further requests by HTTP, and closed when it was 
     await once(carriers[0] as Socket, 'close');
   } finally {
     agent.destroy();
-    door.close();
+    socketServer.close();
   }
 });
 

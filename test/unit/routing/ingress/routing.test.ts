@@ -55,7 +55,7 @@ test('an Ingress is served by whom its class names; the old annotation goes befo
   assert.is(isServed(ingressOf('a', []), [ours, classOf('nginx', 'k8s.io/ingress-nginx', true)]), false);
 });
 
-const told = (ingresses: Ingress[]) => {
+const reported = (ingresses: Ingress[]) => {
   const { routes, problems } = routingOf(ingresses, () => undefined);
   const lines = routes.map(({ host, exact, path, toTls, backend }) =>
     [host, exact ? '=' : '~', path, toTls ? 'tls' : '', backend.split('_')[1]].join(' '),
@@ -64,7 +64,7 @@ const told = (ingresses: Ingress[]) => {
 };
 
 test('several Ingresses make one table: the older has a path that two want, and defaults come last', () => {
-  const { lines, problems } = told([
+  const { lines, problems } = reported([
     ingressOf('younger', [
       ['a.test', '/', 'Prefix', 'late'],
       ['a.test', '/.well-known/acme-challenge/x', 'ImplementationSpecific', 'solver'],
@@ -94,7 +94,7 @@ test('paths are written as clients send them; what cannot be served is reported'
   odd.spec?.rules?.push({
     http: { paths: [{ path: '/r', pathType: 'Exact', backend: { resource: { kind: 'X', name: 'x' } } }] },
   });
-  const { lines, problems } = told([odd]);
+  const { lines, problems } = reported([odd]);
   assert.equal(lines, ['a.test ~ /caf%C3%A9%20au%20lait  a', 'a.test = /100%25  a', '* ~ /x%0Ay  a']);
   assert.equal(problems, ['odd AnnotationIgnored', 'odd BackendNotSupported']);
 });
@@ -190,7 +190,7 @@ test('clients are redirected to TLS where a certificate is meant for the host, u
 
 test('a canary gets the requests for another Ingress’s path that its header, cookie or weight selects', () => {
   const main = ingressOf('main', [['a.test', '/', 'Prefix', 'main']], {}, annotated({ 'proxy-body-size': '1m' }));
-  const told = (annotations: Record<string, string>, path = '/') => {
+  const reported = (annotations: Record<string, string>, path = '/') => {
     const canary = ingressOf('c', [['a.test', path, 'Prefix', 'new']], {}, annotated({ canary: 'true', ...annotations }));
     const { routes, backends, problems } = routingOf([canary, main], () => undefined);
     assert.ok(backends.every(({ treatment }) => treatment.bodyBytesMax === 2 ** 20));
@@ -200,14 +200,14 @@ test('a canary gets the requests for another Ingress’s path that its header, c
     ]);
     return [...lines.map((line) => line.join(' > ')), ...problems.map(({ message }) => message)];
   };
-  assert.equal(told({ 'canary-by-header': 'x', 'canary-by-cookie': 'y', 'canary-weight': '30' }), [
+  assert.equal(reported({ 'canary-by-header': 'x', 'canary-by-cookie': 'y', 'canary-weight': '30' }), [
     ...['header x always > new', 'header x never > main', 'cookie y always > new', 'cookie y never > main'],
     ...['share 30 100 > new', 'main'],
   ]);
-  assert.equal(told({ 'canary-by-header': 'x', 'canary-by-header-value': 'it' }), ['header x it > new', 'main']);
-  assert.equal(told({ 'canary-weight': '5', 'canary-weight-total': '1000' }), ['share 5 1000 > new', 'main']);
+  assert.equal(reported({ 'canary-by-header': 'x', 'canary-by-header-value': 'it' }), ['header x it > new', 'main']);
+  assert.equal(reported({ 'canary-weight': '5', 'canary-weight-total': '1000' }), ['share 5 1000 > new', 'main']);
   const alone = 'This canary Ingress gets no requests for path /other of a.test: no primary Ingress serves it';
-  assert.equal(told({ 'canary-weight': '5' }, '/other'), ['main', alone]);
+  assert.equal(reported({ 'canary-weight': '5' }, '/other'), ['main', alone]);
 });
 
 test('users are read from both forms of their Secret', () => {

@@ -44,9 +44,9 @@ function found(names: string, { annotations = {}, ofService, ...view }: World) {
   const service = { metadata: { name: 'web', annotations: ofService } } as unknown as Service;
   const findSecret = (_: string, name: string) => secrets[name];
   const { routes, backends, problems, userLists } = routingOf([ingress], findSecret, () => service, { kong });
-  const told = problems.map(({ reason, message }) => `${reason}: ${message}`);
+  const reported = problems.map(({ reason, message }) => `${reason}: ${message}`);
   const named = secretsOf(ingress, { kong }, () => service);
-  return { treatment: backends[0]!.treatment, route: routes[0]!, told, list: userLists[0], secrets: named };
+  return { treatment: backends[0]!.treatment, route: routes[0]!, told: reported, list: userLists[0], secrets: named };
 }
 
 const closed: [why: string, plugin: KongPlugin | undefined][] = [

@@ -30,11 +30,11 @@ function found(annotations: Record<string, string>, middlewares: Middleware[], o
   const view = { routes: [], middlewares, options } as unknown as TraefikView;
   const ingress = ingressOf(annotations);
   const { routes, backends, problems, userLists } = routingOf([ingress], () => users, undefined, { traefik: view });
-  const told = problems.map(({ reason, message }) => `${reason}: ${message}`);
+  const reported = problems.map(({ reason, message }) => `${reason}: ${message}`);
   return {
     treatment: backends[0]!.treatment,
     toTls: routes[0]!.toTls,
-    told,
+    told: reported,
     userLists,
     secrets: secretsOf(ingress, { traefik: view }),
   };

@@ -9,7 +9,7 @@ import { alternativesOf } from '../../../../src/routing/traefik/rules.ts';
 import type { IngressRoute } from '../../../../src/routing/traefik/types.ts';
 import type { TraefikView } from '../../../../src/routing/traefik/view.ts';
 
-const told = (rule: string) =>
+const describeRule = (rule: string) =>
   alternativesOf(rule)?.map(({ host, when, unknown }) =>
     [
       host ?? '*',
@@ -36,7 +36,7 @@ test('rules are read in the syntax of both versions', () => {
     [`${'('.repeat(500)}Host(\`a\`)${')'.repeat(500)}`, undefined],
     [Array.from({ length: 9 }, () => '(Path(`/a`) || Path(`/b`))').join(' && '), undefined],
   ];
-  for (const [rule, expected] of table) assert.equal(told(rule), expected, rule);
+  for (const [rule, expected] of table) assert.equal(describeRule(rule), expected, rule);
 });
 
 const classOf = (name: string, controller: string) =>

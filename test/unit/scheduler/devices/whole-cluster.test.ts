@@ -186,17 +186,17 @@ test('two schedulers at once, of which one dies again and again, give no device 
     assert.ok(claims.length >= running());
   }));
 
-type Fate = 'lost' | 'answer lost' | undefined;
+type WriteFault = 'lost' | 'answer lost' | undefined;
 
 /** Injects write faults, as while a node dies. Returns a function that stops them. */
-function disturb({ store }: WholeCluster, fateOf: (key: string, value: string) => Fate | Promise<Fate>): () => void {
+function disturb({ store }: WholeCluster, faultOf: (key: string, value: string) => WriteFault | Promise<WriteFault>): () => void {
   const write = store.write.bind(store);
   store.write = async (transaction, signal) => {
     const [first] = transaction.operations;
-    const fate = first && (await fateOf(first.key, first.type === 'put' ? Buffer.from(first.value).toString() : ''));
-    if (fate === 'lost') throw serviceUnavailable('no leader');
+    const fault = first && (await faultOf(first.key, first.type === 'put' ? Buffer.from(first.value).toString() : ''));
+    if (fault === 'lost') throw serviceUnavailable('no leader');
     const result = await write(transaction, signal);
-    if (fate) throw serviceUnavailable('the answer is lost');
+    if (fault) throw serviceUnavailable('the answer is lost');
     return result;
   };
   return () => {
@@ -227,12 +227,12 @@ test('a pod whose binding got no response keeps its device', () =>
     await offer(world, 1);
     await client.create(r.resourceClaimTemplates, template(asking()), within);
     let lost = 0;
-    const calm = disturb(world, (key, value) =>
+    const stopFaults = disturb(world, (key, value) =>
       key.includes('/pods/') && value.includes('"nodeName"') && lost++ === 0 ? 'answer lost' : undefined,
     );
     await client.create(r.pods, podWith('a', own) as never, within);
     await clock.until(() => isReady(pods.get('default', 'a') as Pod), 'it runs');
-    calm();
+    stopFaults();
     await clock.advance(15_000);
     const { items } = await client.list(r.resourceClaims, within);
     assert.is(items[0]?.status?.reservedFor?.[0]?.name, 'a');
@@ -245,8 +245,8 @@ test('a pod gets the device that was meant for another, which has gone before an
     await offer(world, 1);
     for (const name of ['one', 'three']) await cordon(world, name);
     for (const name of ['a', 'b']) await client.create(r.resourceClaims, claimNamed(name), within);
-    const written = Promise.withResolvers<Fate>();
-    const calm = disturb(world, (key) => (isClaim(key) ? written.promise : undefined));
+    const written = Promise.withResolvers<WriteFault>();
+    const stopFaults = disturb(world, (key) => (isClaim(key) ? written.promise : undefined));
     for (const name of ['a', 'b']) await client.create(r.pods, podWith(name, { resourceClaimName: name }) as never, within);
     const waits = () => pods.list('default').find((pod) => why(pod)?.includes('too few free devices'));
     await clock.until(() => waits() !== undefined, 'one of them waits');
@@ -254,7 +254,7 @@ test('a pod gets the device that was meant for another, which has gone before an
     await client.delete(r.pods, other, within);
     written.resolve('lost');
     await clock.advance(100);
-    calm();
+    stopFaults();
     await clock.until(() => isReady(pods.get('default', waiting) as Pod), 'it runs', 15_000);
   }));
 
@@ -265,10 +265,10 @@ test('a pod whose claim has devices on a cordoned node gets others, even if rele
     await client.create(r.resourceClaims, claimNamed('a'), within);
     await giveTwo(world, 'a');
     await cordon(world, 'two');
-    const calm = disturb(world, (key) => (isClaim(key) ? 'lost' : undefined));
+    const stopFaults = disturb(world, (key) => (isClaim(key) ? 'lost' : undefined));
     await client.create(r.pods, podWith('a', { resourceClaimName: 'a' }) as never, within);
     await clock.advance(5_000);
-    calm();
+    stopFaults();
     await clock.until(() => isReady(pods.get('default', 'a') as Pod), 'it runs', 15_000);
   }));
 

@@ -82,9 +82,9 @@ test('a value opens with its key, in its record, unchanged, and never else', () 
 test('get, list and watch show the clear, with one object for all readers; the store below holds none of it', async () => {
   const { cluster, encrypted, idOf } = await encryptedCluster();
   const events: StoreEvent[] = [];
-  encrypted.watch(prefix, encrypted.revision, { onEvents: (news) => events.push(...news), onEnd: () => undefined });
+  encrypted.watch(prefix, encrypted.revision, { onEvents: (batch) => events.push(...batch), onEnd: () => undefined });
   const others: StoreEvent[] = [];
-  encrypted.local.watch(prefix, encrypted.revision, { onEvents: (news) => others.push(...news), onEnd: () => undefined });
+  encrypted.local.watch(prefix, encrypted.revision, { onEvents: (batch) => others.push(...batch), onEnd: () => undefined });
   await putTo(encrypted, key('a'), 'topmost');
   await putTo(encrypted, key('a'), 'topmost secret');
   await putTo(encrypted, '/registry/core/configmaps/default/a', 'open');
@@ -189,12 +189,12 @@ test('the leader re-encrypts at its start and after each rotation, and stops on 
   await putTo(cluster, key('early'), 'in the clear');
   const stop = new AbortController();
   const passes: number[] = [];
-  let told: () => void = () => undefined;
+  let notify: () => void = () => undefined;
   const onPass = ({ rewritten }: { rewritten: number }) => {
     passes.push(rewritten);
-    told();
+    notify();
   };
-  const pass = () => new Promise<void>((resolve) => (told = resolve));
+  const pass = () => new Promise<void>((resolve) => (notify = resolve));
   let next = pass();
   const running = runRewriteLoop({ cluster, encrypted, onPass }, stop.signal);
   await next;

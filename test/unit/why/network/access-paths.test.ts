@@ -13,7 +13,7 @@ import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
 const home = (name: string, more: object = {}) => ({ name, namespace: 'default', ...more });
 
-async function waysAmong(...objects: [r.Resource, object][]): Promise<AccessPathsAnswer & { text: string }> {
+async function accessPathsAmong(...objects: [r.Resource, object][]): Promise<AccessPathsAnswer & { text: string }> {
   const clock = new ManualClock();
   const client = new MemoryClient({ clock, random: seededRandom(1) });
   for (const [resource, object] of objects) await client.create(resource, object as KubeObject);
@@ -54,7 +54,7 @@ const ingressTo = (name: string, host: string, port: object, tls?: object): [r.R
 const ownClass: [r.Resource, object] = [r.ingressClasses, { metadata: { name: 'own' }, spec: { controller: ingressController } }];
 
 test('an Ingress routes through its service to ready pods; a wrong port and a missing certificate are reported', async () => {
-  const { entrances, text } = await waysAmong(
+  const { entrances, text } = await accessPathsAmong(
     ownClass,
     ...web,
     ingressTo('good', 'shop.example', { name: 'web' }),
@@ -78,7 +78,7 @@ test('an Ingress routes through its service to ready pods; a wrong port and a mi
 test('a route has the scheme, port and refusals of its listener; an open Service has its own address', async () => {
   const condition = (type: string, status: string, message = '') => ({ type, status, message, reason: 'x' });
   const open = { ...serviceNamed('open', 'nobody'), status: { loadBalancer: { ingress: [{ ip: '192.0.2.7' }] } } };
-  const { entrances } = await waysAmong(
+  const { entrances } = await accessPathsAmong(
     ...web,
     [r.services, { ...open, spec: { ...open.spec, type: 'LoadBalancer' } }],
     [

@@ -16,7 +16,7 @@ import { MemoryClient } from '../../machinery/client/memory-client.ts';
 
 type Given = [resource: r.Resource, object: object];
 
-async function lookAt(nodes: readonly string[], objects: readonly Given[], dead: readonly string[] = []) {
+async function analyze(nodes: readonly string[], objects: readonly Given[], dead: readonly string[] = []) {
   const client = new MemoryClient({ clock: systemClock, random: seededRandom(1) });
   for (const name of nodes) {
     const node = nodeNamed(name);
@@ -60,7 +60,7 @@ function pod(
 }
 
 test('with spare capacity, only workloads without a replica elsewhere are briefly down', async () => {
-  const found = await lookAt(
+  const found = await analyze(
     ['a', 'b', 'c'],
     [pod('web', 'a'), pod('web', 'b'), pod('api', 'a'), pod('log', 'c', {}, 'DaemonSet')],
   );
@@ -82,7 +82,7 @@ test('with spare capacity, only workloads without a replica elsewhere are briefl
 test('pods that do not all fit together, those with volumes there, and those that no controller recreates', async () => {
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
   const claimRef = { namespace: 'shop', name: 'data' };
-  const [worst, ...others] = await lookAt(
+  const [worst, ...others] = await analyze(
     ['a', 'b', 'c'],
     [
       // Each node has 4 CPUs: one of the two fits.
@@ -130,8 +130,8 @@ test('a pod with a replicated volume continues with the other replica', async ()
   const copies = { wanted: 2, step: 3, term: 1, writer: 'a', current: ['a', 'b'], behind: {}, line: 1 };
   const spec = { csi: localSource('pv', 'a'), nodeAffinity: onNode('a', 'b'), claimRef: { namespace: 'shop', name: 'data' } };
   const bound = { name: 'data', namespace: 'shop', annotations: { [bindCompleted]: 'yes' } };
-  const look = (current: string[]) =>
-    lookAt(
+  const analyzeWithReplicas = (current: string[]) =>
+    analyze(
       ['a', 'b', 'c'],
       [
         pod('db', 'a', { volumes }, 'StatefulSet'),
@@ -145,26 +145,26 @@ test('a pod with a replicated volume continues with the other replica', async ()
         ],
       ],
     );
-  const [a] = await look(['a', 'b']);
+  const [a] = await analyzeWithReplicas(['a', 'b']);
   assert.equal(a?.effects, ['shop/db would be down until rescheduled, with no replica running on another node']);
-  const [alone] = await look(['a']);
+  const [alone] = await analyzeWithReplicas(['a']);
   assert.match(alone?.effects.join() ?? '', /shop\/db would be down until the node recovers.*1 volume would be unavailable/);
 });
 
 test('a high-priority pod preempts others, which then have no node', async () => {
-  const [a] = await lookAt(['a', 'b'], [pod('urgent', 'a', { cpu: '3', priority: 10 }), pod('idle', 'b', { cpu: '3' })]);
+  const [a] = await analyze(['a', 'b'], [pod('urgent', 'a', { cpu: '3', priority: 10 }), pod('idle', 'b', { cpu: '3' })]);
   assert.match(a?.effects.join() ?? '', 'shop/idle could not be scheduled on another node');
 });
 
 test('a cluster without quorum, and the last node', async () => {
-  const [a, ...none] = await lookAt(['a', 'b', 'c'], [], ['c']);
+  const [a, ...none] = await analyze(['a', 'b', 'c'], [], ['c']);
   assert.is(a?.harm, 'all');
   assert.match(
     a?.effects[0] ?? '',
     /^quorum would be lost, so nothing could be changed or scheduled until the node recovers: 1 of 3 voters would remain, 2 are needed$/,
   );
   assert.is(none.length, 1, 'the dead one has failed already');
-  assert.match((await lookAt(['a'], []))[0]?.effects[0] ?? '', 'all workloads would stop');
+  assert.match((await analyze(['a'], []))[0]?.effects[0] ?? '', 'all workloads would stop');
 });
 
 test.run();

@@ -79,21 +79,21 @@ async function ask({ client, clock }: WholeCluster, asked: Record<string, string
   return pods;
 }
 
-const living = (pods: readonly Pod[]) => pods.filter(({ metadata }) => !metadata.deletionTimestamp);
+const nonTerminating = (pods: readonly Pod[]) => pods.filter(({ metadata }) => !metadata.deletionTimestamp);
 const waiting = (pods: readonly Pod[]) =>
   counts(
-    living(pods)
+    nonTerminating(pods)
       .filter(({ spec }) => !spec?.nodeName)
       .map(({ metadata }) => appOf(metadata.name)),
   );
-const fated = (fates: readonly PodOutcome[], fate: PodOutcome['fate']) =>
-  counts(fates.filter((one) => one.fate === fate).map(({ pod }) => appOf(pod)));
+const fated = (podOutcomes: readonly PodOutcome[], wantedOutcome: PodOutcome['fate']) =>
+  counts(podOutcomes.filter((one) => one.fate === wantedOutcome).map(({ pod }) => appOf(pod)));
 
 /** Evicts as `kubectl drain` does, until nothing more can be evicted. */
 async function drain({ client, clock, pods }: WholeCluster, node: string): Promise<void> {
   await client.patch(r.nodes, node, 'merge', { spec: { unschedulable: true } });
   for (let round = 0; round < 12; round++) {
-    for (const { metadata, spec } of living(pods.list(namespace))) {
+    for (const { metadata, spec } of nonTerminating(pods.list(namespace))) {
       if (spec?.nodeName !== node) continue;
       const { name } = metadata;
       await client
@@ -128,7 +128,7 @@ for (const change of ['fails', 'drain'] as const) {
         }
         const now = pods.list(namespace);
         assert.equal(waiting(now), fated(foretold, 'waits'), `seed ${seed}: ${node} of ${names.length}: who waits`);
-        const left = living(now).filter(({ spec }) => spec?.nodeName === node);
+        const left = nonTerminating(now).filter(({ spec }) => spec?.nodeName === node);
         assert.equal(
           counts(left.map(({ metadata }) => appOf(metadata.name))),
           fated(foretold, 'stays'),
@@ -150,7 +150,7 @@ test('scale: the same pods get a node, stay pending, and are refused by the quot
       const { client, clock, pods } = world;
       const random = seededRandom(seed);
       await fill(world, random);
-      const before = living(pods.list(namespace)).length;
+      const before = nonTerminating(pods.list(namespace)).length;
       const spec = { hard: { pods: String(before + 2 + random.int(8)) } };
       await client.create(r.resourceQuotas, { metadata: { name: 'few' }, spec } as never, { namespace });
       await clock.advance(5_000);
@@ -158,10 +158,10 @@ test('scale: the same pods get a node, stay pending, and are refused by the quot
       const scale = (await client.get(r.deployments, name, { namespace })).spec?.replicas ?? 0;
       const replicas = scale + 3 + random.int(6);
       const foretold = await ask(world, { change: 'scale', of: `deploy/${name}`, replicas: String(replicas), namespace });
-      assert.is(living(pods.list(namespace)).length, before, 'nothing is written');
+      assert.is(nonTerminating(pods.list(namespace)).length, before, 'nothing is written');
       await client.patch(r.deployments, name, 'merge', { spec: { replicas } }, { namespace });
       await clock.advance(30_000);
-      const now = living(pods.list(namespace));
+      const now = nonTerminating(pods.list(namespace));
       assert.equal(waiting(now), fated(foretold, 'waits'), `seed ${seed}: ${name} from ${scale} to ${replicas}: who waits`);
       const made = foretold.filter(({ from }) => from === undefined).length;
       assert.is(now.length - before, made, `seed ${seed}: ${name} from ${scale} to ${replicas}: who is created`);
@@ -188,7 +188,7 @@ test('apply: roll-outs, new workloads and quotas end as foretold', async () => {
       const { client, clock, pods, store } = world;
       const random = seededRandom(seed);
       await fill(world, random);
-      const before = living(pods.list(namespace)).length;
+      const before = nonTerminating(pods.list(namespace)).length;
       const spec = { hard: { pods: String(before + 3 + random.int(9)) } };
       await client.create(r.resourceQuotas, { metadata: { name: 'few' }, spec } as never, { namespace });
       await clock.advance(5_000);
@@ -229,8 +229,8 @@ test('apply: roll-outs, new workloads and quotas end as foretold', async () => {
         await client.patch(r.deployments, name, 'apply', object, options);
         await clock.advance(60_000);
       }
-      const now = living(pods.list(namespace));
-      const of = (fates: readonly PodOutcome[]) => counts(fates.map(({ pod }) => podApp(pod)));
+      const now = nonTerminating(pods.list(namespace));
+      const of = (podOutcomes: readonly PodOutcome[]) => counts(podOutcomes.map(({ pod }) => podApp(pod)));
       const isNew = ({ from }: PodOutcome) => from === undefined;
       const all = foretold.pods.filter((one) => isNew(one) && one.fate !== 'ends');
       const made = now.filter(({ metadata }) => podApp(metadata.name) === 'new');

@@ -94,11 +94,11 @@ test('a driver reports device health in the newest version it supports', async (
     });
   });
   const { drivers } = setUp();
-  const told = deferred<void>();
-  drivers.onHealth = told.resolve;
+  const reported = deferred<void>();
+  drivers.onHealth = reported.resolve;
   drivers.register('d', socket, [...services, 'v1alpha1.DRAResourceHealth', 'v1.DRAResourceHealth']);
   assert.is(await asked.promise, 'v1.DRAResourceHealth/NodeWatchResources');
-  await told.promise;
+  await reported.promise;
   const { health, message = '' } = drivers.healthOf('d', 'p', 'a');
   assert.equal([health, message.length, message.slice(0, 8), message.slice(-4)], ['Unhealthy', 1_024, 'too hot!', '!...']);
   assert.equal(drivers.healthOf('d', 'p', 'b'), { health: 'Unknown' });

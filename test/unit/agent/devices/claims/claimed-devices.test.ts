@@ -157,14 +157,14 @@ test('what a former pod had is given back soon after its driver has come, and ot
   const { driver, agent, clock } = await node([claimOf('old', { one: 'a' }, ['p']), claimOf('new', { one: 'a' }, ['q'])]);
   await (await agent()).devices.prepare(podOf('p', 'old'), signal);
   const { devices, drivers, register } = await agent({ knows: false });
-  const heard = Promise.withResolvers<string>();
-  drivers.onRegistered = () => heard.resolve('a driver has come');
+  const received = Promise.withResolvers<string>();
+  drivers.onRegistered = () => received.resolve('a driver has come');
   const free = Promise.withResolvers<void>();
   devices.onReleased = free.resolve;
   devices.follow(() => new Set());
   await clock.advance(1_000);
   register();
-  assert.is(await heard.promise, 'a driver has come');
+  assert.is(await received.promise, 'a driver has come');
   assert.match(await why(devices.prepare(podOf('q', 'new'), signal)), /still in use by ResourceClaim default\/old/);
   await clock.advance(5_000);
   await free.promise;

@@ -15,18 +15,18 @@ import { testCa } from '../../../api/certificates.ts';
 
 const portOf = (server: Server) => (server.address() as AddressInfo).port;
 const proxy = 'http://proxy.example:3128';
-const ways = (environment: Environment, urls: string[]) =>
+const routesOf = (environment: Environment, urls: string[]) =>
   Object.fromEntries(urls.map((url) => [url, proxyFor(new URL(url), environment)?.host ?? 'direct']));
 
 test('each scheme has its variable, in either case; a proxy may be written without a scheme', () => {
   const urls = ['https://registry.example', 'http://registry.example'];
-  assert.equal(Object.values(ways({ HTTPS_PROXY: proxy }, urls)), ['proxy.example:3128', 'direct']);
-  assert.equal(Object.values(ways({ http_proxy: 'lower:1', HTTPS_PROXY: '', https_proxy: 'secure:2' }, urls)), [
+  assert.equal(Object.values(routesOf({ HTTPS_PROXY: proxy }, urls)), ['proxy.example:3128', 'direct']);
+  assert.equal(Object.values(routesOf({ http_proxy: 'lower:1', HTTPS_PROXY: '', https_proxy: 'secure:2' }, urls)), [
     'secure:2',
     'lower:1',
   ]);
   assert.throws(
-    () => ways({ HTTPS_PROXY: 'http://user:secret@:x' }, urls),
+    () => routesOf({ HTTPS_PROXY: 'http://user:secret@:x' }, urls),
     /^environment variable HTTPS_PROXY is not a valid proxy URL$/,
   );
 });
@@ -62,10 +62,10 @@ test('NO_PROXY: hosts with what is below them, ports, addresses and ranges; loop
     ],
     ...['https://192.0.2.7', 'https://[2001:db8::2]', 'https://[2001:db8::3]', 'https://corp.example.org'],
   ];
-  assert.equal(ways(environment, direct), Object.fromEntries(direct.map((url) => [url, 'direct'])));
-  assert.equal(ways(environment, proxied), Object.fromEntries(proxied.map((url) => [url, 'proxy.example:3128'])));
+  assert.equal(routesOf(environment, direct), Object.fromEntries(direct.map((url) => [url, 'direct'])));
+  assert.equal(routesOf(environment, proxied), Object.fromEntries(proxied.map((url) => [url, 'proxy.example:3128'])));
   assert.equal(
-    ways({ HTTPS_PROXY: proxy, NO_PROXY: 'a, *' }, proxied),
+    routesOf({ HTTPS_PROXY: proxy, NO_PROXY: 'a, *' }, proxied),
     Object.fromEntries(proxied.map((url) => [url, 'direct'])),
   );
 });

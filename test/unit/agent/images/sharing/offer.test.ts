@@ -28,7 +28,7 @@ test('a digest is proved by the chain of documents from it to the config', async
   const [good, other] = [configFor('good'), configFor('other')];
   const manifest = manifestFor(good);
   const index = indexFor(manifest);
-  const offer = (said: HeldImage, wanted?: string) => offerOf(node('a'), said, wanted);
+  const offer = (held: HeldImage, wanted?: string) => offerOf(node('a'), held, wanted);
   assert.is((await offer(held(good, manifest), digest(manifest)))?.config.id, digest(good));
   const byIndex = await offer(held(good, index, manifest), digest(index));
   assert.equal([byIndex?.known?.digest, byIndex?.known?.manifest.layers[0]?.digest], [digest(index), layerDigest]);

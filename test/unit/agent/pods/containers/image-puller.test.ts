@@ -10,36 +10,36 @@ import { ManualClock } from '../../../../support/manual-clock.ts';
 
 test('the progress of a long pull is reported', async () => {
   const clock = new ManualClock();
-  const told: string[] = [];
+  const reported: string[] = [];
   const pulling = Promise.withResolvers<Image>();
   let received = 0;
   const images = { pull: () => pulling.promise, receivedBytes: () => received } as unknown as ImageStore;
   const puller = new ImagePuller({
     images,
     secret: (name) => (name === 'there' ? ({ data: {} } as unknown as Secret) : undefined),
-    events: { record: (_about, type, reason, message) => told.push(`${type} ${reason}: ${message}`) },
+    events: { record: (_about, type, reason, message) => reported.push(`${type} ${reason}: ${message}`) },
     clock,
   });
   const imagePullSecrets = [{ name: 'there' }, { name: 'one' }, { name: 'two' }];
   const pod = { metadata: { name: 'p' }, spec: { containers: [], imagePullSecrets } } as unknown as Pod;
   const image = puller.ensure(pod, { reference: 'large', policy: 'Always' }, new AbortController().signal);
   await clock.advance(29_000);
-  assert.equal(told.splice(0), ['Normal Pulling: Pulling image "large"'], 'and of missing secrets nothing yet');
+  assert.equal(reported.splice(0), ['Normal Pulling: Pulling image "large"'], 'and of missing secrets nothing yet');
   received = 300 * 2 ** 20;
   await clock.advance(31_000);
   const progress = 'Normal Pulling: Pulling image "large": 300 MiB received';
-  assert.equal(told.splice(0), [progress, progress]);
+  assert.equal(reported.splice(0), [progress, progress]);
   pulling.resolve({ id: 'i', sizeBytes: 5 } as Image);
   await image;
-  assert.equal(told.splice(0), [
+  assert.equal(reported.splice(0), [
     'Normal Pulled: Successfully pulled image "large" in 1m0s (1m0s including waiting). Image size: 5 bytes.',
   ]);
   await clock.advance(60_000);
-  assert.equal(told, [], 'nothing more when it is there');
+  assert.equal(reported, [], 'nothing more when it is there');
 });
 
 test("an image's source is reported, unless it came from its registry alone", async () => {
-  const told = async (origin: PulledImage['origin']) => {
+  const reported = async (origin: PulledImage['origin']) => {
     const messages: string[] = [];
     const images = { pull: async () => ({ id: 'i', sizeBytes: 5, origin }), receivedBytes: () => 0 } as unknown as ImageStore;
     const events = { record: (...[, , , message]: unknown[]) => messages.push(String(message)) };
@@ -48,16 +48,16 @@ test("an image's source is reported, unless it came from its registry alone", as
     await puller.ensure(pod, { reference: 'a', policy: 'Always' }, new AbortController().signal);
     return messages.at(-1)?.replace(/^.* bytes\./, '');
   };
-  assert.is(await told(undefined), '');
-  assert.is(await told({ machines: ['one', 'two'] }), ' Pulled from one and two.');
-  assert.is(await told({ machines: ['one'], fromRegistry: true }), ' Pulled from one and its registry.');
+  assert.is(await reported(undefined), '');
+  assert.is(await reported({ machines: ['one', 'two'] }), ' Pulled from one and two.');
+  assert.is(await reported({ machines: ['one'], fromRegistry: true }), ' Pulled from one and its registry.');
   const unknown = ' Could not check for a newer image: it is away.';
-  assert.is(await told({ machines: ['one'], away: 'it is away' }), ` Pulled from one.${unknown}`);
-  assert.is(await told({ machines: [], away: 'it is away' }), ` The image was already on this node.${unknown}`);
+  assert.is(await reported({ machines: ['one'], away: 'it is away' }), ` Pulled from one.${unknown}`);
+  assert.is(await reported({ machines: [], away: 'it is away' }), ` The image was already on this node.${unknown}`);
 });
 
 test('only those who could pull an image may run it', async () => {
-  const told: string[] = [];
+  const reported: string[] = [];
   const present = { id: 'i', sizeBytes: 5 } as Image;
   const images = {
     find: async () => present,
@@ -72,7 +72,7 @@ test('only those who could pull an image may run it', async () => {
   const puller = new ImagePuller({
     images,
     secret: (name) => (name === 'there' ? ({ type: 'kubernetes.io/dockerconfigjson', data } as unknown as Secret) : undefined),
-    events: { record: (_about, type, reason, message) => told.push(`${type} ${reason}: ${message}`) },
+    events: { record: (_about, type, reason, message) => reported.push(`${type} ${reason}: ${message}`) },
     clock: new ManualClock(),
   });
   const ensure = (secret: string, policy: string) => {
@@ -84,15 +84,15 @@ test('only those who could pull an image may run it', async () => {
   };
   assert.is(await ensure('there', 'IfNotPresent'), present);
   const name = '"example.com/a:1"';
-  assert.equal(told.splice(0), [
+  assert.equal(reported.splice(0), [
     `Normal Pulled: Container image ${name} already present on machine and can be accessed by the pod`,
   ]);
   assert.is(await ensure('one', 'Never'), 'ErrImageNeverPull');
   const why = 'is present with pull policy of Never but does not have the proper credentials to access the image';
-  assert.is(told.splice(0)[0], `Warning ErrImageNeverPull: Container image ${name} ${why}`);
+  assert.is(reported.splice(0)[0], `Warning ErrImageNeverPull: Container image ${name} ${why}`);
   assert.is(await ensure('one', 'IfNotPresent'), 'ErrImagePull');
   const missing = 'Unable to retrieve some image pull secrets (one); attempting to pull the image may not succeed.';
-  assert.equal(told.slice(0, 2), [
+  assert.equal(reported.slice(0, 2), [
     `Normal Pulling: Pulling image ${name}`,
     `Warning FailedToRetrieveImagePullSecret: ${missing}`,
   ]);

@@ -7,8 +7,8 @@ import * as assert from 'uvu/assert';
 import { cdiEdits } from '../../../../../src/agent/runtime/cdi/cdi-devices.ts';
 import { cdiDevicesOf } from '../../../../../src/agent/runtime/container-edits.ts';
 
-const place = mkdtempSync(join(tmpdir(), 'kontiki-cdi-'));
-const dirs = [join(place, 'run'), join(place, 'etc')];
+const tempDir = mkdtempSync(join(tmpdir(), 'kontiki-cdi-'));
+const dirs = [join(tempDir, 'run'), join(tempDir, 'etc')];
 const write = (dir: string, name: string, content: string | object) => {
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, name), typeof content === 'string' ? content : JSON.stringify(content));
@@ -16,7 +16,7 @@ const write = (dir: string, name: string, content: string | object) => {
 test.before.each(() => {
   for (const dir of dirs) rmSync(dir, { recursive: true, force: true });
 });
-test.after(() => rmSync(place, { recursive: true }));
+test.after(() => rmSync(tempDir, { recursive: true }));
 
 /** A specification as nvidia-ctk writes it, with devices that every host has. */
 const graphics = `---
@@ -102,10 +102,10 @@ const plain = (value: string, name = '0') => ({
   kind: 'a.com/b',
   devices: [{ name, containerEdits: { env: [`FROM=${value}`] } }],
 });
-async function told(failing: Promise<unknown>): Promise<string> {
+async function errorMessage(failing: Promise<unknown>): Promise<string> {
   const [outcome] = await Promise.allSettled([failing]);
   assert.is(outcome!.status, 'rejected');
-  return (outcome as PromiseRejectedResult).reason.message.replaceAll(place, '');
+  return (outcome as PromiseRejectedResult).reason.message.replaceAll(tempDir, '');
 }
 
 test('generated files override static ones, and two in one directory must not define the same device', async () => {
@@ -114,7 +114,10 @@ test('generated files override static ones, and two in one directory must not de
   write(dirs[0]!, 'ignored.txt', 'nonsense');
   assert.equal((await cdiEdits(['a.com/b=0'], dirs))[0]?.env, { FROM: 'run' });
   write(dirs[0]!, 'b.json', plain('both'));
-  assert.is(await told(cdiEdits(['a.com/b=0'], dirs)), 'CDI device a.com/b=0: both /run/a.json and /run/b.json define it');
+  assert.is(
+    await errorMessage(cdiEdits(['a.com/b=0'], dirs)),
+    'CDI device a.com/b=0: both /run/a.json and /run/b.json define it',
+  );
 });
 
 test('a broken file is reported only for a device that is defined nowhere else', async () => {
@@ -122,17 +125,17 @@ test('a broken file is reported only for a device that is defined nowhere else',
   write(dirs[1]!, 'broken.yaml', 'cdiVersion: 0.5.0\nkind: a.com/c\n  devices: []\n');
   assert.is((await cdiEdits(['a.com/b=0'], dirs)).length, 1);
   assert.is(
-    await told(cdiEdits(['a.com/c=0'], dirs)),
+    await errorMessage(cdiEdits(['a.com/c=0'], dirs)),
     'CDI device a.com/c=0: no file in /etc or /run defines it, and these files cannot be used: /etc/broken.yaml: yaml: line 2: mapping values are not allowed in this context',
   );
-  assert.match(await told(cdiEdits(['gpu0'], dirs)), 'the name must have the form vendor.example/class=name');
+  assert.match(await errorMessage(cdiEdits(['gpu0'], dirs)), 'the name must have the form vendor.example/class=name');
 });
 
 test('the error names what a device lacks on the host', async () => {
   const with_ = (edits: object) => ({ cdiVersion: '1.1.0', kind: 'a.com/b', devices: [{ name: 'x', containerEdits: edits }] });
   const problem = async (edits: object) => {
     write(dirs[1]!, 'a.json', with_(edits));
-    return (await told(cdiEdits(['a.com/b=x'], dirs))).replace('CDI device a.com/b=x: /etc/a.json: ', '');
+    return (await errorMessage(cdiEdits(['a.com/b=x'], dirs))).replace('CDI device a.com/b=x: /etc/a.json: ', '');
   };
   assert.is(await problem({ deviceNodes: [{ path: '/dev/none' }] }), '/dev/none does not exist or is not a device');
   assert.is(await problem({ deviceNodes: [{ path: '/dev/null', type: 'b' }] }), '/dev/null is a device of type c, not b');

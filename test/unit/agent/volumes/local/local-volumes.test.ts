@@ -130,16 +130,16 @@ test('volumes on disk without a PersistentVolume are reported, with their former
       const dir = join(dataDir, 'volumes');
       mkdirSync(dir);
       for (const name of ['db', 'snapshot', 'stranger']) writeFileSync(join(dir, `${name}.ext4`), 'x');
-      const told = async () => (await volumes.left(signal)).map(({ handle, claim }) => [handle, claim]);
+      const reported = async () => (await volumes.left(signal)).map(({ handle, claim }) => [handle, claim]);
       await clock.until(
         () => client.find(persistentVolumes, 'snapshot')?.metadata.annotations?.[localSize] !== undefined,
         'made',
       );
-      assert.equal(await told(), [['stranger', undefined]]);
+      assert.equal(await reported(), [['stranger', undefined]]);
       await client.patch(persistentVolumes, 'db', 'merge', { spec: { persistentVolumeReclaimPolicy: 'Retain' } });
       await client.delete(persistentVolumes, 'db');
       await clock.until(() => client.find(persistentVolumes, 'db') === undefined, 'it goes');
-      assert.equal(await told(), [
+      assert.equal(await reported(), [
         ['db', 'default/db'],
         ['stranger', undefined],
       ]);
@@ -265,12 +265,12 @@ test('a volume whose files were not all given to the group of the pod is not lef
     claim: async () => claim as never,
     persistentVolume: async () => volume as never,
   });
-  const place = {
+  const setUpOptions = {
     ...{ volume: { name: 'data', persistentVolumeClaim: { claimName: 'db' } }, dir },
     pod: podOf('db', { securityContext: { fsGroup: 2000 } }),
   };
   const { signal } = new AbortController();
-  const setUp = (isMounted: boolean) => type.setUp({ ...place, isMounted }, signal);
+  const setUp = (isMounted: boolean) => type.setUp({ ...setUpOptions, isMounted }, signal);
   assert.is(await setUp(false).catch(errorMessage), 'the executor process ended');
   isLost = false;
   await setUp(true);

@@ -65,11 +65,11 @@ async function node(
     clock,
     logger: { ...silentLogger, info: (fields: { reason?: unknown }) => (reason = fields.reason) } as never,
   });
-  const followed = volumes.start(stop.signal);
+  const running = volumes.start(stop.signal);
   const ended = backups.run(stop.signal);
   await work({ client, clock, saved, series, told, fail, recipients });
   stop.abort(new Error('end of test'));
-  await Promise.all([followed, ended]);
+  await Promise.all([running, ended]);
 }
 
 test("this node's volumes whose PVCs request it are backed up in each period", async () => {

@@ -42,7 +42,7 @@ test('a writing volume gets nearly the whole disk, however many volumes there ar
     let free = (1 + random.int(100)) * gibibyte;
     const all = free;
     let written = 0;
-    for (let look = 0; look < 200; look++) {
+    for (let round = 0; round < 200; round++) {
       for (const [index, share] of spaceShares(free, users).entries()) {
         const user = users[index]!;
         if (share === undefined) continue;
@@ -114,11 +114,11 @@ test('a trend predicts when space runs out, and ignores bursts and slow growth',
 
 test("the disk's forecast uses its unwritten space, and a volume's uses its own size", async () => {
   const clock = { ms: 0, monotonicMs: () => clock.ms, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) };
-  const told: [string, number | undefined][] = [];
+  const reported: [string, number | undefined][] = [];
   const filling = new DiskFullForecast({
     clock,
-    reportDisk: async (inMs) => void told.push(['disk', inMs]),
-    reportVolume: async (handle, inMs) => void told.push([handle, inMs]),
+    reportDisk: async (inMs) => void reported.push(['disk', inMs]),
+    reportVolume: async (handle, inMs) => void reported.push([handle, inMs]),
   });
   for (; clock.ms <= 2 * hour; clock.ms += minute) {
     const written = (clock.ms / hour) * gibibyte;
@@ -127,12 +127,12 @@ test("the disk's forecast uses its unwritten space, and a volume's uses its own 
     const volume = { handle: 'db', file: 'db.ext4', device: 1, used: written, spare, held: 4 * gibibyte - written };
     await filling.check(9 * gibibyte - written, [volume]);
   }
-  assert.equal(told.slice(0, 2), [
+  assert.equal(reported.slice(0, 2), [
     ['disk', undefined],
     ['db', undefined],
   ]);
   assert.equal(
-    told.slice(-2).map(([what, ms = 0]) => [what, Math.round(ms / hour)]),
+    reported.slice(-2).map(([what, ms = 0]) => [what, Math.round(ms / hour)]),
     [
       ['disk', 9],
       ['db', 4],

@@ -9,8 +9,8 @@ test('a full disk is known by the code of the system, or by what a program has w
     new AgentError('CommandFailed', 'it failed', { stderr: 'cp: error writing: No space left on device\n' }),
   ];
   for (const error of full) {
-    const told = fullDisk(error) as AgentError;
-    assert.equal([told.code, told.message, told.cause], ['Volume', 'the disk is full', error]);
+    const translated = fullDisk(error) as AgentError;
+    assert.equal([translated.code, translated.message, translated.cause], ['Volume', 'the disk is full', error]);
   }
   const other = new AgentError('CommandFailed', 'we found: No space left on device', { stderr: 'other' });
   assert.is(fullDisk(other), other, 'our own words do not count');

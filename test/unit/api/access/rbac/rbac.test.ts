@@ -170,13 +170,14 @@ test('a refusal names the roles that bindings miss, each once', async () => {
   await bind('a', ref('Role', 'gone'));
   await client.delete(roles, 'gone', inDefault);
   const refused = async () => (await failureOf(clientOf(alice).list(pods, inDefault))).message;
-  const told = 'pods is forbidden: User "alice" cannot list resource "pods" in API group "" in the namespace "default": RBAC: ';
-  assert.is(await refused(), `${told}role.${group} "gone" not found`);
+  const message =
+    'pods is forbidden: User "alice" cannot list resource "pods" in API group "" in the namespace "default": RBAC: ';
+  assert.is(await refused(), `${message}role.${group} "gone" not found`);
   await client.create(clusterRoles, { metadata: { name: 'far' }, rules: [] });
   await bind('b', ref('ClusterRole', 'far'));
   await bind('c', ref('ClusterRole', 'far'));
   await client.delete(clusterRoles, 'far');
-  assert.is(await refused(), `${told}[role.${group} "gone" not found, clusterrole.${group} "far" not found]`);
+  assert.is(await refused(), `${message}[role.${group} "gone" not found, clusterrole.${group} "far" not found]`);
 });
 
 test('components that users run beside the cluster find their roles', async () => {
@@ -534,10 +535,10 @@ test('an agent sees the pods of its node: by a selector, or one by one', async (
 
 test('anonymous users can read health, and agents keep the permissions in their table', async () => {
   const { authorizer, clientOf } = await testRegistry();
-  const nobody: User = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
+  const anonymous: User = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
   const sees = (of: User, path: string) => authorizer.decidePath({ user: of, verb: 'get', path }).allowed;
-  assert.ok(sees(nobody, '/healthz') && sees(nobody, '/version') && sees(nobody, '/readyz'));
-  assert.not(sees(nobody, '/api') || sees(nobody, '/metrics') || sees(nobody, '/openid/v1/jwks'));
+  assert.ok(sees(anonymous, '/healthz') && sees(anonymous, '/version') && sees(anonymous, '/readyz'));
+  assert.not(sees(anonymous, '/api') || sees(anonymous, '/metrics') || sees(anonymous, '/openid/v1/jwks'));
   const node: User = { name: 'system:node:a', groups: ['system:nodes', 'system:authenticated'] };
   assert.equal(
     [node, alice].map((of) => sees(of, '/kontiki/tag-digest')),

@@ -32,7 +32,7 @@ test('the bearer is named by the id, with the groups that the secret gives', () 
 });
 
 test('a malformed secret authenticates no user', () => {
-  const wrongs: [string, Secret][] = [
+  const invalidCases: [string, Secret][] = [
     ['expired', secretOf({ expiration: '2024-05-06T07:08:09Z' })],
     ['no time', secretOf({ expiration: 'tomorrow' })],
     ['another secret', secretOf({ 'token-secret': '0123456789abcdeg' })],
@@ -45,7 +45,7 @@ test('a malformed secret authenticates no user', () => {
     ['another type', secretOf({}, { type: 'Opaque' })],
     ['going', secretOf({}, { metadata: { name: 'x', deletionTimestamp: '2024-05-06T07:08:09Z' } as Secret['metadata'] })],
   ];
-  for (const [what, secret] of wrongs) assert.is(userOf(secret, parts, nowMs), undefined, what);
+  for (const [what, secret] of invalidCases) assert.is(userOf(secret, parts, nowMs), undefined, what);
 });
 
 test('over the wire: good until its secret goes, for requests and for token reviews', async () => {

@@ -114,13 +114,13 @@ test('the provider can be replaced at any time; then only the new one’s tokens
   const [first, second] = [await world({ usernamePrefix: '' }), await startProvider()];
   const { it, provider, whoIs, close } = first;
   const ann = ['ann', 'system:authenticated'];
-  const ways = async () => (await it.request('/ui/ways')).json<{ hasProvider: boolean }>().hasProvider;
-  assert.equal([await whoIs(provider.token()), await whoIs(second.token()), await ways()], [ann, 401, true]);
+  const hasProvider = async () => (await it.request('/ui/ways')).json<{ hasProvider: boolean }>().hasProvider;
+  assert.equal([await whoIs(provider.token()), await whoIs(second.token()), await hasProvider()], [ann, 401, true]);
   const settings = { clientId: 'kubernetes', usernameClaim: 'sub', usernamePrefix: '', groupsPrefix: '', requiredClaims: {} };
   it.api.signInWith({ ...settings, issuerUrl: second.issuerUrl, ca: () => second.ca });
   assert.equal([await whoIs(provider.token()), await whoIs(second.token())], [401, ann]);
   it.api.signInWith(undefined);
-  assert.equal([await whoIs(second.token()), await ways()], [401, false]);
+  assert.equal([await whoIs(second.token()), await hasProvider()], [401, false]);
   second.close();
   await close();
 });
@@ -172,10 +172,10 @@ test('the web page signs in at the provider, which hands the tokens to the daemo
   const cookiesOf = (headers: Record<string, unknown>) =>
     (headers['set-cookie'] as string[]).map((cookie) => cookie.split(';')[0]).join('; ');
   const begun = await ask('/ui/openid');
-  const way = new URL(String(begun.headers.location));
-  const sent = Object.fromEntries(way.searchParams);
+  const redirectUrl = new URL(String(begun.headers.location));
+  const sent = Object.fromEntries(redirectUrl.searchParams);
   assert.equal(
-    [way.pathname, sent.redirect_uri, sent.code_challenge_method],
+    [redirectUrl.pathname, sent.redirect_uri, sent.code_challenge_method],
     ['/login', `https://127.0.0.1:${it.port}/ui/openid/callback`, 'S256'],
   );
   const seconds = clock.wallMs() / 1_000;

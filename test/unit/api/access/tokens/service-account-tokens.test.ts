@@ -80,13 +80,13 @@ test('every changed claim, header and signature makes a token worthless', async 
   const publicPem = createPublicKey(tokens.keys.newest.privateKey).export({ type: 'spki', format: 'pem' });
   const hmacHead = encoded({ ...header, alg: 'HS256' });
   const hmac = createHmac('sha256', publicPem).update(`${hmacHead}.${body}`).digest('base64url');
-  const stranger = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
+  const untrustedKey = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
   const worthless = [
     `${encoded({ ...header, alg: 'none' })}.${body}.`,
     `${encoded({ alg: 'none' })}.${body}.${signature}`,
     `${hmacHead}.${body}.${hmac}`,
     `${encoded({ ...header, kid: 'other' })}.${body}.${signature}`,
-    signToken(claims, { id: tokens.keys.newest.id, privateKey: stranger }),
+    signToken(claims, { id: tokens.keys.newest.id, privateKey: untrustedKey }),
     `${head}.${body}.${signature.slice(0, -2)}`,
     `${head}.${body}.${signature}=`,
     `${token}.more`,

@@ -20,8 +20,12 @@ const good = {
 };
 const secure = (security: Fields) => ({ securityContext: { ...good.securityContext, ...security } });
 const spec = (fields: Fields = {}, of: Fields = {}) => ({ containers: [container(of)], ...fields }) as unknown as PodSpec;
-const look = (level: 'baseline' | 'restricted', of: PodSpec, annotations: Record<string, string> = {}, version?: number) =>
-  withDetails(evaluate({ level, version: version ?? 'latest' }, { metadata: { annotations }, spec: of }));
+const evaluateSpec = (
+  level: 'baseline' | 'restricted',
+  of: PodSpec,
+  annotations: Record<string, string> = {},
+  version?: number,
+) => withDetails(evaluate({ level, version: version ?? 'latest' }, { metadata: { annotations }, spec: of }));
 
 const baseline: [string, PodSpec, string, Record<string, string>?][] = [
   ['nothing', spec(), ''],
@@ -114,7 +118,7 @@ const baseline: [string, PodSpec, string, Record<string, string>?][] = [
 ];
 
 for (const [what, of, expected, annotations] of baseline) {
-  test(`baseline on ${what}`, () => assert.is(look('baseline', of, annotations), expected));
+  test(`baseline on ${what}`, () => assert.is(evaluateSpec('baseline', of, annotations), expected));
 }
 
 const restricted: [string, PodSpec, string, number?][] = [
@@ -183,19 +187,19 @@ const restricted: [string, PodSpec, string, number?][] = [
 ];
 
 for (const [what, of, expected, version] of restricted) {
-  test(`restricted on ${what}`, () => assert.is(look('restricted', of, {}, version), expected));
+  test(`restricted on ${what}`, () => assert.is(evaluateSpec('restricted', of, {}, version), expected));
 }
 
 test('what is safe depends on the version', () => {
   const tuned = spec({ securityContext: { sysctls: [{ name: 'net.ipv4.tcp_rmem', value: '1' }] } });
-  assert.is(look('baseline', tuned, {}, 31), 'forbidden sysctls (net.ipv4.tcp_rmem)');
-  assert.is(look('baseline', tuned, {}, 32), '');
+  assert.is(evaluateSpec('baseline', tuned, {}, 31), 'forbidden sysctls (net.ipv4.tcp_rmem)');
+  assert.is(evaluateSpec('baseline', tuned, {}, 32), '');
   const annotations = { 'seccomp.security.alpha.kubernetes.io/pod': 'unconfined' };
   assert.is(
-    look('baseline', spec(), annotations, 18),
+    evaluateSpec('baseline', spec(), annotations, 18),
     'seccompProfile (forbidden annotation seccomp.security.alpha.kubernetes.io/pod="unconfined")',
   );
-  assert.is(look('baseline', spec(), annotations, 19), '');
+  assert.is(evaluateSpec('baseline', spec(), annotations, 19), '');
 });
 
 const label = (mode: string) => `pod-security.kubernetes.io/${mode}`;
@@ -225,10 +229,10 @@ async function labelled(labels: Record<string, string>) {
     const of = resourceOf(kind);
     const resolved = world.registry.context.table.find(of.group, of.version, of.resource);
     if (!resolved) throw new Error(`no ${kind}`);
-    const told: string[] = [];
+    const reported: string[] = [];
     const user = { name: 'alice', groups: ['system:masters'] };
     const body = { apiVersion: of.group ? `${of.group}/${of.version}` : of.version, kind, ...object };
-    const options = { dryRun: false, fieldValidation: 'Strict' as const, warnings: told };
+    const options = { dryRun: false, fieldValidation: 'Strict' as const, warnings: reported };
     if (of.namespaced) await world.registry.create({ resolved, namespace: 'held', user }, structuredClone(body), options);
     else
       await world.registry.update(
@@ -236,7 +240,7 @@ async function labelled(labels: Record<string, string>) {
         structuredClone(body),
         options,
       );
-    return told;
+    return reported;
   };
   return { ...world, warnings };
 }
@@ -261,8 +265,8 @@ test('what is enforced is refused, also for debugging containers and new images'
 
 test('a violation at warn level is reported once, and admitted', async () => {
   const { warnings } = await labelled({ [label('warn')]: 'baseline', [label('warn-version')]: 'v1.30' });
-  const told = await warnings('Pod', podOf('x', {}, { hostPID: true }));
-  assert.equal(told, ['would violate PodSecurity "baseline:v1.30": host namespaces (hostPID=true)']);
+  const reported = await warnings('Pod', podOf('x', {}, { hostPID: true }));
+  assert.equal(reported, ['would violate PodSecurity "baseline:v1.30": host namespaces (hostPID=true)']);
 });
 
 test('workloads whose pods would be refused pass with a warning', async () => {

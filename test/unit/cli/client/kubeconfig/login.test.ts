@@ -92,18 +92,18 @@ async function proxied(server: Server, use: (port: number) => Promise<void>): Pr
 test('a proxy of the kubeconfig or the environment, the name in the certificate, and none that is checked', () =>
   withMockApi({}, async (world) => {
     const { port, cluster } = world;
-    const ways: string[] = [];
-    const led = (socket: Socket) => void socket.pipe(connect(port, '127.0.0.1')).pipe(socket);
+    const requestedTargets: string[] = [];
+    const forwardToApi = (socket: Socket) => void socket.pipe(connect(port, '127.0.0.1')).pipe(socket);
     const web = http.createServer().on('connect', ({ url, headers }, socket: Socket) => {
-      ways.push(`${headers['proxy-authorization'] ? 'known ' : ''}${url}`);
+      requestedTargets.push(`${headers['proxy-authorization'] ? 'known ' : ''}${url}`);
       socket.write('HTTP/1.1 200 OK\r\n\r\n');
-      led(socket);
+      forwardToApi(socket);
     });
-    const away = { ...cluster, server: 'https://api.example:6443' };
+    const remoteCluster = { ...cluster, server: 'https://api.example:6443' };
     await proxied(web, async (at) => {
-      await askedBy(world, { ...away, 'proxy-url': `http://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
+      await askedBy(world, { ...remoteCluster, 'proxy-url': `http://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
       process.env.HTTPS_PROXY = `http://127.0.0.1:${at}`;
-      await askedBy(world, away, { token: 'abc' });
+      await askedBy(world, remoteCluster, { token: 'abc' });
       await askedBy(world, cluster, { token: 'abc' });
       delete process.env.HTTPS_PROXY;
     });
@@ -111,17 +111,17 @@ test('a proxy of the kubeconfig or the environment, the name in the certificate,
       const next = async () => ((await once(socket, 'data')) as [Buffer])[0];
       await next();
       socket.write(Buffer.from([5, 2]));
-      ways.push((await next()).toString().slice(2));
+      requestedTargets.push((await next()).toString().slice(2));
       socket.write(Buffer.from([1, 0]));
       const wanted = await next();
-      ways.push(`${wanted.subarray(5, -2)}:${wanted.readUInt16BE(wanted.length - 2)}`);
+      requestedTargets.push(`${wanted.subarray(5, -2)}:${wanted.readUInt16BE(wanted.length - 2)}`);
       socket.write(Buffer.from([5, 0, 0, 1, 127, 0, 0, 1, 0, 0]));
-      led(socket);
+      forwardToApi(socket);
     });
     await proxied(socks, async (at) => {
-      await askedBy(world, { ...away, 'proxy-url': `socks5://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
+      await askedBy(world, { ...remoteCluster, 'proxy-url': `socks5://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
     });
-    assert.equal(ways, ['known api.example:6443', 'api.example:6443', 'ann\u0001x', 'api.example:6443']);
+    assert.equal(requestedTargets, ['known api.example:6443', 'api.example:6443', 'ann\u0001x', 'api.example:6443']);
     assert.is(world.asked.length, 4);
     await askedBy(world, { ...cluster, 'tls-server-name': 'api.example' }, {});
     const wrong = await askedBy(world, { ...cluster, 'tls-server-name': 'other.example' }, {}).then(String, errorMessage);

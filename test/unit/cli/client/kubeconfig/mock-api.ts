@@ -54,9 +54,9 @@ export async function withMockApi(
       from: request.socket.remotePort,
     });
     request.resume();
-    const said = typeof answer === 'function' ? answer(`${request.method} ${request.url}`) : answer;
-    response.statusCode = 'code' in said ? Number(said.code) : 200;
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(said));
+    const replyBody = typeof answer === 'function' ? answer(`${request.method} ${request.url}`) : answer;
+    response.statusCode = 'code' in replyBody ? Number(replyBody.code) : 200;
+    response.setHeader('content-type', 'application/json').end(JSON.stringify(replyBody));
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');

@@ -19,10 +19,10 @@ clusters:
 users: [{name: u, user: {token: abc}}]
 `;
     for (const text of [yaml(`${server}`), yaml(`"${server}/"  # home`), JSON.stringify(readYaml(yaml(`${server}`)).value)]) {
-      const past = await printed('kubeconfig', '--at', '5', '--kubeconfig', write('config', text));
-      assert.is((readYaml(past).value as Kubeconfig).clusters[0]?.cluster.server, `${server}/kontiki/past/5`);
+      const pointInTime = await printed('kubeconfig', '--at', '5', '--kubeconfig', write('config', text));
+      assert.is((readYaml(pointInTime).value as Kubeconfig).clusters[0]?.cluster.server, `${server}/kontiki/past/5`);
       // A point-in-time kubeconfig can be set to another time.
-      assert.is(await printed('kubeconfig', '--at', '5', '--kubeconfig', write('past', past)), past);
+      assert.is(await printed('kubeconfig', '--at', '5', '--kubeconfig', write('past', pointInTime)), pointInTime);
     }
     assert.is(new Set(asked.map(({ path }) => path)).size, 1);
   }));
@@ -36,10 +36,10 @@ test('it reaches no other cluster, has no address for the current state, and fin
     for (const key of ['contexts', 'clusters', 'users'] as const) config[key].push(...(other[key] as []), ...(again[key] as []));
     const text = await printed('kubeconfig', '--at', '5', '--kubeconfig', write('config', config), '-o', 'json');
     const { contexts, clusters, users } = JSON.parse(text) as Kubeconfig;
-    const past = [`${cluster.server}/kontiki/past/5`, 'https://127.0.0.1:2/kontiki/past/5'];
+    const pointInTime = [`${cluster.server}/kontiki/past/5`, 'https://127.0.0.1:2/kontiki/past/5'];
     assert.equal(
       clusters.map((one) => one.cluster.server),
-      past,
+      pointInTime,
     );
     assert.equal([contexts.length, users.length, users[0]?.user.tokenFile], [2, 2, `${dir}/token`]);
   }));

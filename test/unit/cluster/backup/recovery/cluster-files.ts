@@ -97,7 +97,7 @@ export async function snapshotPieces(entries: readonly Entry[], header: Partial<
 }
 
 /** Saves unencrypted snapshots. */
-export const saveOpenly = saveSnapshotFile as (...args: Parameters<typeof saveSnapshotFile>) => Promise<VerifiedSnapshot>;
+export const saveUnencrypted = saveSnapshotFile as (...args: Parameters<typeof saveSnapshotFile>) => Promise<VerifiedSnapshot>;
 
 export async function codeOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(

@@ -46,15 +46,15 @@ class User {
 
   constructor(world: World, random: Random, home: Remote, handMade: string[]) {
     [this.#world, this.#random, this.#home, this.#handMade] = [world, random, home, handMade];
-    for (const place of ['', '', '', 'git/', 'git/', 'git/']) this.#write(this.#newPath(place), this.#newObjects(4));
+    for (const pathPrefix of ['', '', '', 'git/', 'git/', 'git/']) this.#write(this.#newPath(pathPrefix), this.#newObjects(4));
   }
 
   #pick<T>(items: readonly T[]): T {
     return items[this.#random.int(items.length)]!;
   }
 
-  #newPath(place = this.#pick(['', 'sub/', 'git/', 'git/sub/'])): string {
-    return `${place}f${this.#count++}.yaml`;
+  #newPath(pathPrefix = this.#pick(['', 'sub/', 'git/', 'git/sub/'])): string {
+    return `${pathPrefix}f${this.#count++}.yaml`;
   }
 
   #newObjects(count: number): string {

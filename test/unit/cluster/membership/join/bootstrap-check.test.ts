@@ -33,7 +33,7 @@ const identity: Identity = { id: 'me', privateKey: 'a2V5', incarnation: 3, nodeN
 const memberAt = (id: string, port: number) => ({ id, nodeName: id, addresses: [`/ip4/127.0.0.1/tcp/${port}`] });
 /** Nothing listens on port 1. */
 const self = memberAt('me', 1);
-const living = () => memberAt('two', (server.address() as AddressInfo).port);
+const liveMember = () => memberAt('two', (server.address() as AddressInfo).port);
 
 /** A node that was a member with these others. */
 function nodeWith(...others: ReturnType<typeof memberAt>[]) {
@@ -75,7 +75,7 @@ test('a member whose data directory was wiped rejoins with its identity, and its
 });
 
 test('after a reset a node bootstraps no cluster while a former member responds, and no longer has the key', async () => {
-  const config = nodeWith(living(), memberAt('three', 1));
+  const config = nodeWith(liveMember(), memberAt('three', 1));
   recordReset(linuxFiles, config);
   rmSync(config.dataDir, { recursive: true });
   recordReset(linuxFiles, config);

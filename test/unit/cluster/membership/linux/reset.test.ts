@@ -131,8 +131,8 @@ test('a reset keeps the volumes of PVCs and lists their owners; it deletes them 
         ['pvc-4', undefined, 2048],
       ],
     );
-    const told = resetText({ nodeName: 'one', dataDir }, found, true);
-    assert.match(told, /DELETED.*\n.*\none +shop\/db +2Ki +pvc-1\n/);
+    const printedText = resetText({ nodeName: 'one', dataDir }, found, true);
+    assert.match(printedText, /DELETED.*\n.*\none +shop\/db +2Ki +pvc-1\n/);
     await resetNode(config, 'delete');
     assert.equal([existsSync(dataDir), existsSync(agent)], [false, false]);
   } finally {
@@ -142,12 +142,12 @@ test('a reset keeps the volumes of PVCs and lists their owners; it deletes them 
 
 test('a reset keeps files of volumes that it cannot list', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
-  const aside = join(dataDir, 'agent/volumes/.aside');
-  mkdirSync(aside, { recursive: true });
-  writeFileSync(join(aside, 'pvc-1.ext4'), 'x');
+  const asideDir = join(dataDir, 'agent/volumes/.aside');
+  mkdirSync(asideDir, { recursive: true });
+  writeFileSync(join(asideDir, 'pvc-1.ext4'), 'x');
   try {
     await resetNode(configOf(dataDir));
-    assert.equal(readdirSync(aside), ['pvc-1.ext4']);
+    assert.equal(readdirSync(asideDir), ['pvc-1.ext4']);
   } finally {
     rmSync(dataDir, { recursive: true, force: true });
   }

@@ -52,18 +52,18 @@ test('an address that the host lacks is named, along with those that it has', as
 });
 
 test('no cluster is founded on loopback, but one that lives there goes on', async () => {
-  const told = /^nodeIp 127\.0\.0\.1 is not reachable from other nodes; this host has /;
-  assert.match(await problem({}), told);
-  assert.match(await problem({}, member), told, 'its network is not up yet: the others know it by another address');
+  const expectedMessage = /^nodeIp 127\.0\.0\.1 is not reachable from other nodes; this host has /;
+  assert.match(await problem({}), expectedMessage);
+  assert.match(await problem({}, member), expectedMessage, 'its network is not up yet: the others know it by another address');
   writeFileSync(join(dataDir, 'members.json'), JSON.stringify([{ id: 'a', addresses: ['/ip4/127.0.0.1/tcp/7420'] }]));
   assert.is(await problem({}, member), '');
 });
 
 test('a hostname that is invalid for a Node is reported before a cluster is bootstrapped with it', async () => {
   const config = { ...parseConfig(JSON.stringify({ dataDir }), 'x'), nodeName: 'db_1' };
-  const told = (identity?: Identity) => checkStart(config, identity, false).then(String, String);
-  assert.match(await told(), /the hostname db_1 is not a valid node name: set nodeName/);
-  assert.not.match(await told(member), /hostname/);
+  const expectedMessage = (identity?: Identity) => checkStart(config, identity, false).then(String, String);
+  assert.match(await expectedMessage(), /the hostname db_1 is not a valid node name: set nodeName/);
+  assert.not.match(await expectedMessage(member), /hostname/);
 });
 
 test('a removed node reports its removal first', async () => {
@@ -81,20 +81,21 @@ test('a port that is in use is named by its key', async () => {
 });
 
 test('CIDRs that overlap each other or the host are reported with their numbers, in both families', () => {
-  const told = (podCidr: string, serviceCidr: string, nodeIp: string) => rangeProblems({ podCidr, serviceCidr }, nodeIp);
-  assert.equal(told('10.42.0.0/16', '10.43.0.0/16', '10.0.0.1'), []);
-  assert.equal(told('10.43.0.0/16', '10.43.0.0/16', '10.0.0.1'), [
+  const expectedMessage = (podCidr: string, serviceCidr: string, nodeIp: string) =>
+    rangeProblems({ podCidr, serviceCidr }, nodeIp);
+  assert.equal(expectedMessage('10.42.0.0/16', '10.43.0.0/16', '10.0.0.1'), []);
+  assert.equal(expectedMessage('10.43.0.0/16', '10.43.0.0/16', '10.0.0.1'), [
     'cluster.podCidr 10.43.0.0/16 overlaps cluster.serviceCidr 10.43.0.0/16',
   ]);
-  assert.equal(told('10.43.128.0/20', '10.43.0.0/16', '10.0.0.1').length, 1);
-  assert.equal(told('10.0.0.0/12', '10.43.0.0/16', '10.0.0.1'), [
+  assert.equal(expectedMessage('10.43.128.0/20', '10.43.0.0/16', '10.0.0.1').length, 1);
+  assert.equal(expectedMessage('10.0.0.0/12', '10.43.0.0/16', '10.0.0.1'), [
     "cluster.podCidr 10.0.0.0/12 contains this node's nodeIp 10.0.0.1",
   ]);
-  assert.equal(told('10.42.0.0/16', '192.168.0.0/16', '192.168.1.5'), [
+  assert.equal(expectedMessage('10.42.0.0/16', '192.168.0.0/16', '192.168.1.5'), [
     "cluster.serviceCidr 192.168.0.0/16 contains this node's nodeIp 192.168.1.5",
   ]);
-  assert.equal(told('fd00:1::/48', 'fd00:1:0:8::/64', 'fd00:2::1').length, 1);
-  assert.equal(told('fd00:1::/48', '10.43.0.0/16', '10.0.0.1'), []);
+  assert.equal(expectedMessage('fd00:1::/48', 'fd00:1:0:8::/64', 'fd00:2::1').length, 1);
+  assert.equal(expectedMessage('fd00:1::/48', '10.43.0.0/16', '10.0.0.1'), []);
 });
 
 test("a host's networks are those of its interfaces, including bridges without members", () => {

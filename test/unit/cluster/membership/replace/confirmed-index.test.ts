@@ -6,16 +6,16 @@ import type { AskPeer } from '../../../../../src/rpc/questions.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 
 const members = ['own', 'two', 'three'].map((id) => ({ id, nodeName: id, addresses: [id] }));
-const says = (from: string, answer: object) => ({ from, answer: Buffer.from(JSON.stringify(answer)) });
+const replyFrom = (from: string, answer: object) => ({ from, answer: Buffer.from(JSON.stringify(answer)) });
 
 test("any peer's confirmation is trusted, but only under that peer's own key", async () => {
   const ask: AskPeer = async (address) =>
-    address === 'two' ? says('stranger', { type: 'logged', index: 99 }) : says(address, { type: 'logged', index: 7 });
+    address === 'two' ? replyFrom('stranger', { type: 'logged', index: 99 }) : replyFrom(address, { type: 'logged', index: 7 });
   assert.is(await askConfirmed('own', members, ask, new ManualClock()), 7);
 });
 
 test('a start waits neither for those who do not know nor for those who are silent', async () => {
-  const former: AskPeer = async (address) => says(address, { type: 'join', refused: 'what?' });
+  const former: AskPeer = async (address) => replyFrom(address, { type: 'join', refused: 'what?' });
   assert.is(await askConfirmed('own', members, former, new ManualClock()), undefined);
   const clock = new ManualClock();
   const silent = askConfirmed('own', members, () => new Promise(() => {}), clock);

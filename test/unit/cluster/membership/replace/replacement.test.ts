@@ -205,16 +205,16 @@ test('an unreadable state is set aside; at most three such directories are kept'
   const opened = await openState(linuxHost(), paths, dataDir, {}, logger);
   assert.is(opened.applied.index, 0);
   await opened.close();
-  const aside = () => readdirSync(dataDir).filter((name) => name.startsWith('damaged-'));
-  assert.is(aside().length, 1);
+  const damagedDirs = () => readdirSync(dataDir).filter((name) => name.startsWith('damaged-'));
+  assert.is(damagedDirs().length, 1);
   const named = (year: number) => `damaged-${year}0101T000000000Z`;
-  const [first = ''] = aside();
+  const [first = ''] = damagedDirs();
   for (const name of [named(1999), named(2000), named(2001), 'damaged-0-photos']) mkdirSync(join(dataDir, name));
   const identity = readIdentity(linuxFiles, paths)!;
   // The clock is behind.
   identity.replacement = { id: 'new', privateKey: 'k', folder: named(1970), reason: 'rot' };
   finishReplacement(linuxFiles, dataDir, paths, identity, logger);
-  assert.equal(aside().sort(), ['damaged-0-photos', named(1970), named(2001), first]);
+  assert.equal(damagedDirs().sort(), ['damaged-0-photos', named(1970), named(2001), first]);
 });
 
 test.run();

@@ -40,7 +40,7 @@ import { MemoryClient } from '../../../machinery/client/memory-client.ts';
 import { storeOfOne } from '../../state/store-of-one.ts';
 
 const random = seededRandom(1);
-const heard = (peer: string, more: Partial<ObservedVoter> = {}): ObservedVoter => ({
+const observed = (peer: string, more: Partial<ObservedVoter> = {}): ObservedVoter => ({
   peer,
   verdict: 'alive',
   leaseMs: 3_000,
@@ -84,7 +84,7 @@ test('a worker reports its status while the nodes that it queries fail one after
 });
 
 test('the voter that serves is kept as long as it is as good as any', () => {
-  const voters = [heard('a'), heard('b'), heard('c', { leaseMs: 0 }), heard('d', { verdict: 'suspect' })];
+  const voters = [observed('a'), observed('b'), observed('c', { leaseMs: 0 }), observed('d', { verdict: 'suspect' })];
   const linked = ['a', 'b', 'c', 'd', 'learner'];
   for (const present of ['a', 'b']) assert.is(chooseVoter(linked, voters, present, random), present);
   for (const present of ['c', 'd', 'learner', 'gone', undefined]) {
@@ -94,7 +94,7 @@ test('the voter that serves is kept as long as it is as good as any', () => {
 });
 
 test('without a quorum the reachable voter stays, and a node never heard from is better than none', () => {
-  const cut = [heard('a', { leaseMs: 0 }), heard('b', { leaseMs: 0 })];
+  const cut = [observed('a', { leaseMs: 0 }), observed('b', { leaseMs: 0 })];
   assert.is(chooseVoter(['a', 'b'], cut, 'b', random), 'b');
   assert.is(chooseVoter(['unheard'], [], undefined, random), 'unheard');
   assert.is(chooseVoter(['unheard', 'a'], cut, undefined, random), 'a');
@@ -129,12 +129,12 @@ function relay(peers: Record<string, 'takes' | 'refuses' | 'is busy'>, voters: O
 }
 
 test('a stream that one does not take is opened to another, and its bytes are those of the other side', async () => {
-  const { made, asked } = relay({ a: 'refuses', b: 'is busy', c: 'takes' }, [heard('a'), heard('b'), heard('c')]);
+  const { made, asked } = relay({ a: 'refuses', b: 'is busy', c: 'takes' }, [observed('a'), observed('b'), observed('c')]);
   const stream = await made.open('door-api', AbortSignal.timeout(240_000));
   assert.is(asked.at(-1), 'c');
   assert.is(made.present, 'c');
   assert.is(String(await new Promise((resolve) => stream.once('data', resolve))), 'c');
-  const other = await relay({ a: 'takes', b: 'takes' }, [heard('a')]).made.open(
+  const other = await relay({ a: 'takes', b: 'takes' }, [observed('a')]).made.open(
     'door-control',
     AbortSignal.timeout(240_000),
     'a',
@@ -147,7 +147,7 @@ test('a stream that one does not take is opened to another, and its bytes are th
 });
 
 test('open streams to a node end when it is cut off, and not before', async () => {
-  const voters = [heard('a')];
+  const voters = [observed('a')];
   const peers: Record<string, 'takes'> = { a: 'takes' };
   const { made } = relay(peers, voters);
   const stream = await made.open('door-api', AbortSignal.timeout(240_000));
@@ -155,7 +155,7 @@ test('open streams to a node end when it is cut off, and not before', async () =
   made.review();
   assert.is(stream.destroyed, false);
   peers.b = 'takes';
-  voters.splice(0, 1, heard('a', { leaseMs: 0 }), heard('b'));
+  voters.splice(0, 1, observed('a', { leaseMs: 0 }), observed('b'));
   made.review();
   assert.is(made.present, 'b');
   await closed;
@@ -179,14 +179,14 @@ test('new members are known at once although the disk is full, and written down 
     const file = `${parent}/data/members.json`;
     const known = new KnownMembers(linuxHost().files, file);
     const members = [{ id: 'a', nodeName: 'node-a', addresses: ['/ip4/10.0.0.1/tcp/7420'] }];
-    const told: unknown[] = [];
-    const take = () => known.take(members, (news) => told.push(news));
+    const reported: unknown[] = [];
+    const take = () => known.take(members, (update) => reported.push(update));
     // Nothing can be written there yet.
     assert.throws(take);
-    assert.equal([known.list, told], [members, [members]]);
+    assert.equal([known.list, reported], [members, [members]]);
     mkdirSync(`${parent}/data`);
     take();
-    assert.is(told.length, 1);
+    assert.is(reported.length, 1);
     assert.equal(new KnownMembers(linuxHost().files, file).list, members);
   } finally {
     rmSync(parent, { recursive: true });
@@ -267,8 +267,8 @@ test('members are watched line by line, starting from a consistent read, and aga
         return answer as never;
       },
     },
-    onUpdate: async (news) => {
-      seen.push(news);
+    onUpdate: async (update) => {
+      seen.push(update);
       for (const { count, resolve } of waiting) if (seen.length >= count) resolve();
       if (seen.length === 2) throw new Error('the connection breaks');
     },
@@ -299,9 +299,9 @@ test('members can be watched while a diverged state is replaced, and again after
   });
   const { signal } = new AbortController();
   const first = async () => {
-    const news = (await routes['GET /cluster/members']({}, signal)) as AsyncGenerator<Uint8Array>;
-    const { value } = await news.next();
-    return { news, members: decodeJson<MemberUpdate>(value as Uint8Array).members };
+    const update = (await routes['GET /cluster/members']({}, signal)) as AsyncGenerator<Uint8Array>;
+    const { value } = await update.next();
+    return { news: update, members: decodeJson<MemberUpdate>(value as Uint8Array).members };
   };
   const { news } = await first();
   // Until the restore has ended, nothing may be read.
@@ -334,12 +334,12 @@ const plain = ({ id, nodeName, addresses }: MemberRecord) => ({ id, addresses, n
 test('a leaderless node drops its log when the others know it as a worker, even if it missed its demotion', async () => {
   for (const log of ['dismissed', 'none', 'called', 'held', undefined] as const) {
     const clock = new ManualClock();
-    const news: MemberUpdate = { index: 7, members: [{ id: 'a', nodeName: 'a', addresses: [], ...(log && { log }) }] };
+    const update: MemberUpdate = { index: 7, members: [{ id: 'a', nodeName: 'a', addresses: [], ...(log && { log }) }] };
     const dismissed: number[] = [];
     const watch = new DemotionWatch({
       id: 'a',
       status: () => ({ role: 'follower', leader: undefined }) as ConsensusStatus,
-      relay: { stream: async () => Readable.from([Buffer.from(`${JSON.stringify(news)}\n`)]) as unknown as IncomingMessage },
+      relay: { stream: async () => Readable.from([Buffer.from(`${JSON.stringify(update)}\n`)]) as unknown as IncomingMessage },
       onDismissed: (index) => dismissed.push(index),
       ...{ clock, logger: silentLogger },
     });

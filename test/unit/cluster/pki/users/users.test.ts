@@ -23,10 +23,10 @@ const ca = await createCa(linuxHost(), 'ca');
 const config = { nodeIp: '127.0.0.1', api: { port: 6443 } } as NodeConfig;
 
 async function setUp() {
-  const context = { config, people: () => people, server: () => 'https://127.0.0.1:6443' } as OwnPathsContext;
+  const context = { config, people: () => userAdmin, server: () => 'https://127.0.0.1:6443' } as OwnPathsContext;
   const it = await listeningApi({ own: ownPathsOf(context) });
   const issuer = new KubeconfigIssuer({ authority: ca, registry: it.api.certificates, machine: 'one', host: linuxHost() });
-  const people = new UserAdministration({ api: it.api, issuer, clock: systemClock });
+  const userAdmin = new UserAdministration({ api: it.api, issuer, clock: systemClock });
   const server = { commonName: 'one', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
   const tls = { ca: ca.cert, ...(await issueCertificate(ca, server, linuxHost())) };
   const port = await it.api.listen({ host: '127.0.0.1', port: 0, tls });
@@ -43,7 +43,7 @@ async function setUp() {
       });
     return Promise.all(paths.map(ask));
   };
-  return { ...it, people, codes };
+  return { ...it, people: userAdmin, codes };
 }
 
 const problemOf = (work: Promise<unknown>) => work.then(() => '', String);

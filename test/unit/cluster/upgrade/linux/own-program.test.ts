@@ -19,14 +19,18 @@ test.after(() => {
 function node(next: string, limits = { startsMax: 2, worksSeconds: 20, confirmedSeconds: 20 }) {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-own-'));
   dirs.push(dir);
-  const place = join(dir, 'kontiki');
+  const binaryPath = join(dir, 'kontiki');
   const write = (path: string, text: string) => writeFileSync(path, `#!/bin/sh\n${text}\n`, { mode: 0o755 });
-  write(place, 'echo old');
-  write(`${place}.next`, next);
+  write(binaryPath, 'echo old');
+  write(`${binaryPath}.next`, next);
   const program = (build: string) =>
-    new InstalledBinary({ KONTIKI_FILE: place, KONTIKI_BUILD: build, KONTIKI_SERVICE: 'runit' }, 'file:///elsewhere', limits);
-  const says = (word: string) => spawnSync(place, [word], { encoding: 'utf8' }).stdout.trim();
-  return { place, dir, program, says };
+    new InstalledBinary(
+      { KONTIKI_FILE: binaryPath, KONTIKI_BUILD: build, KONTIKI_SERVICE: 'runit' },
+      'file:///elsewhere',
+      limits,
+    );
+  const outputOf = (word: string) => spawnSync(binaryPath, [word], { encoding: 'utf8' }).stdout.trim();
+  return { place: binaryPath, dir, program, says: outputOf };
 }
 
 const trial = { order: 'o', build: 'new' };

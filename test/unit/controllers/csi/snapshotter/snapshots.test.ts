@@ -82,10 +82,10 @@ test('a snapshot is taken, waited for, restored, and deleted with its object', (
     assert.equal(made.request.volumeContentSource, { snapshot: { snapshotId } });
     await storage.claim('small', '1Mi', { dataSource });
     await storage.claim('raw', '1Gi', { dataSource, volumeMode: 'Block' });
-    const told = (why: string) =>
+    const reportedWith = (why: string) =>
       storage.until(() => storage.events('ProvisioningFailed').some((message) => message.includes(why)), why);
-    await told('requested volume size 1Mi is less than the size 1Gi for the source snapshot monday');
-    await told('the PVC changes the volumeMode of the source (Filesystem) without permission');
+    await reportedWith('requested volume size 1Mi is less than the size 1Gi for the source snapshot monday');
+    await reportedWith('the PVC changes the volumeMode of the source (Filesystem) without permission');
     for (const each of ['small', 'raw']) await storage.client.delete(r.persistentVolumeClaims, each, { namespace });
     await end('monday');
     await storage.until(() => !found('monday') && contents().length === 0, 'all of it is gone');
@@ -146,11 +146,11 @@ test('a snapshot of the driver that was there first gets its object, and is kept
     await take('lost', { volumeSnapshotContentName: 'lost' });
     await take('thief', { volumeSnapshotContentName: 'given' });
     await take('nothing', { volumeSnapshotContentName: 'none' });
-    const told = (name: string, why: string) =>
+    const reportedWith = (name: string, why: string) =>
       storage.until(() => found(name)?.status?.error?.message?.includes(why), `${name}: ${why}`);
-    await told('lost', 'can not find snapshot for snapshotID snap-none');
-    await told('thief', 'VolumeSnapshotContent [given] is bound to a different snapshot');
-    await told('nothing', 'VolumeSnapshotContent is missing');
+    await reportedWith('lost', 'can not find snapshot for snapshotID snap-none');
+    await reportedWith('thief', 'VolumeSnapshotContent [given] is bound to a different snapshot');
+    await reportedWith('nothing', 'VolumeSnapshotContent is missing');
     for (const name of ['old', 'lost', 'thief', 'nothing']) await end(name);
     await storage.until(() => client.all(s.volumeSnapshots).length === 0, 'the objects are gone');
     assert.equal(
