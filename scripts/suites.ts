@@ -13,7 +13,7 @@ export interface Suite {
   files: string[];
   /** A suite that prints nothing for longer has failed. Each test prints something at its end. */
   silentMinutesMax: number;
-  /** CPU-bound, and run at low priority (scripts/processors.ts). */
+  /** CPU-bound, and run at low priority (scripts/spare-cpu.ts). */
   yields?: true;
 }
 

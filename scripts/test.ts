@@ -3,7 +3,7 @@ import { globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { reportCoverage, startCoverage } from './coverage.ts';
-import { CpuWatch, canStartSuite } from './processors.ts';
+import { CpuWatch, canStartSuite } from './spare-cpu.ts';
 import { build, type Suite, suites } from './suites.ts';
 import { missingPrivilege, prepareHost, smokeTestPackages, systemTestPackages } from './test-host.ts';
 import { type Outcome, runSuite, terminateSuites } from './test-process.ts';

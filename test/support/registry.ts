@@ -6,7 +6,7 @@ import { parse, stringify } from 'yaml';
 import type { NodeConfig } from '../../src/config/config.ts';
 import { leases } from '../../src/machinery/resources.ts';
 import type { Lease } from '../../src/machinery/types.ts';
-import { when } from './by-request.ts';
+import { when } from './api-objects.ts';
 import { execute, type Lab } from './lab.ts';
 
 export interface LabRegistry {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { debianFiles } from '../../../scripts/package/debian-files.ts';
-import { type NamespaceHost, NamespaceHosts } from '../package/namespace-machine.ts';
+import { type NamespaceHost, NamespaceHosts } from '../package/namespace-host.ts';
 import { everywhere } from './everywhere.ts';
 
 const say = (program: string, ...words: string[]) => execFileSync(program, words, { encoding: 'utf8' }).trim();

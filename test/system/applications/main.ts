@@ -6,7 +6,7 @@
 import { parseArgs } from 'node:util';
 import { Lab } from '../../support/lab.ts';
 import { applications } from './all.ts';
-import { runFailureScenario } from './season.ts';
+import { runFailureScenario } from './failure-scenario.ts';
 
 const { values, positionals } = parseArgs({
   options: {

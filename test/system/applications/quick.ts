@@ -4,7 +4,7 @@ import type { Lab } from '../../support/lab.ts';
 import { dnsmasq } from './cases/dnsmasq.ts';
 import { gitServer } from './cases/git.ts';
 import { wireguard } from './cases/wireguard.ts';
-import { type Outcomes, runFailureScenario } from './season.ts';
+import { type Outcomes, runFailureScenario } from './failure-scenario.ts';
 
 /** What the Debian package's maintainer script would do. */
 const sshServer = 'cp /usr/share/openssh/sshd_config /etc/ssh/; useradd --system --home-dir /run/sshd --no-create-home sshd';

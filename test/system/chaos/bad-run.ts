@@ -9,7 +9,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { deployments, pods } from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
 import type { AlertRecord } from '../../../src/rpc/messages/alerts.ts';
-import { create } from '../../support/by-request.ts';
+import { create } from '../../support/api-objects.ts';
 import { Lab } from '../../support/lab.ts';
 import { readLog } from '../../support/log-lines.ts';
 import { realTimeOrder, registersAreLinearizable } from './checks.ts';

@@ -13,7 +13,7 @@ import { daemonSets, pods } from '../../../src/machinery/resources.ts';
 import type { KubeObject, Pod } from '../../../src/machinery/types.ts';
 import type { Member } from '../../../src/peer/peer-protocol.ts';
 import { meshMax } from '../../../src/records/links.ts';
-import { create, endPods, isReady, podsReady, when } from '../../support/by-request.ts';
+import { create, endPods, isReady, podsReady, when } from '../../support/api-objects.ts';
 import { imageOrigins, sharedHost } from '../../support/image-origins.ts';
 import { execute, Lab } from '../../support/lab.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { type Random, seededRandom } from '../../../src/lib/random.ts';
-import { create } from '../../support/by-request.ts';
+import { create } from '../../support/api-objects.ts';
 import { Lab } from '../../support/lab.ts';
 import { checkHistory } from './checks.ts';
 import { Caller, keysPerGroup, namespaceOf, runClient } from './clients.ts';

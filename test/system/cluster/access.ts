@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { secrets } from '../../../src/machinery/resources.ts';
-import { podsReady, when } from '../../support/by-request.ts';
+import { podsReady, when } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { ApiClient, ConnectionLost, identityIn, identityOf } from '../chaos/http.ts';
 import type { AddTest } from './lanes.ts';

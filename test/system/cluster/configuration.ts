@@ -1,6 +1,6 @@
 /** ConfigMaps and Secrets as environment variables and as files that track their source. */
 import * as assert from 'uvu/assert';
-import { endPods, podsReady } from '../../support/by-request.ts';
+import { endPods, podsReady } from '../../support/api-objects.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 import { runPod } from './pods.ts';

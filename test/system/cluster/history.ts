@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import type { ObjectHistory } from '../../../src/history/client/responses.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources.ts';
-import { create, when } from '../../support/by-request.ts';
+import { create, when } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

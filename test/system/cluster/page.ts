@@ -4,8 +4,8 @@ import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
 import { upgradePath } from '../../../src/machinery/upgrade-report.ts';
+import { rolledOut } from '../../support/api-objects.ts';
 import { openBrowser, signInLink } from '../../support/browser.ts';
-import { rolledOut } from '../../support/by-request.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import * as assert from 'uvu/assert';
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Container, Pod } from '../../../src/machinery/types.ts';
-import { create, endPods, podsReady, when } from '../../support/by-request.ts';
+import { create, endPods, podsReady, when } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

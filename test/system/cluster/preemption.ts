@@ -1,7 +1,7 @@
 /** A pod preempts one of lower priority, for a resource that only one node has. */
 import * as assert from 'uvu/assert';
 import { nodes, pods } from '../../../src/machinery/resources.ts';
-import { create, endPods, isReady, podsReady, when } from '../../support/by-request.ts';
+import { create, endPods, isReady, podsReady, when } from '../../support/api-objects.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 import { getPod } from './pods.ts';

@@ -4,7 +4,7 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { configMaps, deployments, pods } from '../../../src/machinery/resources.ts';
 import type { KubeObject } from '../../../src/machinery/types.ts';
-import { create, endPods, podsReady, when } from '../../support/by-request.ts';
+import { create, endPods, podsReady, when } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { configureAgents, startRegistry } from '../../support/registry.ts';
 import type { AddTest } from './lanes.ts';

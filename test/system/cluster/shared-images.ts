@@ -2,7 +2,7 @@
 import { bridgeAddress } from '../../../src/cli/lab/network.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { create, endPods, podsReady, when } from '../../support/by-request.ts';
+import { create, endPods, podsReady, when } from '../../support/api-objects.ts';
 import { imageOrigins, sharedHost } from '../../support/image-origins.ts';
 import type { Lab } from '../../support/lab.ts';
 import { exampleAccount } from '../../support/registry.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { PersistentVolumeClaim } from '../../../src/machinery/kind-types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources.ts';
-import { podsReady, when } from '../../support/by-request.ts';
+import { podsReady, when } from '../../support/api-objects.ts';
 import { BackendState, CsiDriver } from '../../support/csi-driver.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { persistentVolumes, pods } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { isReady, when } from '../../support/by-request.ts';
+import { isReady, when } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import * as assert from 'uvu/assert';
-import { endPods, podsReady } from '../../support/by-request.ts';
+import { endPods, podsReady } from '../../support/api-objects.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 import { getPod, runPod } from './pods.ts';

@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import { isAlive } from '../../../src/cli/lab-state/state.ts';
 import type { Answer } from '../../../src/why/index.ts';
-import { create, rolledOut } from '../../support/by-request.ts';
+import { create, rolledOut } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { ApiClient, identityOf } from '../chaos/http.ts';
 import type { AddTest } from './lanes.ts';

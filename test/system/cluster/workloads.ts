@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import { deployments, endpoints, nodes, pods, replicaSets } from '../../../src/machinery/resources.ts';
 import type { Endpoints, Pod } from '../../../src/machinery/types.ts';
-import { create, endPods, podsReady, rolledOut, when } from '../../support/by-request.ts';
+import { create, endPods, podsReady, rolledOut, when } from '../../support/api-objects.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 import { getPod } from './pods.ts';

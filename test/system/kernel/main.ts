@@ -1,7 +1,7 @@
 /** Runs the tests of `npm run test:long -- kernel`, after scripts/test-kernel.sh has installed the prerequisites. */
 import { globSync } from 'node:fs';
 import { countChecks } from '../../support/emulated-checks.ts';
-import { runInVm } from './machine.ts';
+import { runInVm } from './vm.ts';
 
 const [kernel = '', disk = '', ...suites] = process.argv.slice(2);
 const files = (suites.length > 0 ? suites : ['kernel']).flatMap((suite) => {

@@ -17,7 +17,7 @@ import { pods } from '../../../src/machinery/resources.ts';
 import { caOf, issueCertificate } from '../../../src/records/pki.ts';
 import { namedBySecret, Store } from '../../../src/store/index.ts';
 import type { ClusterStore } from '../../../src/store/types.ts';
-import { podsReady } from '../../support/by-request.ts';
+import { podsReady } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 
 const image = 'caller:1';

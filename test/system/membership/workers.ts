@@ -17,7 +17,7 @@ import { pods } from '../../../src/machinery/resources.ts';
 import { askedCertificate } from '../../../src/records/node-certificate.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { JsonCall } from '../../../src/rpc/table.ts';
-import { podsReady } from '../../support/by-request.ts';
+import { podsReady } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { identityOf } from '../chaos/http.ts';
 

@@ -3,7 +3,7 @@
  * guest.sh for the checks.
  */
 import { countChecks } from '../../support/emulated-checks.ts';
-import { type Architecture, boot, minutesMax, writeDebianTests } from './machine.ts';
+import { type Architecture, boot, minutesMax, writeDebianTests } from './vm.ts';
 
 const [architecture, base] = process.argv.slice(2) as [Architecture, string];
 const vmTarget = { architecture, base };

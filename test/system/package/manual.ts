@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { buildVersion } from '../../../scripts/build-version.ts';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { countChecks } from '../../support/emulated-checks.ts';
-import { type NamespaceHost, NamespaceHosts } from './namespace-machine.ts';
+import { type NamespaceHost, NamespaceHosts } from './namespace-host.ts';
 
 const [root = ''] = process.argv.slice(2);
 const manual = readFileSync('docs/user/install.md', 'utf8');

@@ -4,8 +4,8 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { Lab } from '../../support/lab.ts';
 import { addRecoveryTests } from '../recovery/peers.ts';
 import { figures } from './absence.ts';
-import { addFaultTests } from './blows.ts';
 import { addCorruptionTests } from './corruption.ts';
+import { addFaultTests } from './faults.ts';
 import { addGossipTests } from './gossip.ts';
 import { addHurtLeaderTests } from './hurt-leader.ts';
 import { makeSettings } from './settings.ts';

@@ -11,7 +11,7 @@ import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { podPath } from '../../../src/machinery/network/pod-paths.ts';
 import { nodes, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
-import { isReady, podsReady } from '../../support/by-request.ts';
+import { isReady, podsReady } from '../../support/api-objects.ts';
 import { execute } from '../../support/lab.ts';
 import { Sites, threeSites } from '../../support/sites.ts';
 import { isHealthy, pathsAre } from './paths.ts';

@@ -11,8 +11,8 @@ import { systemRandom } from '../../../src/lib/random.ts';
 import { userIn } from '../../../src/machinery/access/credentials.ts';
 import { serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { ClusterStore } from '../../../src/store/types.ts';
+import { bootstrappedCluster } from './bootstrapped-cluster.ts';
 import { type Identity, testCa } from './certificates.ts';
-import { bootstrappedCluster } from './founded-cluster.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { TestHealth, testKinds } from './widgets.ts';
 

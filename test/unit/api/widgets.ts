@@ -25,7 +25,7 @@ import type { Resource } from '../../../src/machinery/resources.ts';
 import { type StatusDetails, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { KubeObject } from '../../../src/machinery/types.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { bootstrappedCluster } from './founded-cluster.ts';
+import { bootstrappedCluster } from './bootstrapped-cluster.ts';
 import type { MemoryCluster } from './memory-cluster.ts';
 
 export interface Widget extends KubeObject {

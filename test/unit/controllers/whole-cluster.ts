@@ -18,7 +18,7 @@ import { isReason, serviceUnavailable } from '../../../src/machinery/status.ts';
 import type { Deployment, Namespace, Pod } from '../../../src/machinery/types.ts';
 import { type SchedulerSettings, startScheduler } from '../../../src/scheduler/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { bootstrappedCluster } from '../api/founded-cluster.ts';
+import { bootstrappedCluster } from '../api/bootstrapped-cluster.ts';
 import { ca } from '../api/kinds/examples.ts';
 import { loopsClient } from '../api/loops-client.ts';
 import type { MemoryCluster } from '../api/memory-cluster.ts';

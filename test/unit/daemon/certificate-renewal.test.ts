@@ -26,7 +26,7 @@ import { adminEndMs, createCa, issueCertificate } from '../../../src/records/pki
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryCluster } from '../api/memory-cluster.ts';
-import { storeOfOne } from '../cluster/state/store-of-one.ts';
+import { storeOfOne } from '../cluster/state/single-node-store.ts';
 
 const dayMs = 86_400_000;
 const config = { nodeName: 'one', nodeIp: '127.0.0.1', api: { port: 6443, extraNames: [] as string[] } } as NodeConfig;

@@ -19,7 +19,7 @@ import { lowBytesOf } from '../../../src/lib/low-disk.ts';
 import { encodeRecord, memberKey } from '../../../src/records/cluster-records.ts';
 import { asRoot } from '../../support/as-root.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { storeOfOne } from '../cluster/state/store-of-one.ts';
+import { storeOfOne } from '../cluster/state/single-node-store.ts';
 
 const mib = 2 ** 20;
 

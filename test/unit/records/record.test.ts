@@ -1,7 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { RecordSet, TypedRecord, text } from '../../../src/records/record.ts';
-import { storeOfOne } from '../cluster/state/store-of-one.ts';
+import { storeOfOne } from '../cluster/state/single-node-store.ts';
 
 const counter = new TypedRecord<{ count: number }>('/counter');
 const increment = (value: { count: number }) => ({ ...value, count: value.count + 1 });

@@ -16,7 +16,7 @@ import { silentLogger } from '../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../src/records/cluster-records.ts';
 import { ControlServer } from '../../../src/rpc/control-server.ts';
 import { calls } from '../../../src/rpc/table.ts';
-import { storeOfOne } from '../cluster/state/store-of-one.ts';
+import { storeOfOne } from '../cluster/state/single-node-store.ts';
 
 /**
  * Columns: root on a control-plane node; root on a worker; an administrator through the API; a control-plane peer; a restricted worker; an

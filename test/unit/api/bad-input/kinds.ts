@@ -1,4 +1,4 @@
-/** Common mistakes for each kind; test/unit/api/kinds/wrongs.ts has one more per kind. */
+/** Common mistakes for each kind; test/unit/api/kinds/invalid-examples.ts has one more per kind. */
 import { at, type BadInput, configMap, invalid, patch, post, put } from './case.ts';
 
 const made = (path: string, spec: object, name = 'new') => post(path, { metadata: { name }, spec });

@@ -1,4 +1,4 @@
-/** Common mistakes in pods and workloads; test/unit/api/kinds/wrongs.ts has one more per kind. */
+/** Common mistakes in pods and workloads; test/unit/api/kinds/invalid-examples.ts has one more per kind. */
 import { at, type BadInput, deployment, patch, pod, podSpec, post, template } from './case.ts';
 
 const made = (path: string, spec: object, name = 'new') => post(path, { metadata: { name }, spec });

@@ -10,9 +10,9 @@ import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { failureOf, testRegistry } from '../widgets.ts';
 import { examples, issuedCertificate } from './examples.ts';
 import { expected } from './expected.ts';
+import { invalidExamples } from './invalid-examples.ts';
 import { manifests, oldManifests } from './manifests.ts';
 import { isStored, plain } from './support.ts';
-import { invalidExamples } from './wrongs.ts';
 
 type Loose = KubeObject & Record<string, unknown>;
 

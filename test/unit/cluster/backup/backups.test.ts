@@ -22,7 +22,7 @@ import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import { memberKey } from '../../../../src/records/cluster-records.ts';
 import type { BackupState } from '../../../../src/rpc/messages/backup.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { storeOfOne } from '../state/store-of-one.ts';
+import { storeOfOne } from '../state/single-node-store.ts';
 
 const [minute, hour] = [60_000, 3_600_000];
 const names = ['one', 'two', 'three'];

@@ -17,7 +17,7 @@ import type { Member } from '../../../../src/peer/peer-protocol.ts';
 import { memberRecords } from '../../../../src/records/cluster-records.ts';
 import { hostWith } from '../../../support/host.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { storeOfOne } from '../state/store-of-one.ts';
+import { storeOfOne } from '../state/single-node-store.ts';
 
 const test = suite('full disk');
 let root = '';

@@ -12,7 +12,7 @@ import { LearnedAddresses } from '../../../../src/peer/learned-addresses.ts';
 import type { PeerThread } from '../../../../src/peer/peer-thread-handle.ts';
 import { encodeRecord, memberKey, nodeNameKey, type TokenRecord, tokenKey } from '../../../../src/records/cluster-records.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { storeOfOne } from '../state/store-of-one.ts';
+import { storeOfOne } from '../state/single-node-store.ts';
 
 const hour = 3_600_000;
 const logger = createLogger('test', 'error');

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/cluster/membership/planned-restart.ts';
 import type { NodeHealthView } from '../../../../src/machinery/node-health.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { storeOfOne } from '../state/store-of-one.ts';
+import { storeOfOne } from '../state/single-node-store.ts';
 
 const view = (verdict: NodeHealthView['verdict']): NodeHealthView => ({
   nodeName: 'a',

@@ -8,7 +8,7 @@ import { decisionRecorder } from '../../../../src/machinery/client/decision-reco
 import type { Decision } from '../../../../src/machinery/decisions.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { storeOfOne } from './store-of-one.ts';
+import { storeOfOne } from './single-node-store.ts';
 
 const named = (name: string) => ({ metadata: { namespace: 'default', name } });
 const refused = (message: string): Decision => ({ type: 'eviction-refused', message });

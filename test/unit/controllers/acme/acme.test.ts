@@ -22,7 +22,7 @@ import * as r from '../../../../src/machinery/resources.ts';
 import { challengeRouting, thumbprintAnnotation, wantedCertificates } from '../../../../src/routing/ingress/acme.ts';
 import { admissionWorld } from '../../api/admission-objects.ts';
 import { testCa } from '../../api/certificates.ts';
-import { acmeCa } from './acme-authority.ts';
+import { acmeCa } from './acme-server.ts';
 
 const dayMs = 86_400_000;
 

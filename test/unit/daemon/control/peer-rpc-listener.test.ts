@@ -12,7 +12,7 @@ import { encodeRecord, type MemberRecord, memberKey } from '../../../../src/reco
 import type { AuthorizedCall } from '../../../../src/rpc/authorize.ts';
 import { authorize } from '../../../../src/rpc/authorize.ts';
 import type { CallingNode, CallName } from '../../../../src/rpc/table.ts';
-import { storeOfOne } from '../../cluster/state/store-of-one.ts';
+import { storeOfOne } from '../../cluster/state/single-node-store.ts';
 
 const all = { 'GET /cluster/members': async (body: unknown) => body, 'POST /tokens': async () => 'a token' } as never;
 

@@ -22,7 +22,7 @@ import { createLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../src/records/cluster-records.ts';
 import { ControlServer } from '../../../../src/rpc/control-server.ts';
-import { storeOfOne } from '../../cluster/state/store-of-one.ts';
+import { storeOfOne } from '../../cluster/state/single-node-store.ts';
 
 const test = suite('upgrade of a witness');
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-witness-'));

@@ -21,7 +21,7 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
 import { encodeQuestion } from '../../../../../src/rpc/questions.ts';
 import { encryptedBy, namedBySecret } from '../../../../../src/store/index.ts';
-import { storeOfOne } from '../../state/store-of-one.ts';
+import { storeOfOne } from '../../state/single-node-store.ts';
 
 const test = suite('cluster key');
 const { signal } = new AbortController();

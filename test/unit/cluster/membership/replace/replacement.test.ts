@@ -16,7 +16,7 @@ import { systemClock } from '../../../../../src/lib/clock.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
 import { encodeRecord, type MemberRecord, memberKey, nodeNameKey } from '../../../../../src/records/cluster-records.ts';
 import { encodeTransaction, Store } from '../../../../../src/store/index.ts';
-import { storeOfOne } from '../../state/store-of-one.ts';
+import { storeOfOne } from '../../state/single-node-store.ts';
 
 const logger = createLogger('test', 'error');
 const dirs: string[] = [];

@@ -16,7 +16,7 @@ import { authorize } from '../../../../../src/rpc/authorize.ts';
 import type { SignedCertificate } from '../../../../../src/rpc/messages/pki.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryClient } from '../../../machinery/client/memory-client.ts';
-import { storeOfOne } from '../../state/store-of-one.ts';
+import { storeOfOne } from '../../state/single-node-store.ts';
 
 const record = (id: string, apiAddress: string): MemberRecord => ({
   id,

@@ -37,7 +37,7 @@ import type { MemberUpdate } from '../../../../../src/rpc/messages/membership.ts
 import { calls } from '../../../../../src/rpc/table.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { MemoryClient } from '../../../machinery/client/memory-client.ts';
-import { storeOfOne } from '../../state/store-of-one.ts';
+import { storeOfOne } from '../../state/single-node-store.ts';
 
 const random = seededRandom(1);
 const observed = (peer: string, more: Partial<ObservedVoter> = {}): ObservedVoter => ({

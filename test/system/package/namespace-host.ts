@@ -1,5 +1,5 @@
 /**
- * Hosts with another distribution, and its systemd if any, in namespaces of this host: as bare as emulated VMs (machine.ts), but
+ * Hosts with another distribution, and its systemd if any, in namespaces of this host: as bare as emulated VMs (vm.ts), but
  * at native speed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
