@@ -7,6 +7,8 @@ import type { Heartbeat, Resources } from './types.ts';
 const intervalWhileDownMs = 1_000;
 /** The interval while it responds. Its silence has no effect before ten seconds. */
 const readyIntervalMs = 3_000;
+/** The agent responds from memory. One that takes longer counts as unresponsive until its response arrives. */
+const lateMs = 1_000;
 
 export interface Summary {
   capacity: Resources;
@@ -25,7 +27,7 @@ const unknown: Summary = {
 
 export interface AgentSummaryOptions {
   /** Returns undefined when the agent does not respond. Unset if there is no agent, as on a witness. */
-  ask?: (() => Promise<Summary | undefined>) | undefined;
+  ask?: ((signal: AbortSignal) => Promise<Summary | undefined>) | undefined;
   /** When the agent should have started after an announced restart (wall time). */
   expectedUntilMs?: number | undefined;
   clock: Clock;
@@ -44,7 +46,7 @@ export class AgentSummary {
     this.#isReady = this.#isExpected();
     // Separate from the heartbeats, so that an agent that hangs does not delay them.
     const intervalMs = () => (this.#isReady && this.#last !== unknown ? readyIntervalMs : intervalWhileDownMs);
-    this.#asking = ask && new RepeatingTask({ clock, intervalMs, run: async () => this.#update(await ask()), onError });
+    this.#asking = ask && new RepeatingTask({ clock, intervalMs, run: (signal) => this.#poll(ask(signal)), onError });
   }
 
   get last(): Summary {
@@ -62,6 +64,16 @@ export class AgentSummary {
 
   async stop(): Promise<void> {
     await this.#asking?.stop();
+  }
+
+  /** A starved agent is late with every response. If those did not count, its pods would be replaced. */
+  async #poll(response: Promise<Summary | undefined>): Promise<void> {
+    const late = this.#options.clock.setTimer(lateMs, () => this.#update(undefined));
+    try {
+      this.#update(await response);
+    } finally {
+      late.cancel();
+    }
   }
 
   #update(summary: Summary | undefined): void {

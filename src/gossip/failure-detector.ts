@@ -2,7 +2,7 @@
  * Decides from heartbeats alone which peers are alive, suspect or dead. Pure: the caller provides heartbeats and the time.
  * Each heartbeat reports how long ago its sender heard every other peer. These reports count too, so one bad link cannot make a
  * peer suspect. To declare a peer dead, a majority of the other live peers must have found it silent themselves. Timeouts grow
- * with heartbeat loss (which is assumed until heartbeats show otherwise), and when this peer itself was slow.
+ * with heartbeat loss (which is assumed until heartbeats show otherwise), and when this peer itself seems to be slow (ADR 54).
  */
 import { LocalHealth } from './local-health.ts';
 import { MembershipTable } from './membership-table.ts';
@@ -11,6 +11,11 @@ import type { Heartbeat, MemberView, Verdict } from './types.ts';
 
 /** A node is declared dead after this silence, if the network and this peer are healthy. */
 export const usualDeadAfterMs = 2_500;
+
+/** A slow peer stretches that timeout at most to this, so that it still finds a dead node within 15 s. */
+const stretchedDeadAfterMs = 12_000;
+/** So many peers rarely fail at once. More likely this peer does not get to read their heartbeats. */
+const manySilent = 3;
 
 export interface FailureDetectorOptions {
   /** This peer. Its own heartbeats are not evaluated. */
@@ -50,6 +55,8 @@ interface Judgement {
   /** When the verdict was reached. */
   decidedMs: number;
   isMissed: boolean;
+  /** The part of its silence during which this peer stalled, and could hear nothing. */
+  stalledMs: number;
 }
 
 interface Evidence {
@@ -117,6 +124,7 @@ export class FailureDetector {
     if (!receipt.taken) return { taken: false, changes: [] };
     // Heartbeats that a dead peer did not send do not count as lost, nor do those that reached a paused peer late.
     const excused = heartbeat.answeredEveryMs !== undefined || this.verdict(heartbeat.peer) === 'dead' || this.#wasPaused(nowMs);
+    this.#judgement(heartbeat.peer, nowMs).stalledMs = 0;
     if (!receipt.first) this.#loss.received(excused ? 0 : receipt.missed);
     return { taken: true, changes: this.#decide(heartbeat.peer, 'alive', { silenceMs: 0, accusers: [] }, nowMs) };
   }
@@ -129,26 +137,32 @@ export class FailureDetector {
   /** Evaluates all peers. Call it every tickIntervalMs, unless paused. */
   tick(nowMs: number): VerdictChange[] {
     this.#wasPaused(nowMs);
-    const lateMs = this.#health.tick(nowMs);
-    // After a long pause, queued messages must be read before any verdict.
-    if (lateMs > this.#suspectAfterMs) return [];
+    // The start of each stall counts as silence, or a peer that stalls at every tick would never reach a verdict.
+    const stalledMs = Math.max(0, this.#health.tick(nowMs) - this.#suspectAfterMs);
     const factor = this.#health.factor;
     const provingCount = this.#loss.provingCount(chanceMax);
     const changes: VerdictChange[] = [];
+    let living = 0;
+    let silent = 0;
     for (const [peer, judgement] of this.#judgements) {
       const intervalMs = this.#intervalOf(peer);
       const laterMs = intervalMs - this.#heartbeatIntervalMs;
       // Lost heartbeats can explain some silence.
-      const deadAfterMs = Math.max(this.#deadAfterMs + laterMs, provingCount * intervalMs) * factor;
-      const suspectAfterMs = Math.max(
-        this.#suspectAfterMs * factor,
-        deadAfterMs - (this.#deadAfterMs - this.#suspectAfterMs) * factor,
-      );
+      const usualMs = Math.max(this.#deadAfterMs + laterMs, provingCount * intervalMs);
+      const stretch = Math.max(1, Math.min(factor, stretchedDeadAfterMs / usualMs));
+      const deadAfterMs = usualMs * stretch;
+      const suspectAfterMs = deadAfterMs - (this.#deadAfterMs - this.#suspectAfterMs) * stretch;
       const evidence = this.#evidence(peer, nowMs);
       judgement.isMissed = evidence.isMissed;
-      const verdict = this.#verdictFor(evidence, suspectAfterMs, deadAfterMs);
+      judgement.stalledMs = Math.max(0, Math.min(judgement.stalledMs + stalledMs, evidence.silenceMs));
+      const verdict = this.#verdictFor(evidence, suspectAfterMs + judgement.stalledMs, deadAfterMs + judgement.stalledMs);
       if (verdict !== 'alive' || judgement.verdict !== 'alive') changes.push(...this.#decide(peer, verdict, evidence, nowMs));
+      if (judgement.verdict === 'dead') continue;
+      living++;
+      if (evidence.silenceMs > this.#suspectAfterMs + laterMs) silent++;
     }
+    // Punctual ticks do not show unread packets, or connections that wait for their handshake after a stall.
+    if (silent >= manySilent && (factor > 1 || silent * 2 > living)) this.#health.distrust();
     return changes;
   }
 
@@ -194,7 +208,7 @@ export class FailureDetector {
   #judgement(peer: string, nowMs: number): Judgement {
     let judgement = this.#judgements.get(peer);
     if (!judgement) {
-      judgement = { verdict: 'alive', accusers: [], expectedMs: nowMs, decidedMs: nowMs, isMissed: true };
+      judgement = { verdict: 'alive', accusers: [], expectedMs: nowMs, decidedMs: nowMs, isMissed: true, stalledMs: 0 };
       this.#judgements.set(peer, judgement);
     }
     return judgement;

@@ -54,7 +54,7 @@ export interface GossipLoopOptions {
   logger: Logger;
   own: () => OwnState;
   /** Returns undefined when the agent does not respond. Unset if there is no agent, as on a witness. */
-  askAgent?: (() => Promise<Summary | undefined>) | undefined;
+  askAgent?: ((signal: AbortSignal) => Promise<Summary | undefined>) | undefined;
   /** The monotonic time from which a dead node is certainly fenced; undefined when this peer is not the leader. */
   fencedAtMs: (peer: string) => number | undefined;
   /** The kernel's TCP statistics, by remote address. */

@@ -35,6 +35,12 @@ export class LocalHealth {
     this.#lastTickMs = undefined;
   }
 
+  /** Assumes the worst about this peer. It recovers as after late ticks. */
+  distrust(): void {
+    this.#score = scoreMax;
+    this.#punctual = 0;
+  }
+
   /** Returns how late the tick was. */
   tick(nowMs: number): number {
     const lateMs = this.#lastTickMs === undefined ? 0 : nowMs - this.#lastTickMs - this.#intervalMs;

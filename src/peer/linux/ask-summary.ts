@@ -3,14 +3,14 @@ import { request } from 'node:http';
 import { json } from 'node:stream/consumers';
 import type { Summary } from '../../gossip/agent-summary.ts';
 
-/** The agent responds from memory, so one that takes a second is stuck. */
-const timeoutMs = 1_000;
+/** By then the leader has declared the node lost. The agent is asked again on a new connection. */
+const timeoutMs = 15_000;
 
 /** Undefined when the agent does not respond. That needs no log line: `agentReady: false` in the heartbeat reports it. */
-export function askSummary(socketPath: string): Promise<Summary | undefined> {
+export function askSummary(socketPath: string, signal: AbortSignal): Promise<Summary | undefined> {
   return new Promise((resolve) => {
     const failed = () => resolve(undefined);
-    const call = request({ socketPath, path: '/summary', timeout: timeoutMs }, (response) => {
+    const call = request({ socketPath, path: '/summary', timeout: timeoutMs, signal }, (response) => {
       json(response).then((body) => resolve(response.statusCode === 200 ? (body as Summary) : undefined), failed);
     });
     call.on('timeout', () => call.destroy());

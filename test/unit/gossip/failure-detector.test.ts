@@ -374,4 +374,73 @@ test('a peer that speaks half as often is heard half a second later, and what it
   assert.ok(deadAfter(1_000, {}) > 10_000, 'every second one was lost');
 });
 
+/**
+ * A lone observer of `count` peers, as the daemon runs it. After a healthy minute, time counts from 0. `tickMs` is the time to
+ * its next tick, `isHeard` whether it reads a peer's heartbeats then. Returns when each peer was first declared dead.
+ */
+function deaths(count: number, tickMs: (nowMs: number) => number, isHeard: (peer: number, nowMs: number) => boolean): number[] {
+  const detector = new FailureDetector({ self: 'a', heartbeatIntervalMs: heartbeatMs });
+  const peers = Array.from({ length: count }, (_, index) => String(index));
+  detector.expect(peers, -60_000, () => []);
+  const sequences = peers.map(() => 0);
+  const deadMs = new Map<string, number>();
+  for (let nowMs = -60_000; nowMs < 120_000; nowMs += nowMs < 0 ? 250 : tickMs(nowMs)) {
+    // Timers fire before sockets are read.
+    for (const { peer, to } of detector.tick(nowMs)) if (to === 'dead' && !deadMs.has(peer)) deadMs.set(peer, nowMs);
+    for (const [index, peer] of peers.entries())
+      if (nowMs <= 0 || isHeard(index, nowMs)) detector.receive(heartbeat(peer, ++sequences[index]!), nowMs);
+  }
+  return [...deadMs.values()];
+}
+const punctual = () => 250;
+
+for (const tickMs of [600, 1_000, 1_700, 2_500]) {
+  test(`an observer that ticks only every ${tickMs} ms finds a dead peer within 17.5 s, or 15 s without stalls, and no other`, () => {
+    const found = deaths(
+      5,
+      () => tickMs,
+      (peer, nowMs) => peer > 0 || nowMs <= 30 * tickMs,
+    );
+    assert.is(found.length, 1);
+    assert.ok(found[0]! - 30 * tickMs <= (tickMs < 2_000 ? 15_000 : 17_500), `at ${found}`);
+  });
+}
+
+test('after a stall of any length, peers have time to reconnect', () => {
+  for (const stallMs of [5_000, 30_000, 90_000]) {
+    const tickMs = (nowMs: number) => (nowMs === 0 ? stallMs : 250);
+    assert.equal(
+      deaths(2, tickMs, (_, nowMs) => nowMs > stallMs + 3_000),
+      [],
+      `${stallMs} ms`,
+    );
+  }
+});
+
+test('an observer that was late waits while its peers return one after another', () => {
+  const tickMs = (nowMs: number) => (nowMs === 0 ? 1_000 : 250);
+  assert.equal(
+    deaths(100, tickMs, (peer, nowMs) => peer >= 20 || nowMs > peer * 500),
+    [],
+  );
+});
+
+test('a punctual observer waits when most peers fall silent at once, but not beyond 15 s', () => {
+  assert.equal(
+    deaths(10, punctual, (peer, nowMs) => peer >= 6 || nowMs > 10_000),
+    [],
+  );
+  assert.equal(
+    deaths(10, punctual, (peer) => peer >= 6),
+    Array(6).fill(12_250),
+  );
+});
+
+test('a punctual observer finds a failed zone as fast as one failed peer', () => {
+  assert.equal(
+    deaths(8, punctual, (peer) => peer >= 3),
+    [2_750, 2_750, 2_750],
+  );
+});
+
 test.run();
