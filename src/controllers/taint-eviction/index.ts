@@ -1,18 +1,21 @@
 /**
  * Deletes pods that do not tolerate a NoExecute taint of their node, at once or after their tolerationSeconds. While no node is ready,
- * nothing is evicted: the pods could run nowhere else, and the cause is probably on our side.
+ * nothing is evicted: the pods could run nowhere else, and the cause is probably on our side. While most are lost, evictions
+ * are slowed down (outage-pacer.ts).
  */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { unreachableTaint } from '../../machinery/pods/tolerations.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound } from '../../machinery/status.ts';
-import type { Pod, Taint } from '../../machinery/types.ts';
+import type { Node, Pod, Taint } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { nodeIndex } from '../node-lifecycle/index.ts';
 import { isFlappingNode, readiness } from '../node-lifecycle/plan.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController } from '../queue-controller.ts';
+import { OutagePacer } from './outage-pacer.ts';
 import { adjustedEvictionMs, datedTaints, evictionTimeMs } from './plan.ts';
 
 const concurrency = 8;
@@ -24,11 +27,13 @@ export function taintEvictionController(context: ControllerContext): Controller 
   const planned = new Map<string, string>();
   /** Keyed by node. */
   const taints = new Map<string, Taint[]>();
+  const pacer = new OutagePacer();
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
 
   const controller = queueController(context, { name: 'taint-eviction', keysOf: r.pods, concurrency, reconcile });
   nodes.onChange(({ type, object, previous }) => {
     const { name } = object.metadata;
+    if (type === 'deleted' || readiness(object) !== 'Unknown') pacer.forget(name);
     if (type === 'deleted') {
       taints.delete(name);
       return;
@@ -69,13 +74,30 @@ export function taintEvictionController(context: ControllerContext): Controller 
     if (readiness(node) !== 'True' && !nodes.list().some((each) => readiness(each) === 'True')) return;
     const isLost = readiness(node) === 'Unknown';
     const atMs = isLost ? adjustedEvictionMs(plannedMs, nodeHealth.get(node.metadata.name), isFlappingNode(node)) : plannedMs;
-    if (atMs > nowMs) {
+    if (isLost) pacer.lost(node.metadata.name, clock.monotonicMs(), countLost);
+    const waitMs = atMs > nowMs ? atMs - nowMs : pacedMs(pod, node);
+    if (waitMs > 0) {
       planned.set(key, pod.metadata.uid ?? '');
-      controller.queue.addAfter(key, atMs - nowMs);
+      controller.queue.addAfter(key, waitMs);
       return;
     }
     await evict(pod, signal);
     planned.delete(key);
+  }
+
+  /** Verdicts count too, because hundreds of conditions take a while to be written. */
+  function countLost(): { lost: number; all: number } {
+    const all = nodes.list();
+    const isLost = (node: Node) => readiness(node) === 'Unknown' || nodeHealth.get(node.metadata.name)?.verdict === 'dead';
+    return { lost: all.filter(isLost).length, all: all.length };
+  }
+
+  /** Other taints are not paced, so an administrator can empty a node with `out-of-service`. */
+  function pacedMs(pod: Pod, { metadata: { name } }: Node): number {
+    const nowMs = clock.wallMs();
+    const others = (taints.get(name) ?? []).filter(({ key }) => key !== unreachableTaint.key);
+    const otherMs = (evictionTimeMs(pod, others, nowMs) ?? Number.POSITIVE_INFINITY) - nowMs;
+    return otherMs <= 0 ? 0 : Math.min(otherMs, pacer.take(name, clock.monotonicMs()));
   }
 
   async function evict(pod: Pod, signal: AbortSignal): Promise<void> {

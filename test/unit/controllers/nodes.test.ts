@@ -197,6 +197,68 @@ test('when no node is ready nothing is evicted; when one recovers, the pods of t
     await clock.until(() => cluster.pods().filter(({ metadata }) => metadata.deletionTimestamp).length === 2, 'two evicted');
   }));
 
+/** Five nodes with a pod each, of which `lost` die at once. `evicted` lists the nodes whose pod was deleted. */
+function withOutage(lost: string[], run: (cluster: Cluster, evicted: () => string[]) => Promise<void>): Promise<void> {
+  return withCluster(async (cluster) => {
+    const { client, clock, health } = cluster;
+    for (const name of ['four', 'five']) await cluster.addNode(name);
+    await clock.advance(1_000);
+    const spec = withTolerations(2).spec!.template.spec!;
+    for (const name of lost)
+      await client.create(r.pods, { metadata: { name, namespace: 'default' }, spec: { ...spec, nodeName: name } });
+    await clock.advance(1_000);
+    for (const name of lost) {
+      cluster.silent.add(name);
+      health.set(name, 'dead');
+    }
+    const isEvicted = (name: string) => {
+      const pod = client.find(r.pods, name, 'default');
+      return !pod || pod.metadata.deletionTimestamp !== undefined;
+    };
+    await run(cluster, () => lost.filter(isEvicted));
+  });
+}
+
+test('the pods of a minority of nodes are evicted without delay', () =>
+  withOutage(['one', 'two'], async ({ clock }, evicted) => {
+    await clock.advance(2_500);
+    assert.equal(evicted(), ['one', 'two']);
+  }));
+
+test('when most nodes are lost, one is emptied every 30 s', () =>
+  withOutage(['one', 'two', 'three'], async ({ clock }, evicted) => {
+    const counts: number[] = [];
+    for (const ms of [29_000, 2_000, 28_000, 2_000, 30_000]) {
+      await clock.advance(ms);
+      counts.push(evicted().length);
+    }
+    assert.equal(counts, [0, 1, 1, 2, 3]);
+  }));
+
+test('the last node to return from an outage keeps its pods, and its next failure is not paced', () =>
+  withOutage(['one', 'two', 'three'], async (cluster, evicted) => {
+    for (const name of ['one', 'two', 'three']) {
+      await cluster.clock.advance(7_000);
+      cluster.health.set(name, 'alive');
+      await postReady(cluster, name);
+    }
+    await cluster.clock.advance(1_000);
+    assert.equal(evicted(), []);
+    cluster.health.set('three', 'dead');
+    await cluster.clock.advance(5_500);
+    assert.equal(evicted(), ['three']);
+  }));
+
+test('the taint out-of-service empties a node at once, also during an outage', () =>
+  withOutage(['one', 'two', 'three'], async ({ client, clock }, evicted) => {
+    await clock.advance(5_000);
+    const node = client.find(r.nodes, 'two')!;
+    const taints = [...node.spec!.taints!, { key: 'node.kubernetes.io/out-of-service', effect: 'NoExecute' as const }];
+    await client.update(r.nodes, { ...node, spec: { ...node.spec, taints } });
+    await clock.advance(100);
+    assert.equal(evicted(), ['two']);
+  }));
+
 test('an agent that reports Ready although its node counts as dead is not overruled constantly', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
