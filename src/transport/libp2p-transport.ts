@@ -135,6 +135,7 @@ class Libp2pTransport implements Transport {
       listen,
       isMember: (connection) => this.#connections.isMembers(connection),
       admit: (peer) => !this.#closed && this.#connections.admits(peer),
+      isUrgent: (address) => this.#isOfMesh(address),
     });
     const { node } = this.#libp2p;
     node.addEventListener('connection:open', (event) => this.#connections.opened(event.detail));
@@ -319,6 +320,14 @@ class Libp2pTransport implements Transport {
 
   get #started(): Node {
     return this.#created.node;
+  }
+
+  /** Whether the address is that of a control-plane node, or of any member of a small cluster. Raft must not wait for workers. */
+  #isOfMesh(address: string): boolean {
+    const host = `${address.split('/', 3).join('/')}/`;
+    const isThere = ({ addresses, findsOwnRelay }: TransportMember) =>
+      !findsOwnRelay && addresses.some((own) => own.startsWith(host));
+    return this.#members.values().some(isThere);
   }
 
   #linkTo(peer: PeerId): Connection | undefined {
