@@ -1,7 +1,13 @@
 /** Exponential backoff. Callers add jitter where many of them fail together. */
+import type { Random } from './random.ts';
 
 export function backoffMs(retries: number, minMs: number, maxMs = Number.POSITIVE_INFINITY): number {
   return Math.min(maxMs, minMs * 2 ** retries);
+}
+
+/** A time between half of `ms` and all of it. */
+export function jittered(ms: number, random: Random): number {
+  return (ms * (1 + random.float())) / 2;
 }
 
 /** Counts the retries of one loop. */

@@ -13,6 +13,7 @@ import { RepeatingTask } from '../../lib/repeating-task.ts';
 import { tokenKeyAnnotation } from '../../machinery/client/account-tokens.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { Informer } from '../../machinery/client/informer.ts';
+import { retryDelayMs } from '../../machinery/client/retry-delay.ts';
 import { type DeviceState, deviceAnnotations } from '../../machinery/device-users.ts';
 import { findingAnnotation } from '../../machinery/findings.ts';
 import { byPlugins, policiesAnnotation } from '../../machinery/network/policy-enforcement.ts';
@@ -206,7 +207,11 @@ export class NodeStatusUpdater {
       } catch (error) {
         if (signal.aborted) return;
         logger.warn({ error }, `failed to ${what}; retrying`);
-        await this.#waker.sleep(this.#waker.count, clock.wallMs() + backoff.nextMs(), signal);
+        await this.#waker.sleep(
+          this.#waker.count,
+          clock.wallMs() + retryDelayMs(backoff.nextMs(), error, this.#options.random),
+          signal,
+        );
       }
     }
   }

@@ -1,6 +1,6 @@
 /**
  * An informer cache, kept up to date by list and watch, like client-go's reflector. It relists on 410 or a server error. After a
- * lost connection or a closed watch it resumes from the last resourceVersion. Informers may share one cache, so its objects must
+ * lost connection, a closed watch or a 429 it resumes from the last resourceVersion. Informers may share one cache, so its objects must
  * not be mutated.
  */
 
@@ -15,6 +15,7 @@ import type { Resource } from '../resources.ts';
 import { isReason, StatusError } from '../status.ts';
 import type { KubeObject } from '../types.ts';
 import type { Client, WatchOptions } from './client.ts';
+import { retryDelayMs } from './retry-delay.ts';
 
 /**
  * Selects objects and their fields. With `ownershipOnly` the cache needs a tenth of the memory. With `ownedOnly`, seeing every
@@ -88,11 +89,13 @@ export class InformerCache<T extends KubeObject> {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger, resource } = this.#options;
     while (!signal.aborted) {
-      const startMs = clock.monotonicMs();
+      let watchedSinceMs = Number.POSITIVE_INFINITY;
+      let failure: unknown;
       this.#round = new AbortController();
       const round = AbortSignal.any([signal, this.#round.signal]);
       try {
         if (this.#version === undefined) await this.#relist(round);
+        watchedSinceMs = clock.monotonicMs();
         await this.#watchChanges(round);
       } catch (error) {
         if (signal.aborted) return;
@@ -100,13 +103,16 @@ export class InformerCache<T extends KubeObject> {
           this.#version = undefined;
           continue;
         }
-        const lost = isReason(error, 'ServiceUnavailable') && this.#version !== undefined;
+        failure = error;
+        // A list would only add to the load of a server that has no time for a watch.
+        const lost = (isReason(error, 'ServiceUnavailable') || isReason(error, 'TooManyRequests')) && this.#version !== undefined;
         if (!lost) this.#version = undefined;
         const gone = error instanceof StatusError && error.code === 410;
         logger[gone ? 'debug' : 'warn']({ resource: resource.resource, error }, lost ? 'watch lost' : 'listing again');
       }
-      if (clock.monotonicMs() - startMs >= healthyWatchMs) this.#failures = 0;
-      await this.#pause(round);
+      // An overloaded server queues a request for seconds before it refuses it.
+      if (clock.monotonicMs() - watchedSinceMs >= healthyWatchMs && !isReason(failure, 'TooManyRequests')) this.#failures = 0;
+      await this.#pause(failure, round);
     }
   }
 
@@ -259,12 +265,12 @@ export class InformerCache<T extends KubeObject> {
   }
 
   /** Jittered exponential backoff, so that many caches do not reconnect at once. */
-  async #pause(signal: AbortSignal): Promise<void> {
+  async #pause(failure: unknown, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
     const bound = backoffMs(this.#failures, retryMsMin, retryMsMax);
     this.#failures = Math.min(this.#failures + 1, 10);
     try {
-      await delay(clock, bound / 2 + (random.float() * bound) / 2, signal);
+      await delay(clock, retryDelayMs(bound, failure, random), signal);
     } catch {
       // An abort or relist ends the pause early; the loop above handles both.
     }

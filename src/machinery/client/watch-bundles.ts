@@ -11,6 +11,7 @@ import { StatusError } from '../status.ts';
 import type { KubeObject } from '../types.ts';
 import { type WatchedObject, watchedObjectsMax } from '../watched-objects.ts';
 import type { Client, WatchEvent, WatchOptions } from './client.ts';
+import { retryDelayMs } from './retry-delay.ts';
 
 /** The delay between a watch starting or ending and the regrouping of bundles. */
 export const regroupMs = 30_000;
@@ -106,16 +107,18 @@ export class WatchBundles<T extends KubeObject> {
     this.#latest.push(request);
     for (let members = candidates, pauseMs = retryMsMin; members.length > 0; members = [...request.members]) {
       const beganMs = clock.monotonicMs();
+      let failure: unknown;
       try {
         await this.#consumeEvents(request, members);
       } catch (error) {
         if (signal.aborted) return;
+        failure = error;
         logger.debug({ resource: resource.resource, error }, 'multiplexed watch closed');
         if (!(error instanceof StatusError && transientCodes.includes(error.code))) return dissolve(request, members, error);
       }
       pauseMs = clock.monotonicMs() - beganMs > retryMsMax ? retryMsMin : Math.min(2 * pauseMs, retryMsMax);
       if (request.members.size === 0) break;
-      await delay(clock, (pauseMs * (1 + random.float())) / 2, signal).catch(() => undefined);
+      await delay(clock, retryDelayMs(pauseMs, failure, random), signal).catch(() => undefined);
     }
     // The server was unavailable during the move.
     if (!signal.aborted) this.#regroupSoon();

@@ -2,7 +2,7 @@
 import type { Pod, PodStatus } from '../../../machinery/types.ts';
 import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
 
-export interface StatusParts extends Pick<StatusWriterOptions, 'client' | 'clock' | 'logger'> {
+export interface StatusParts extends Pick<StatusWriterOptions, 'client' | 'clock' | 'random' | 'logger'> {
   /** The writers with a status that will soon be outdated. */
   passingStatuses: Set<StatusWriter>;
 }
@@ -55,11 +55,11 @@ export class StatusTarget {
   }
 
   #direct(pod: Pod): void {
-    const { client, clock, logger, passingStatuses: waiting } = this.#parts;
+    const { client, clock, random, logger, passingStatuses: waiting } = this.#parts;
     this.#uid = pod.metadata.uid;
     // The scheduler no longer writes this condition, and nothing else sets it on a mirror pod.
     const conditions = ['PodScheduled'];
-    this.#writer = new StatusWriter({ client, clock, logger, pod, conditions, waiting, signal: this.#signal });
+    this.#writer = new StatusWriter({ client, clock, random, logger, pod, conditions, waiting, signal: this.#signal });
     if (this.#status) this.#writer.set(this.#status);
   }
 }

@@ -7,7 +7,9 @@ import { Backoff } from '../../../lib/backoff.ts';
 import { type Clock, delay, type Timer } from '../../../lib/clock.ts';
 import { type Deferred, deferred } from '../../../lib/deferred.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import type { Random } from '../../../lib/random.ts';
 import type { Client } from '../../../machinery/client/client.ts';
+import { retryDelayMs } from '../../../machinery/client/retry-delay.ts';
 import { pods } from '../../../machinery/resources.ts';
 import { identicalJson } from '../../../machinery/same-json.ts';
 import { isReason, StatusError } from '../../../machinery/status.ts';
@@ -18,6 +20,7 @@ import { terminationByAgent } from '../../pod-facts/status.ts';
 export interface StatusWriterOptions {
   client: Client;
   clock: Clock;
+  random: Random;
   logger: Logger;
   pod: Pod;
   /** Additional conditions that the agent owns here. */
@@ -179,7 +182,7 @@ export class StatusWriter {
         }
         const refused = error instanceof StatusError && error.code < 500 && error.code !== 429;
         logger[refused ? 'warn' : 'debug']({ pod: `${namespace}/${name}`, error }, 'failed to update pod status; retrying');
-        const waitMs = Math.max(backoff.nextMs(), refused ? retryMsMax / 5 : 0);
+        const waitMs = Math.max(retryDelayMs(backoff.nextMs(), error, this.#options.random), refused ? retryMsMax / 5 : 0);
         await delay(clock, waitMs, signal).catch(() => undefined);
       }
     }

@@ -5,7 +5,7 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import { Informer, type InformerOptions } from '../../../../src/machinery/client/informer.ts';
 import { SharedInformerCaches } from '../../../../src/machinery/client/shared-informer-caches.ts';
 import { configMaps } from '../../../../src/machinery/resources.ts';
-import { serviceUnavailable } from '../../../../src/machinery/status.ts';
+import { failure, serviceUnavailable } from '../../../../src/machinery/status.ts';
 import type { ConfigMap } from '../../../../src/machinery/types.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { MemoryClient } from './memory-client.ts';
@@ -213,6 +213,32 @@ test('an index costs nothing until it is read', async () => {
   await settle();
   assert.is(indexCalls, 0);
   assert.is(informer.countIn('color', 'red'), 1);
+  await stop();
+});
+
+test('after a 429 it waits for Retry-After, backs off, and resumes its watch without a list', async () => {
+  const { clock, client, changes, create, start, stop } = setUp();
+  const [list, watch] = [client.list.bind(client), client.watch.bind(client)];
+  const queuedMs = 15_000;
+  const watchedMs: number[] = [];
+  let lists = 0;
+  client.list = (resource, options) => {
+    lists++;
+    return list(resource, options);
+  };
+  client.watch = async function* (resource, options) {
+    if (watchedMs.push(clock.monotonicMs()) > 9) return yield* watch(resource, options);
+    await new Promise<void>((resolve) => clock.setTimer(queuedMs, resolve));
+    throw failure(429, 'TooManyRequests', 'later', { retryAfterSeconds: 1 });
+  };
+  start();
+  await settle();
+  await create('meanwhile');
+  await clock.until(() => watchedMs.length === 10, 'the watch is admitted', 300_000);
+  assert.equal([lists, changes], [1, ['added meanwhile']]);
+  const pauses = watchedMs.slice(1).map((atMs, index) => atMs - watchedMs[index]! - queuedMs);
+  assert.ok(Math.min(...pauses) >= 1_000 && pauses.at(-1)! >= 2_500, String(pauses));
+  assert.is(new Set(pauses).size, pauses.length, 'with jitter');
   await stop();
 });
 

@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import { StatusWriter } from '../../../../../src/agent/pods/status/status-writer.ts';
 import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { seededRandom } from '../../../../../src/lib/random.ts';
 import { pods } from '../../../../../src/machinery/resources.ts';
 import { conflict } from '../../../../../src/machinery/status.ts';
 import type { Pod, PodStatus } from '../../../../../src/machinery/types.ts';
@@ -19,7 +20,15 @@ async function setting({ clock = systemClock as Clock, waiting = new Set<StatusW
     status: { phase: 'Pending', conditions },
   });
   const stop = new AbortController();
-  const writer = new StatusWriter({ client: api, clock, logger: silentLogger, pod, waiting, signal: stop.signal });
+  const writer = new StatusWriter({
+    client: api,
+    clock,
+    random: seededRandom(1),
+    logger: silentLogger,
+    pod,
+    waiting,
+    signal: stop.signal,
+  });
   const stored = async () => (await api.get(pods, 'p', { namespace: 'd' })).status;
   return { api, pod, writer, stop, stored };
 }
