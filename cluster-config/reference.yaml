@@ -118,7 +118,8 @@ agent:
   #imageMinimumGCAgeSeconds: 120
   # Images unused for this long are deleted regardless of disk usage. 0: never.
   #imageMaximumGCAgeSeconds: 0
-  # Resources reserved for the operating system and Kontiki, and not allocatable to pods.
+  # Resources reserved for the operating system and Kontiki, and not allocatable to pods. All pods together are limited to the
+  # remaining memory.
   systemReserved:
     # CPU cores.
     #cpu: 100m

@@ -4,6 +4,7 @@
  */
 import { mkdir } from 'node:fs/promises';
 import { url as debuggerUrl } from 'node:inspector';
+import { totalmem } from 'node:os';
 import { daemonClock } from '../lib/aligned-clock.ts';
 import { systemClock } from '../lib/clock.ts';
 import { createLogger } from '../lib/logger.ts';
@@ -22,6 +23,7 @@ import { createExecutor, type WatchedExecutor } from './host/executor.ts';
 import { readHostInfo } from './host/host-info.ts';
 import { raiseInotifyInstances } from './host/inotify.ts';
 import { succeedExecutor } from './host/orphans.ts';
+import { allocatableOf } from './node-status/node-object.ts';
 
 /** Less than the daemon's timeout for stopping an agent. */
 const stopMsMax = 8_000;
@@ -92,6 +94,15 @@ async function main(): Promise<void> {
   // Started while this process is small, because a fork copies its memory map.
   executor = await createExecutor({ logger, clock: daemonClock(process.ppid), prepare: (pid) => succeedExecutor(cgroups, pid) });
   const node = await readHostInfo({ dataDir, podsMax, ...(capacity ? { capacity } : {}) });
+  // `agent.capacity` only affects scheduling.
+  const { memoryBytes } = allocatableOf(
+    { ...node, capacity: { ...node.capacity, memoryBytes: totalmem() } },
+    options.systemReserved,
+  );
+  if (!(await cgroups.limitPods(memoryBytes))) {
+    const advice = 'lower agent.systemReserved.memory, or move pods away, then restart the daemon';
+    logger.warn({ code: 'PodMemoryNotLimited', memoryBytes }, `pods use memory that is reserved for the system: ${advice}`);
+  }
   const client = createHttpClient({
     socketPath: options.apiSocket,
     userAgent: 'kontiki-agent',

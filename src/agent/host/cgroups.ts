@@ -5,7 +5,7 @@
  *     <root>/monitor
  *
  * Each QoS class is weighted by its pods' requests, besteffort by the kernel's minimum, so requests hold under contention, as
- * with the kubelet. Nothing here kills a process.
+ * with the kubelet. The pods together cannot take the memory that is reserved for the system. Nothing here kills a process.
  */
 import { existsSync, rmdirSync, writeFileSync } from 'node:fs';
 import { readFile, rmdir, writeFile } from 'node:fs/promises';
@@ -79,10 +79,23 @@ export class Cgroups {
     const hostShares = availableParallelism() * 1024;
     this.#setShares(this.#root, hostShares);
     this.#setShares(`${this.#root}/pods`, hostShares);
+    // Fencing, DNS, Ingress and replicated volumes run there, and must keep up with pods that use every core.
+    this.#setShares(`${this.#root}/monitor`, 2 * hostShares);
     for (const name of classes) {
       for (const pod of await this.#podDirs(name)) this.#shares.get(name)?.set(pod, await this.#readShares(name, pod));
       this.#weigh(name);
     }
+  }
+
+  /**
+   * Limits the memory of all pods together, so that the OOM killer picks one of them before the host runs out. False if they
+   * already use more: the kernel would kill pods that ran well until the agent restarted.
+   */
+  async limitPods(bytes: number): Promise<boolean> {
+    const path = `${this.#root}/pods`;
+    if (((await this.#workingSet(path)) ?? 0) >= bytes) return false;
+    // cgroup v1 refuses a limit when it cannot reclaim enough.
+    return (await this.#limitMemory(path, bytes).then(() => true, ignoring('EBUSY'))) ?? false;
   }
 
   /** Creates the cgroup `<root>/<qos>/pod<uid>` with limits; returns the parent path for the runtime. Idempotent. */

@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
+import { setOomScore } from '../../lib/oom-score.ts';
 import { AgentError } from '../errors.ts';
 import type { Cgroups } from './cgroups.ts';
 import { processStart, sessionOf, signalProcess } from './process-identity.ts';
@@ -25,6 +26,8 @@ export async function succeedExecutor(cgroups: Cgroups, pid: number): Promise<vo
     return found.filter((_, at) => !spared[at]);
   });
   await cgroups.addMonitor(pid);
+  // Commands in containers must not inherit the agent's protection.
+  setOomScore(pid, 0);
 }
 
 /** Whether the process survives the agent and the executor. */

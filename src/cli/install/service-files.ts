@@ -52,6 +52,10 @@ RestartSec=2
 KillMode=process
 Delegate=yes
 OOMPolicy=continue
+# Keep CPU and memory when pods take all the rest. Weight and protection count only among siblings, and the pods' cgroup is at the top.
+Slice=-.slice
+CPUWeight=1000
+MemoryLow=512M
 LimitNOFILE=1048576
 LimitNPROC=infinity
 TasksMax=infinity
@@ -77,6 +81,10 @@ else
   error_log=/var/log/kontiki.log
 fi
 rc_ulimit="-n 1048576"
+# Keep CPU and memory when pods take all the rest: with cgroup v2, and with v1.
+rc_cgroup_settings="cpu.weight 1000
+memory.low 512M"
+rc_cgroup_cpu="cpu.shares 10240"
 export KONTIKI_TOKEN KONTIKI_SERVICE=openrc
 
 depend() {

@@ -17,6 +17,7 @@ import { readOfflineLog } from '../../consensus/offline-log.ts';
 import { DiskDirectory } from '../../history/linux/directory.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { listenTcp } from '../../host/linux/sockets.ts';
+import { daemonOomScore, setOomScore } from '../../lib/oom-score.ts';
 import { heapGrowthTuner } from '../../lib/v8-options.ts';
 import { loadPeerThread } from '../../peer/linux/loading-thread.ts';
 import { threadRunner } from '../../peer/linux/thread-runner.ts';
@@ -26,6 +27,8 @@ import { controllerThreadRunner } from './controller-runner.ts';
 
 export function linuxPlatform(loadPeer = loadPeerThread): Platform {
   const host = linuxHost();
+  // The agent inherits it.
+  setOomScore(process.pid, daemonOomScore);
   return {
     host,
     loadPeer: () => threadRunner(loadPeer(), host.alignedClock),

@@ -118,6 +118,12 @@ const checks: Record<string, () => Promise<void>> = {
     assert.is(text(root, 'pods/burstable/cpu.weight'), String(cpuWeight(512)));
   },
 
+  'the pods have a common memory limit, not below their usage, and weigh less than the monitors': async () => {
+    assert.equal([await lab.cgroups.limitPods(4_096), text(root, 'pods/memory.max')], [false, 'max']);
+    assert.equal([await lab.cgroups.limitPods(4_096 * mi), text(root, 'pods/memory.max')], [true, String(4_096 * mi)]);
+    assert.ok(Number(text(root, 'monitor/cpu.weight')) > Number(text(root, 'pods/cpu.weight')));
+  },
+
   'a command runs in the container, sees its limits, is held to its quota, and can neither change limits nor open devices':
     async () => {
       const terminal = 'busybox mknod /tmp/terminal c 4 64 && (: < /tmp/terminal) 2>/dev/null || echo no terminal';

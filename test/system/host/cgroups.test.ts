@@ -61,6 +61,35 @@ test('limits that are left out are lifted', async () => {
   assert.is(await read('pids', `${pod}/pids.max`), 'max');
 });
 
+test('the monitors outweigh the pods', async () => {
+  const weight = async (group: string) => Number(await read('cpu', `${group}/${file('cpu.shares', 'cpu.weight')}`));
+  assert.ok((await weight('monitor')) > (await weight('pods')));
+});
+
+test('a pod without a limit is killed at the limit of all pods', async () => {
+  assert.ok(await cgroups.limitPods(32 * 1024 * 1024));
+  const parent = await cgroups.ensurePod('u1', 'BestEffort', { cpuShares: 2 });
+  const memory = hierarchyOf('memory');
+  makeCgroup(hierarchies.version, memory, `${parent.slice(1)}/c1`, true);
+  const dir = `${memory.mountpoint}${parent}/c1`;
+  const noSwap = `echo 0 > ${dir}/${file('memory.swappiness', 'memory.swap.max')}`;
+  const script = `${noSwap}; echo $$ > ${dir}/cgroup.procs; exec perl -e '$x = "x" x shift' 200000000`;
+  const [, signal] = await once(spawn('sh', ['-c', script]), 'exit');
+  assert.equal([signal, await cgroups.memoryKills('u1', 'c1')], ['SIGKILL', 1]);
+});
+
+test('pods that already use more than their common limit are spared', async () => {
+  const parent = await cgroups.ensurePod('u1', 'BestEffort', { cpuShares: 2 });
+  const memory = hierarchyOf('memory');
+  makeCgroup(hierarchies.version, memory, `${parent.slice(1)}/c1`, true);
+  const hold = `perl -e '$x = "x" x shift; syswrite STDOUT, "held"; <STDIN>' 20000000`;
+  const child = spawn('sh', ['-c', `echo $$ > ${memory.mountpoint}${parent}/c1/cgroup.procs; exec ${hold}`]);
+  const exited = once(child, 'exit');
+  await once(child.stdout, 'data');
+  const isLimited = await cgroups.limitPods(8 * 1024 * 1024).finally(() => child.stdin.end());
+  assert.equal([isLimited, await exited], [false, [0, null]]);
+});
+
 test('a class weighs as much as its pods together, also after a restart', async () => {
   const weight = () => read('cpu', `pods/burstable/${file('cpu.shares', 'cpu.weight')}`);
   const expected = (shares: number) => file(String(shares), String(cpuWeight(shares)));
