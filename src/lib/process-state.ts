@@ -1,5 +1,9 @@
 /** Describes an unresponsive process from its kernel state (proc(5)). */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import type { Activity } from './watchdog.ts';
+
+/** The unit of CPU time in /proc, on all supported architectures. */
+const tickMs = 10;
 
 const states: Record<string, string> = {
   R: 'is busy',
@@ -20,4 +24,19 @@ export function describeProcess(pid: number): string {
   } catch {
     return 'has exited';
   }
+}
+
+/** The activity of a process's main thread, or of its thread of that name. Undefined if there is none. */
+export function activityOf(pid: number | undefined, threadName?: string): Activity | undefined {
+  try {
+    for (const id of threadName === undefined ? [pid] : readdirSync(`/proc/${pid}/task`)) {
+      const stat = readFileSync(`/proc/${pid}/task/${id}/stat`, 'utf8');
+      if (threadName !== undefined && !stat.includes(` (${threadName}) `)) continue;
+      const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+      return { isRunnable: fields[0] === 'R', ranMs: (Number(fields[11]) + Number(fields[12])) * tickMs };
+    }
+  } catch {
+    // The thread has exited, or no file descriptor is left. Its silence then counts in full.
+  }
+  return undefined;
 }

@@ -3,9 +3,9 @@
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { ThreadStack } from '../lib/thread-stack.ts';
-import { silenceMsMax, Watchdog } from '../lib/watchdog.ts';
+import { silenceMsMax, Watchdog, type WatchdogOptions } from '../lib/watchdog.ts';
 
-export interface MainWatchOptions {
+export interface MainWatchOptions extends Pick<WatchdogOptions, 'activity'> {
   /** Resolves when the main thread has responded. */
   ask: () => Promise<unknown>;
   readStack: () => Promise<ThreadStack | undefined>;
@@ -19,6 +19,7 @@ export interface MainWatchOptions {
 
 export function watchMainThread({
   ask,
+  activity,
   readStack,
   state,
   yieldLeadership,
@@ -38,7 +39,7 @@ export function watchMainThread({
     await yieldLeadership();
     endProcess();
   };
-  const watch = new Watchdog({ clock, ask, onSilent });
+  const watch = new Watchdog({ clock, ask, activity, onSilent });
   watch.start();
   return watch;
 }

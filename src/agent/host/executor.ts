@@ -9,7 +9,7 @@ import { BoundedQueue } from '../../lib/bounded-queue.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { type Deferred, deferred } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { describeProcess } from '../../lib/process-state.ts';
+import { activityOf, describeProcess } from '../../lib/process-state.ts';
 import { Watchdog } from '../../lib/watchdog.ts';
 import { AgentError } from '../errors.ts';
 import { type DetachRequest, type ExecutorReply, encodeRequest, ReplyReader, type RunRequest } from './executor-protocol.ts';
@@ -140,6 +140,7 @@ class ExecutorClient implements WatchedExecutor {
         child.stdin?.write(encodeRequest({ kind: 'ping', id: 0 }));
         return this.#pong.promise;
       },
+      activity: () => activityOf(child.pid),
       onSilent: () => {
         if (child.pid === undefined) return;
         const commands = [...this.#jobs.values()].map(({ request: { command, args } }) =>

@@ -3,6 +3,7 @@ import type { MessagePort, Worker } from 'node:worker_threads';
 import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
 import type { LogLevel } from '../../lib/logger.ts';
 import type { ThreadStack } from '../../lib/thread-stack.ts';
+import type { Activity } from '../../lib/watchdog.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Resource } from '../../machinery/resources.ts';
@@ -16,6 +17,7 @@ export type ControllerRunner = (
   port: MessagePort | Worker;
   /** The stack of a hung thread, if it can be obtained. */
   stack(): Promise<ThreadStack | undefined>;
+  activity?: () => Activity | undefined;
   stop(): Promise<unknown>;
 };
 

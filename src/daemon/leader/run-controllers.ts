@@ -112,6 +112,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
       const stuck = reports.find(({ ageMs }) => ageMs > reconcileTimeoutMs);
       if (stuck) ended.reject(stallError(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
     },
+    activity: manager.activity,
     onSilent: async () => {
       const seen = await manager.stack();
       // The thread may have responded meanwhile.

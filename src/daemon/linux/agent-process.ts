@@ -9,7 +9,7 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import { type Deferred, deferred } from '../../lib/deferred.ts';
 import { entryFile } from '../../lib/entry-points.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { describeProcess } from '../../lib/process-state.ts';
+import { activityOf, describeProcess } from '../../lib/process-state.ts';
 import { Watchdog } from '../../lib/watchdog.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
 import type { AgentHandle } from '../platform.ts';
@@ -188,6 +188,7 @@ export class AgentProcess implements AgentHandle {
         send(child, 'how are you');
         return answer.promise;
       },
+      activity: () => activityOf(child.pid),
       onSilent: () => {
         if (this.#lastAnswer.debugged || child.pid === undefined) return;
         const fields = {

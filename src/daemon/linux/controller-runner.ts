@@ -1,5 +1,6 @@
 import type { Clock } from '../../lib/clock.ts';
 import { endThread, startThread } from '../../lib/entry-points.ts';
+import { activityOf } from '../../lib/process-state.ts';
 import { workerStack } from '../../lib/thread-stack.ts';
 import type { ControllerRunner } from '../leader/controller-protocol.ts';
 
@@ -10,6 +11,11 @@ export function controllerThreadRunner(clock: Clock, start = startThread): Contr
     const worker = start('control-loops', { youngSpaceMb: 4, workerData });
     worker.once('error', onExit);
     worker.once('exit', (code) => onExit(new Error(`the controller thread exited with code ${code}`)));
-    return { port: worker, stack: () => workerStack(worker.threadId, clock), stop: () => endThread(worker, clock) };
+    return {
+      port: worker,
+      stack: () => workerStack(worker.threadId, clock),
+      activity: () => activityOf(process.pid, 'control-loops'),
+      stop: () => endThread(worker, clock),
+    };
   };
 }

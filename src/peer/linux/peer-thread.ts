@@ -9,8 +9,8 @@ import { linuxHost } from '../../host/linux/index.ts';
 import { peerAddress } from '../../lib/addresses.ts';
 import { assert } from '../../lib/assert.ts';
 import { createLogger } from '../../lib/logger.ts';
-import { describeProcess } from '../../lib/process-state.ts';
-import { makeThreadRealTime } from '../../lib/real-time.ts';
+import { activityOf, describeProcess } from '../../lib/process-state.ts';
+import { keepThreadRealTime } from '../../lib/real-time.ts';
 import { ThreadRpc } from '../../lib/thread-rpc.ts';
 import { mainThreadStack } from '../../lib/thread-stack.ts';
 import { createTransport } from '../../transport/index.ts';
@@ -43,13 +43,13 @@ assert(transport.id === options.id, "the transport must use this node's identity
 const { peer, port } = await runNodePeer(host, options, {
   transport,
   openLog: (directory, mayBlock) => FileLogStorage.open(directory, { mayBlock }),
-  askAgent: () => askSummary(options.agentSocket),
+  askAgent: (signal) => askSummary(options.agentSocket, signal),
   counts: () => tcpStats(options.peerPort),
   connect: (handlers, unhurried) => new ThreadRpc(parentPort!, handlers, unhurried),
   onStarted: () =>
-    makeThreadRealTime(clock, stopping.signal).catch((error: unknown) => {
+    void keepThreadRealTime(clock, stopping.signal).catch((error: unknown) => {
       if (!stopping.signal.aborted)
-        logger.info({ error }, "failed to raise the peer thread's priority; high CPU load may delay it");
+        logger.info({ error }, "failed to set the peer thread's priority; high CPU load may delay it");
     }),
   onStopping: () => stopping.abort(),
   logger,
@@ -57,6 +57,7 @@ const { peer, port } = await runNodePeer(host, options, {
 
 const mainWatch = watchMainThread({
   ask: () => port.call('alive', null),
+  activity: () => activityOf(process.pid),
   readStack: () => mainThreadStack(host.clock),
   state: () => describeProcess(process.pid),
   yieldLeadership: peer.yieldLeadership,

@@ -4,6 +4,7 @@ import { daemonClock } from '../../lib/aligned-clock.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { endThread } from '../../lib/entry-points.ts';
 import { createLogger } from '../../lib/logger.ts';
+import { activityOf } from '../../lib/process-state.ts';
 import { ThreadRpc } from '../../lib/thread-rpc.ts';
 import { workerStack } from '../../lib/thread-stack.ts';
 import { silenceMsMax, Watchdog } from '../../lib/watchdog.ts';
@@ -26,8 +27,9 @@ export function threadRunner({ worker, optionsPort } = loadPeerThread(), clock: 
       // The process cannot exit while the thread runs.
       if (!(await endThread(worker, clock))) process.kill(process.pid, 'SIGKILL');
     };
+    const activity = () => activityOf(process.pid, 'peer-thread');
     // The peer thread calls `alive` every two seconds.
-    const watchdog = new Watchdog({ clock, ask: () => port.heard(), onSilent });
+    const watchdog = new Watchdog({ clock, ask: () => port.heard(), activity, onSilent });
     const exited = (error: Error) => {
       watchdog.stop();
       port.close(error);

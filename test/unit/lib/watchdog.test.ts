@@ -1,6 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { loadingMsMax, silenceMsMax, Watchdog } from '../../../src/lib/watchdog.ts';
+import { loadingMsMax, silenceMsMax, starvedMsMax, Watchdog } from '../../../src/lib/watchdog.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 function watched(answers = true) {
@@ -85,6 +85,33 @@ test('a pause of the one who watches is no silence of the other', async () => {
   assert.is(watch.silentMs, 2_000);
   assert.is(silent, 0);
   watch.stop();
+});
+
+/** How long it takes to give up a silent thread that gets this share of a core. */
+async function givenUpMs(share: number, isRunnable = true): Promise<number> {
+  const clock = new ManualClock();
+  let isGivenUp = false;
+  const watch = new Watchdog({
+    clock,
+    ask: () => (clock.monotonicMs() === 0 ? Promise.resolve() : new Promise(() => {})),
+    activity: () => ({ isRunnable, ranMs: clock.monotonicMs() * share }),
+    onSilent: () => {
+      isGivenUp = true;
+    },
+  });
+  watch.start();
+  await clock.until(() => isGivenUp, 'it is given up', 2 * starvedMsMax);
+  watch.stop();
+  // The first unanswered question is asked after 2 s.
+  return clock.monotonicMs() - 2_000;
+}
+
+test('a thread that spins or is blocked is given up in the usual time', async () => {
+  assert.equal([await givenUpMs(1), await givenUpMs(0.4), await givenUpMs(0, false)], Array(3).fill(silenceMsMax));
+});
+
+test('a starved thread has the more time the less CPU it gets, up to a limit', async () => {
+  assert.equal([await givenUpMs(0.1), await givenUpMs(0.03), await givenUpMs(0)], [96_000, 282_000, 282_000]);
 });
 
 test.run();

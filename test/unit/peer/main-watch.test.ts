@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { deferred } from '../../../src/lib/deferred.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { ThreadStack } from '../../../src/lib/thread-stack.ts';
-import { silenceMsMax } from '../../../src/lib/watchdog.ts';
+import { silenceMsMax, starvedMsMax } from '../../../src/lib/watchdog.ts';
 import { threadRunner } from '../../../src/peer/linux/thread-runner.ts';
 import { watchMainThread } from '../../../src/peer/main-watch.ts';
 import { PeerThread, type PeerThreadEvents } from '../../../src/peer/peer-thread-handle.ts';
@@ -94,6 +94,8 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
     await peer.call('addresses', null);
     await hang();
     await clock.advance(silenceMsMax + 2_000);
+    assert.ok(peer.silentMs < silenceMsMax, 'on this clock it is starved');
+    await clock.until(() => peer.silentMs >= silenceMsMax, 'the thread is given up', starvedMsMax);
     assert.is(await ended.promise, 'the peer thread exited with code 1');
   } finally {
     rmSync(dir, { recursive: true });

@@ -6,6 +6,7 @@ import { createApi } from '../../../../src/api/index.ts';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import type { HealthTable } from '../../../../src/cluster/membership/health-table.ts';
 import { certificateSigner } from '../../../../src/cluster/pki/certificate-requests.ts';
+import type { ControllerRunner } from '../../../../src/daemon/leader/controller-protocol.ts';
 import { ControllerStalls, quarantinedKeys } from '../../../../src/daemon/leader/controller-stalls.ts';
 import { type RunControllersOptions, runControllers } from '../../../../src/daemon/leader/run-controllers.ts';
 import { controllerThreadRunner } from '../../../../src/daemon/linux/controller-runner.ts';
@@ -165,7 +166,12 @@ async function withDefects() {
     await stalled.promise;
     stalled = deferred();
   };
-  return { it: await started({ controllerRunner: controllerThreadRunner(clock, start), clock }), clock, standing: nextStall };
+  // On this clock a spinning thread would count as starved.
+  const controllerRunner: ControllerRunner = (...args) => ({
+    ...controllerThreadRunner(clock, start)(...args),
+    activity: () => undefined,
+  });
+  return { it: await started({ controllerRunner, clock }), clock, standing: nextStall };
 }
 
 /** `standstill` resolves when the controllers have stalled and the leader has reacted. */

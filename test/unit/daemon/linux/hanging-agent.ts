@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { AgentAnswer, AgentOptions } from '../../../../src/agent/agent-options.ts';
 import { AgentProcess } from '../../../../src/daemon/linux/agent-process.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';
-import { silenceMsMax } from '../../../../src/lib/watchdog.ts';
+import { silenceMsMax, starvedMsMax } from '../../../../src/lib/watchdog.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const [, , given = '', dir] = process.argv;
@@ -39,7 +39,8 @@ async function runDaemon(stateDir: string): Promise<void> {
   agent.start();
   await until(() => existsSync(`${stateDir}/hung`));
   const { pid } = agent;
-  await clock.advance(silenceMsMax + 2_000);
+  // On this clock, the agent gets hardly any CPU time.
+  await clock.until(() => agent.silentMs >= silenceMsMax, 'the agent is given up', starvedMsMax);
   await until(() => !existsSync(`/proc/${pid}`));
   // The restart back-off.
   await clock.advance(1_000);
