@@ -12,7 +12,7 @@ bash scripts/install.sh crun strace
 [ "$1" != ui ] || bash scripts/install.sh chromium-headless-shell
 
 # These do not compare with etcd.
-if [ "$1" = ui ] || [ "$1" = ingress-load ]; then
+if [ "$1" = ui ] || [ "$1" = ingress-load ] || [ "$1" = overload ]; then
   exec node_modules/.bin/node --disable-warning=ExperimentalWarning "bench/$1.ts" "${@:2}"
 fi
 

@@ -1,0 +1,168 @@
+/**
+ * `npm run bench -- overload [--seconds N] [LOAD…]`: what a local cluster of three nodes suffers under each load, which lasts 300 s
+ * by default. Then, still under load, a node is cut off. Exits with 1 if a live node was declared dead, a pod was replaced or
+ * restarted, a daemon or agent exited, or the lost node was not found within 15 s.
+ */
+import { once } from 'node:events';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
+import { isAlive, pidOf } from '../src/cli/lab-state/state.ts';
+import { isReady } from '../src/machinery/conditions.ts';
+import { configMaps, pods } from '../src/machinery/resources.ts';
+import { Lab } from '../test/support/lab.ts';
+import { credentialsOf } from './credentials.ts';
+import { closedLoop, filled } from './measure.ts';
+import type { Flood } from './overload-flood.ts';
+import { memoryMb } from './process-usage.ts';
+
+const namespace = 'default';
+const objects = 500;
+const foundMsMax = 15_000;
+const recoveryMs = 30_000;
+const peers = [1, 2, 3];
+
+/** Starts a load, and returns the function that ends it and describes it. */
+type Load = (lab: Lab) => Promise<() => Promise<string>>;
+
+const flood =
+  (kind: Flood['kind']): Load =>
+  async (lab) => {
+    const urls = lab.state.peers.map(({ localPort }) => `https://127.0.0.1:${localPort}`);
+    const workerData: Flood = { kind, urls, connect: credentialsOf(lab.dir), objects };
+    const worker = new Worker(new URL('overload-flood.ts', import.meta.url), { workerData });
+    await once(worker, 'message');
+    return async () => {
+      worker.postMessage('stop');
+      const [outcomes] = (await once(worker, 'message')) as [Record<string, number>];
+      await worker.terminate();
+      return Object.entries(outcomes)
+        .map(([outcome, count]) => `${count} × ${outcome}`)
+        .join(', ');
+    };
+  };
+
+const burn: Load = async (lab) => {
+  const loops = 4 * availableParallelism();
+  const spec = templateOf('burn', `for i in $(seq ${loops}); do (while :; do :; done) & done; wait`);
+  await apply(lab, { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name: 'burn' }, spec });
+  await running(lab, 'burn');
+  return async () => {
+    await lab.ok(['delete', 'daemonset', 'burn', '--wait=false']);
+    return `${loops} busy loops per node`;
+  };
+};
+
+const loads: Record<string, Load> = { requests: flood('requests'), reconnects: flood('reconnects'), burn };
+
+function templateOf(app: string, script: string) {
+  const containers = [{ name: 'main', image: 'busybox:test', command: ['sh', '-c', script] }];
+  const template = { metadata: { labels: { app } }, spec: { terminationGracePeriodSeconds: 0, containers } };
+  return { selector: { matchLabels: { app } }, template };
+}
+
+const apply = (lab: Lab, object: object) => lab.ok(['apply', '-f', '-'], { input: JSON.stringify(object) });
+
+/** The container IDs of the application's three pods, once they are ready. */
+function running(lab: Lab, app: string): Promise<string[]> {
+  return lab.eventually(`three ready pods of ${app}`, async () => {
+    const { items } = await lab.ask((client) => client.list(pods, { namespace, labelSelector: `app=${app}` }));
+    const ids = items.filter(isReady).map(({ status }) => status?.containerStatuses?.[0]?.containerID ?? '');
+    return ids.length === 3 ? ids : undefined;
+  });
+}
+
+async function prepare(lab: Lab): Promise<void> {
+  await lab.up(3);
+  const archive = join(lab.dir, 'image.tar');
+  writeImageArchive(archive, busyboxImage('busybox:test'));
+  await lab.dev('image', 'import', archive);
+  const spec = { ...templateOf('db', 'sleep 100000'), replicas: 3, podManagementPolicy: 'Parallel' };
+  await apply(lab, { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { name: 'db' }, spec });
+  await lab.ok(['create', 'clusterrolebinding', 'bench', '--clusterrole=edit', '--group=system:serviceaccounts']);
+  const data = { value: 'x'.repeat(1024) };
+  await lab.ask((client) =>
+    filled(
+      16,
+      objects,
+      async (number) => void (await client.create(configMaps, { metadata: { name: `map-${number}`, namespace }, data })),
+    ),
+  );
+}
+
+/** The latency of an administrator's reads, ten a second. */
+function latency(lab: Lab, ms: number): Promise<string> {
+  return lab.ask(async (client) => {
+    const pauseMs = 100;
+    const { p50, p99 } = await closedLoop(1, ms, async () => {
+      await client.get(configMaps, 'map-0', { namespace });
+      await wait(pauseMs);
+    });
+    return `${Math.round(p50 - pauseMs)} / ${Math.round(p99 - pauseMs)} ms`;
+  });
+}
+
+const deaths = (lab: Lab, peer: number) => lab.logged(peer, 'LivenessChanged').filter(({ to }) => to === 'dead').length;
+const total = (count: (peer: number) => number) => peers.reduce((sum, peer) => sum + count(peer), 0);
+
+/** Cuts a follower off, and returns how long it takes until another node declares it dead. */
+async function loseNode(lab: Lab): Promise<number> {
+  const lost = ((await lab.leader()) % 3) + 1;
+  const seen = () => total((peer) => (peer === lost ? 0 : deaths(lab, peer)));
+  const before = seen();
+  await lab.dev('cut', String(lost));
+  const startMs = performance.now();
+  await lab.eventually('the verdict', async () => seen() > before || undefined);
+  const foundMs = performance.now() - startMs;
+  await lab.dev('heal');
+  return foundMs;
+}
+
+async function measure(lab: Lab, load: Load, seconds: number): Promise<string[]> {
+  const containers = await running(lab, 'db');
+  const before = await latency(lab, 3_000);
+  const deathsBefore = total((peer) => deaths(lab, peer));
+  const stop = await load(lab);
+  const during = await latency(lab, seconds * 1_000);
+  const falseDeaths = total((peer) => deaths(lab, peer)) - deathsBefore;
+  const replaced = (await running(lab, 'db')).filter((id) => !containers.includes(id)).length;
+  const foundMs = await loseNode(lab);
+  const described = await stop();
+  await wait(recoveryMs);
+  const after = await latency(lab, 3_000);
+  const living = lab.state.peers.filter(isAlive);
+  const exits = peers.length - living.length + total((peer) => lab.logged(peer, 'AgentExited').length);
+  const peakMb = Math.max(...living.map((peer) => memoryMb(pidOf(peer)!, 'most')));
+  if (falseDeaths + replaced + exits > 0 || foundMs > foundMsMax) process.exitCode = 1;
+  const found = `${(foundMs / 1_000).toFixed(1)} s`;
+  return [
+    described,
+    `${before}; ${during}; ${after}`,
+    `${falseDeaths}, ${replaced}, ${exits}`,
+    `${Math.round(peakMb)} MB`,
+    found,
+  ];
+}
+
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { seconds: { type: 'string', default: '300' } } });
+const seconds = Number(values.seconds);
+const names = positionals.length > 0 ? positionals : Object.keys(loads);
+if (!(seconds > 0) || names.some((name) => !Object.hasOwn(loads, name)))
+  throw new Error(`usage: npm run bench -- overload [--seconds N] [${Object.keys(loads).join('|')}]…`);
+
+console.log(
+  '| load | a get before; during; 30 s after, p50 / p99 | live nodes declared dead, pods replaced, exits | peak memory of a daemon | a lost node is found after |',
+);
+console.log('|---|---|---|---|---|');
+for (const name of names) {
+  const lab = new Lab();
+  try {
+    await prepare(lab);
+    console.log(`| ${name}: ${(await measure(lab, loads[name]!, seconds)).join(' | ')} |`);
+  } finally {
+    await lab.down();
+  }
+}
