@@ -61,7 +61,7 @@ export function peerRunner(daemon: SimProcess, network: Network): PeerRunner {
       void runNodePeer(thread.host, options, {
         transport: new SimTransport(network, thread, options.id, peerAddress(options.nodeIp, options.peerPort)),
         openLog: (directory, mayBlock) => FileLogStorage.open(directory, { mayBlock }),
-        askAgent: () => askSummary(options.agentSocket),
+        askAgent: (signal) => askSummary(options.agentSocket, signal),
         connect: (served, unhurried) => new ThreadRpc(far, served, unhurried),
         logger: thread.logger,
       });
