@@ -15,7 +15,7 @@ import { isReady } from '../src/machinery/conditions.ts';
 import { configMaps, pods } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
 import { credentialsOf } from './credentials.ts';
-import { closedLoop, filled } from './measure.ts';
+import { closedLoop, runConcurrently } from './measure.ts';
 import type { Flood } from './overload-flood.ts';
 import { memoryMb } from './process-usage.ts';
 
@@ -85,7 +85,7 @@ async function prepare(lab: Lab): Promise<void> {
   await lab.ok(['create', 'clusterrolebinding', 'bench', '--clusterrole=edit', '--group=system:serviceaccounts']);
   const data = { value: 'x'.repeat(1024) };
   await lab.ask((client) =>
-    filled(
+    runConcurrently(
       16,
       objects,
       async (number) => void (await client.create(configMaps, { metadata: { name: `map-${number}`, namespace }, data })),
