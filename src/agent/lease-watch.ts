@@ -19,6 +19,13 @@ const leaseMs = 3_800;
 /** The end of a lease, during which it is polled repeatedly: it may have been renewed, and an overloaded node replies slowly. */
 const lastMs = 400;
 const lastIntervalMs = 100;
+/** Polls begin more often than this, even without answers. A longer gap is a stall of this process. */
+const stallMs = 2_000;
+/**
+ * After a stall the daemon has probably renewed the lease, and has this long to say so. It is within the margin of
+ * src/gossip/lease.ts, and lease-guard.pl does not wait.
+ */
+const afterStallMs = 200;
 const answerTimeoutMs = 1_000;
 const answerBytesMax = 4_096;
 
@@ -47,6 +54,9 @@ export class LeaseWatch {
   /** Undefined before the first lease: a node that has just started has not lost one. */
   #held: boolean | undefined;
   #lostMs = 0;
+  #polledMs = 0;
+  /** When the last stall ended. Only the first one after a lease was confirmed counts. */
+  #resumedMs: number | undefined;
   #expiry: Timer | undefined;
   #finalPoll: Timer | undefined;
 
@@ -84,10 +94,13 @@ export class LeaseWatch {
 
   async #poll(): Promise<void> {
     const { clock, ask, isAlone } = this.#options;
-    if (isAlone()) return this.#judge();
     const askedMs = clock.monotonicMs();
+    if (askedMs - this.#polledMs > stallMs) this.#resumedMs ??= askedMs;
+    this.#polledMs = askedMs;
+    if (isAlone()) return this.#judge();
     const remainingMs = await ask();
     if (remainingMs === undefined) return;
+    if (askedMs >= (this.#resumedMs ?? 0) && clock.monotonicMs() - askedMs <= stallMs) this.#resumedMs = undefined;
     this.#untilMs = Math.max(this.#untilMs, askedMs + remainingMs);
     this.#judge();
   }
@@ -105,13 +118,19 @@ export class LeaseWatch {
       else if (this.#held === undefined) this.#options.onFirstLease?.();
       this.#held = true;
     } else if (this.#held) {
-      this.#held = false;
-      this.#lost();
+      if (nowMs - this.#polledMs > stallMs && this.#resumedMs === undefined) {
+        this.#resumedMs = nowMs;
+        this.#task.now();
+      }
+      const graceMs = (this.#resumedMs ?? Number.NEGATIVE_INFINITY) + afterStallMs - nowMs;
+      if (graceMs > 0) this.#expiry = clock.setTimer(graceMs, () => this.#judge());
+      else this.#lost();
     }
   }
 
   #lost(): void {
     const { clock, logger, events, node, onLeaseLost } = this.#options;
+    this.#held = false;
     this.#lostMs = clock.monotonicMs();
     const message = 'This node has lost contact with the control-plane quorum, and its lease has expired';
     logger.warn({ code: 'NodeLeaseLost' }, message);

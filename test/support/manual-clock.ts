@@ -43,6 +43,11 @@ export class ManualClock implements Clock {
     return { cancel: () => void this.#timers.delete(timer) };
   }
 
+  /** Moves time on without firing timers, as in a stalled process. */
+  stall(ms: number): void {
+    this.#nowMs += ms;
+  }
+
   get timers(): number {
     return this.#timers.size;
   }

@@ -120,4 +120,41 @@ test('a single node needs no reply, and gets a full lease period when another no
   await lease.stop();
 });
 
+/** The agent stalls for longer than its lease, `atMs` after the start. Answers take 50 ms; `after` is the answer from then on. */
+async function stalled(atMs: number, after: number | undefined) {
+  let answer: number | undefined = 5_000;
+  const watched = watch(async () => {
+    const given = answer;
+    await null;
+    await new Promise<void>((resolve) => watched.clock.setTimer(50, resolve));
+    return given;
+  });
+  await watched.clock.advance(atMs);
+  answer = after;
+  watched.clock.stall(10_000);
+  return watched;
+}
+
+for (const [when, atMs] of Object.entries({ 'between two polls': 500, 'during a poll': 1_060 })) {
+  test(`an agent that stalls ${when} keeps a lease that the daemon has renewed meanwhile`, async () => {
+    const { clock, seen, lease } = await stalled(atMs, 5_000);
+    assert.not(lease.held, 'no pod starts before that is known');
+    await clock.advance(10_000);
+    clock.stall(10_000);
+    await clock.advance(1_000);
+    assert.equal([seen, lease.held], [[], true]);
+  });
+
+  test(`an agent that stalls ${when} loses the lease with the next answer, or 200 ms later without one`, async () => {
+    for (const [after, withinMs] of [
+      [0, 50],
+      [undefined, 200],
+    ] as const) {
+      const { clock, seen } = await stalled(atMs, after);
+      await clock.advance(withinMs);
+      assert.equal(seen, ['Warning NodeLeaseLost', 'lost']);
+    }
+  });
+}
+
 test.run();
