@@ -3,7 +3,7 @@
  * after a crash the disk shows the state as of some applied index. A restore fills a new generation of keys beside the
  * current one; one last batch switches over, so a crash leaves either the old state or the new one.
  *
- * Keys: `state` → { format, generation, index, term, revision, hash, firstRequest }; `<generation>!r!<key>` → record;
+ * Keys: `state` → { format, generation, index, term, revision, hash, firstRequest, lastChanges? }; `<generation>!r!<key>` → record;
  * `<generation>!q!<sequence>` → the requests that were written together, from that sequence number on. Of the oldest group, those
  * before `firstRequest` have left the window. Generations and sequences are hexadecimal of fixed width.
  */
@@ -14,6 +14,7 @@ import { StoreError } from './errors.ts';
 import { packRequest, type RecordedRequest, unpackRequest } from './request-window.ts';
 import type { AppliedState } from './state.ts';
 import type { StoreRecord } from './types.ts';
+import type { LastChanges } from './watch-window.ts';
 
 /** Version 3 is the layout above. A directory with another format is refused. */
 const storageFormat = 3;
@@ -37,6 +38,7 @@ export interface HashedState extends AppliedState {
 /** Changes since the last batch. */
 export interface DirtyState {
   applied: HashedState;
+  lastChanges?: LastChanges | undefined;
   /** The new record of each changed key; undefined when the key was deleted. */
   records: Map<string, StoreRecord | undefined>;
   requests: RecordedRequest[];
@@ -50,6 +52,7 @@ export interface LoadedState {
   applied: AppliedState;
   /** The hash as written; undefined when there is none to compare with. */
   hash: string | undefined;
+  lastChanges: LastChanges | undefined;
   requests: RecordedRequest[];
   firstRequest: number;
 }
@@ -57,6 +60,8 @@ export interface LoadedState {
 interface DiskState extends AppliedState {
   format: number;
   hash?: string;
+  /** Earlier releases ignore it, and omit it at their next write. So it is never stale. */
+  lastChanges?: LastChanges;
   generation: number;
   firstRequest: number;
 }
@@ -102,7 +107,7 @@ export class StoreDisk {
         `the store directory has format ${state.format}, but this version supports ${storageFormat}`,
       );
     }
-    const { generation, index, term, revision, hash, firstRequest } = state as DiskState;
+    const { generation, index, term, revision, hash, firstRequest, lastChanges } = state as DiskState;
     this.#generation = generation;
     await this.#clearOthers(generation);
     const recordPrefix = `${generationName(generation)}!r!`;
@@ -116,7 +121,7 @@ export class StoreDisk {
       this.#groups.push({ first, next: first + group.length });
       requests.push(...group.slice(Math.max(0, firstRequest - first)));
     });
-    return { applied: { index, term, revision }, hash, requests, firstRequest };
+    return { applied: { index, term, revision }, hash, lastChanges, requests, firstRequest };
   }
 
   /** Writes everything atomically. Durable when it resolves; `dirty` must not change until then. */
@@ -180,12 +185,13 @@ export class StoreDisk {
     for (const { first } of this.#groups.splice(0, left < 0 ? this.#groups.length : left)) {
       yield { type: 'del', key: groupName(generation, first) };
     }
-    yield this.#stateOperation(generation, dirty.applied, firstRequest);
+    yield this.#stateOperation(generation, dirty.applied, firstRequest, dirty.lastChanges);
   }
 
-  #stateOperation(generation: number, applied: HashedState, firstRequest: number): BatchOperation {
+  #stateOperation(generation: number, applied: HashedState, firstRequest: number, lastChanges?: LastChanges): BatchOperation {
     const { index, term, revision, hash } = applied;
     const state: DiskState = { format: storageFormat, generation, index, term, revision, hash, firstRequest };
+    if (lastChanges) state.lastChanges = lastChanges;
     return { type: 'put', key: stateKey, value: packer.pack(state) };
   }
 

@@ -25,7 +25,7 @@ import type {
   WatchListener,
 } from './types.ts';
 import { callListener, type Watcher, WatchIndex } from './watch-index.ts';
-import { WatchWindow } from './watch-window.ts';
+import { type LastChanges, WatchWindow } from './watch-window.ts';
 import { WriteBehind } from './write-behind.ts';
 
 export type { LogEntry } from './state.ts';
@@ -53,12 +53,18 @@ export class Store implements StoreReader {
   /** The removal of the state that a restore has replaced. */
   #clearing: Promise<void> = Promise.resolve();
 
-  private constructor(options: StoreOptions, state: State, disk: StoreDisk | undefined, damage?: string) {
+  private constructor(
+    options: StoreOptions,
+    state: State,
+    disk: StoreDisk | undefined,
+    damage?: string,
+    lastChanges?: LastChanges,
+  ) {
     this.#damage = damage;
     this.#options = options;
     this.#disk = disk;
     this.#state = state;
-    this.#window = this.#newWindow();
+    this.#window = this.#newWindow(lastChanges);
     if (!disk) return;
     this.#writer = new WriteBehind({
       disk,
@@ -68,6 +74,7 @@ export class Store implements StoreReader {
       requests: state.requests,
       // Writes on top of a corrupt state do not repair it: the next start must detect the corruption, too.
       hash: () => (this.#damage === undefined ? this.#state.hash() : 'damaged'),
+      lastChanges: () => this.#window.lastChanges(),
       onDurable: ({ index, term }) => {
         for (const listener of this.#durableListeners) callListener(() => listener({ index, term }));
       },
@@ -88,7 +95,9 @@ export class Store implements StoreReader {
       for (const { requestId, result } of loaded.requests) requests.record(requestId, result);
       const state = new State(loaded.applied, records, requests);
       const sound = loaded.hash === undefined || loaded.hash === state.hash();
-      return new Store(options, state, disk, sound ? undefined : damagedOnDisk);
+      return sound
+        ? new Store(options, state, disk, undefined, loaded.lastChanges)
+        : new Store(options, state, disk, damagedOnDisk);
     } catch (error) {
       await disk.close();
       throw error;
@@ -337,13 +346,14 @@ export class Store implements StoreReader {
     }
   }
 
-  #newWindow(): WatchWindow {
+  #newWindow(lastChanges?: LastChanges): WatchWindow {
     return new WatchWindow({
       revisionsMax: this.#options.windowRevisionsMax ?? defaults.windowRevisionsMax,
       bytesMax: this.#options.windowBytesMax ?? defaults.windowBytesMax,
       ageMsMax: this.#options.windowAgeMsMax ?? defaults.windowAgeMsMax,
       nowMs: () => (this.#options.clock ?? systemClock).monotonicMs(),
       revision: this.revision,
+      lastChanges,
     });
   }
 

@@ -21,7 +21,8 @@ const slash = 0x2f;
 
 /**
  * A hash of a key's first three path segments, as in /registry/core/pods/. When a node fails, thousands of watches resume on
- * another one, and each scans the window. Comparing its prefix with every key takes fifteen times as long.
+ * another one, and each scans the window. Comparing its prefix with every key takes fifteen times as long. These hashes are stored
+ * on disk (`LastChanges`), so the function must not change.
  */
 function collectionOf(key: string): number {
   for (let at = 0, slashes = 0, hash = 0; at < key.length; at++) {
@@ -32,6 +33,16 @@ function collectionOf(key: string): number {
   return anyCollection;
 }
 
+/** More collections are not stored, and all watches relist after a restart. */
+const storedCollectionsMax = 1_000;
+
+/** What survives a restart, so that watches of collections that have not changed can resume. Deletions leave no other trace. */
+export interface LastChanges {
+  /** Collections that are not listed have not changed after this revision. */
+  since: number;
+  revisions: [collection: number, revision: number][];
+}
+
 export interface WatchWindowOptions {
   revisionsMax: number;
   bytesMax: number;
@@ -39,6 +50,8 @@ export interface WatchWindowOptions {
   /** Monotonic time. */
   nowMs: () => number;
   revision: number;
+  /** The `lastChanges` of the previous window at exactly `revision`. */
+  lastChanges?: LastChanges | undefined;
 }
 
 export class WatchWindow {
@@ -51,10 +64,12 @@ export class WatchWindow {
   #head = 0;
   #bytes = 0;
   #compacted: number;
-  /** The revision at which this window began. */
+  /** The revision from which changes are known. */
   readonly #first: number;
   /** Collection → the last revision with an event in it that was dropped. */
-  readonly #dropped = new Map<number, number>();
+  readonly #dropped: Map<number, number>;
+  /** Collection → the last revision with an event in it. */
+  readonly #changed: Map<number, number>;
 
   constructor(options: WatchWindowOptions) {
     this.#revisionsMax = options.revisionsMax;
@@ -62,7 +77,9 @@ export class WatchWindow {
     this.#ageMsMax = options.ageMsMax;
     this.#nowMs = options.nowMs;
     this.#compacted = options.revision;
-    this.#first = options.revision;
+    this.#first = options.lastChanges?.since ?? options.revision;
+    this.#dropped = new Map(options.lastChanges?.revisions);
+    this.#changed = new Map(this.#dropped);
   }
 
   /** All events after this revision are here, and none up to it. */
@@ -79,6 +96,10 @@ export class WatchWindow {
     return collection === anyCollection ? this.#compacted : (this.#dropped.get(collection) ?? this.#first);
   }
 
+  lastChanges(): LastChanges | undefined {
+    return this.#changed.size > storedCollectionsMax ? undefined : { since: this.#first, revisions: [...this.#changed] };
+  }
+
   get revisions(): number {
     return this.#batches.length - this.#head;
   }
@@ -91,8 +112,9 @@ export class WatchWindow {
   add(events: readonly StoreEvent[]): void {
     let bytes = 0;
     let collection: number | undefined;
-    for (const { record, previous } of events) {
+    for (const { record, previous, revision } of events) {
       const own = collectionOf(record.key);
+      this.#changed.set(own, revision);
       collection = (collection ?? own) === own ? own : anyCollection;
       bytes += eventOverheadBytes + record.key.length + record.value.length;
       if (previous && previous !== record) bytes += previous.value.length;

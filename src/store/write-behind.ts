@@ -24,6 +24,7 @@ export interface WriteBehindOptions {
   durable: AppliedState;
   requests: RequestWindow;
   hash: () => string;
+  lastChanges: () => DirtyState['lastChanges'];
   onDurable: (applied: AppliedState) => void;
   onFailure: (error: StoreError) => void;
 }
@@ -151,6 +152,7 @@ export class WriteBehind {
     const dirty: DirtyState = {
       // Nothing is applied between `advance` and here, so this is the hash of exactly that state.
       applied: { ...applied, hash: this.#options.hash() },
+      lastChanges: this.#options.lastChanges(),
       records: this.#dirty,
       requests: requests.from(from),
       requestsFrom: from,
