@@ -191,10 +191,13 @@ function isOwnStep(from: LogRole, to: LogRole): boolean {
   return (from === 'called' && to === 'held') || (from === 'dismissed' && to === 'none');
 }
 
+/** A worker writes only records that name itself. It may take over another node's lease, which may have expired, but not release it. */
 function ownBackups(request: BackupRecordRequest, { nodeName }: CallingNode): BackupRecordRequest | false {
-  const argument: { nodeName?: string; to?: string | { nodeName: string } } | null = request.argument;
-  const holder = argument?.to as { nodeName?: string } | undefined;
-  return (argument?.nodeName ?? holder?.nodeName ?? nodeName) === nodeName && request;
+  const { name, argument } = request;
+  const areOwn = (...records: ({ nodeName: string } | undefined)[]) => records.every((one) => one?.nodeName === nodeName);
+  if (name === 'moveTurn') return areOwn(argument?.to ?? argument?.from) && request;
+  if (name === 'setMaker') return areOwn(argument, argument?.maker ?? argument) && request;
+  return (name === 'read' || areOwn(argument)) && request;
 }
 
 /** Other requests must come directly, because only the transport authenticates the sender. */

@@ -82,6 +82,33 @@ test('a worker speaks for itself only, and takes only its own steps', async () =
   assert.is(made.length, 6);
 });
 
+test('a worker writes only backup records that name itself', async () => {
+  const { call, made } = await calls();
+  const [own, other] = [{ nodeName: 'w-name' }, { nodeName: 'v-name' }];
+  const allowed = [
+    ['read', null],
+    ['moveTurn', { to: own }],
+    ['moveTurn', { from: other, to: own }],
+    ['moveTurn', { from: own }],
+    ['setMaker', { ...own, maker: own }],
+    ['setLast', own],
+  ];
+  const refused = [
+    ['moveTurn', { ...own, to: other }],
+    ['moveTurn', { from: own, to: {} }],
+    ['moveTurn', { from: other }],
+    ['moveTurn', null],
+    ['setMaker', { ...own, maker: other }],
+    ['setMaker', { to: own, maker: other }],
+    ['setLast', other],
+    ['setLast', {}],
+  ];
+  for (const [name, argument] of allowed) await call('POST /cluster/backups', { name, argument });
+  for (const [name, argument] of refused)
+    await fails(call('POST /cluster/backups', { name, argument }), /may only make requests about itself/);
+  assert.is(made.length, allowed.length);
+});
+
 test('it gets backup keys only for PVCs on its own disk that request backups, whatever it claims', async () => {
   const { call, asked } = await calls();
   await call('POST /cluster/backup-settings', { nodeName: 'v-name' });
