@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { resolve as pathOf } from 'node:path';
-import type { Suite } from './suites.ts';
+import type { Kind, Suite } from './suites.ts';
 
 /** Saves CPU time in the thousands of processes that the tests start. */
 const cpuSavingEnv = {
@@ -41,7 +41,7 @@ function lowerPriority(pid: number): void {
   }
 }
 
-export function runSuite({ name, command, silentMinutesMax, yields }: Suite, env: NodeJS.ProcessEnv): Promise<Outcome> {
+export function runSuite({ name, kind, command, silentMinutesMax, yields }: Suite, env: NodeJS.ProcessEnv): Promise<Outcome> {
   const [program, ...args] = (yields ? ['nice', '-n', String(nice), ...command] : command) as [string, ...string[]];
   return new Promise((resolve) => {
     let output = '';
@@ -74,7 +74,7 @@ export function runSuite({ name, command, silentMinutesMax, yields }: Suite, env
       clearTimeout(leftOpen);
       const leftovers = output.match(/^left open: .*$/m);
       if (leftovers) console.log(`${name}: a test leaked handles; ${leftovers[0]}`);
-      const outcome = read(output, code === 0 && !late);
+      const outcome = read(output, code === 0 && !late, kind);
       if (outcome.failed > 0) {
         process.stdout.write(`${output.trimEnd()}\n`);
         if (outcome.failures.length === 0) outcome.failures.push(output.trimEnd().slice(-tailCharacters));
@@ -93,11 +93,13 @@ const failure = /^ *FAIL .*(?:\n.*){0,24}/gm;
 const tailCharacters = 2_000;
 
 /** Reads uvu's totals; a check counts as one test. A failed suite counts at least one failure, whatever it has printed. */
-function read(coloured: string, succeeded: boolean): Outcome {
+function read(coloured: string, succeeded: boolean, kind: Kind): Outcome {
   const output = coloured.replace(colours, '');
   const failures = output.match(failure) ?? [];
   const totals = /Total:\s+(\d+)\s+Passed:\s+(\d+)\s+Skipped:\s+(\d+)/.exec(output);
-  if (!totals) return { passed: succeeded ? 1 : 0, failed: succeeded ? 0 : 1, skipped: 0, failures };
+  // Without totals, uvu has ended before its last test, whatever its exit code.
+  const isPassedCheck = succeeded && (kind === 'build' || kind === 'check');
+  if (!totals) return { passed: isPassedCheck ? 1 : 0, failed: isPassedCheck ? 0 : 1, skipped: 0, failures };
   // uvu's total excludes skipped tests.
   const [total, passed, skipped] = totals.slice(1).map(Number) as [number, number, number];
   const failed = total - passed;

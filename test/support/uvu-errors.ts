@@ -84,6 +84,7 @@ registerHooks({
 if (process.argv[1]?.endsWith('/uvu/bin.js')) {
   process.once('SIGTERM', () => {
     process.stdout.write(`left open: ${[...new Set(process.getActiveResourcesInfo())].join(', ')}\n`);
-    process.exit();
+    // uvu sets the exit code after its last test.
+    process.exit(process.exitCode ?? 143);
   });
 }
