@@ -69,7 +69,7 @@ const allowedImports: Record<string, string[]> = {
     'daemon',
   ],
   // Runs in browsers: only files that need neither Node nor the types of Kubernetes.
-  ui: ['machinery', 'history'],
+  ui: ['lib', 'machinery', 'history'],
 };
 /** Calls carry these modules' types, and the CLI prints them. */
 const typeOnly: Record<string, string[]> = {

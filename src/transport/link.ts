@@ -3,6 +3,7 @@
  * long as the peer is a member. The peer with the smaller ID dials first; the other waits briefly for that. A relayed link moves
  * to a direct connection as soon as one opens, and stays up meanwhile.
  */
+import { backoffMs } from '../lib/backoff.ts';
 import type { Connection } from '@libp2p/interface';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { abortable, deferred } from '../lib/deferred.ts';
@@ -117,19 +118,19 @@ export class Link {
 
   async #run(): Promise<void> {
     const { signal } = this.#abort;
-    let backoffMs = backoffMinMs;
+    let waitMs = backoffMinMs;
     while (!signal.aborted) {
       const startMs = this.#options.clock.monotonicMs();
       const reason = await this.#session(signal);
       if (signal.aborted) return;
       this.#options.logger.debug({ peer: this.#options.peer, error: errorMessage(reason) }, 'no link to the peer');
       // The backoff resets after a link that lasted for a while, and grows when links fail at once.
-      if (this.#options.clock.monotonicMs() - startMs > backoffMaxMs) backoffMs = backoffMinMs;
+      if (this.#options.clock.monotonicMs() - startMs > backoffMaxMs) waitMs = backoffMinMs;
       const { lost, allowsLongSilence, existing, random } = this.#options;
       const lostCount = lost();
       const leastMs = allowsLongSilence() && !existing() ? lostCount * slowDialEveryMs : 0;
-      await this.#pause(Math.max(backoffMs, leastMs) * (0.5 + random.float() / 2));
-      backoffMs = Math.min(backoffMs * 2, Math.max(backoffMaxMs, lostCount * dialEveryMs));
+      await this.#pause(Math.max(waitMs, leastMs) * (0.5 + random.float() / 2));
+      waitMs = backoffMs(1, waitMs, Math.max(backoffMaxMs, lostCount * dialEveryMs));
     }
   }
 

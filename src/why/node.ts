@@ -1,4 +1,5 @@
 /** Explains why a node gets no pods, and what blocks its drain. */
+import { conditionOf } from '../machinery/conditions.ts';
 import { devicesAnnotation, devicesOf } from '../machinery/device-users.ts';
 import { findingOn } from '../machinery/findings.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
@@ -16,7 +17,7 @@ import type { Sources } from './sources.ts';
 export async function explainNode(node: Node, sources: Sources): Promise<Explanation> {
   const { name } = node.metadata;
   const conditions = node.status?.conditions ?? [];
-  const ready = conditions.find(({ type }) => type === 'Ready');
+  const ready = conditionOf(node, 'Ready');
   const pods = (await sources.list(r.pods, { fieldSelector: `spec.nodeName=${name}` })) ?? [];
   const running = pods.filter(({ status }) => status?.phase !== 'Succeeded' && status?.phase !== 'Failed');
   const why: string[] = [];

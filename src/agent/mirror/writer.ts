@@ -3,6 +3,7 @@
  * persisted everything. An unresponsive node is removed from the record's in-sync set before anything is acknowledged without it,
  * and rejoins after a resync: see src/machinery/volumes/replica-record.ts.
  */
+import { backoffMs } from '../../lib/backoff.ts';
 import { setMaxListeners } from 'node:events';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
@@ -406,7 +407,7 @@ export class Writer {
       }
       this.#progress.delete(node);
       await delay(clock, waitMs, signal).catch(() => undefined);
-      waitMs = Math.min(2 * waitMs, retryMs.longest);
+      waitMs = backoffMs(1, waitMs, retryMs.longest);
     }
   }
 

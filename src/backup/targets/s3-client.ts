@@ -1,5 +1,6 @@
 /** Signed requests to an S3 server, retried a few times when it is busy or unreachable. */
 
+import { backoffMs } from '../../lib/backoff.ts';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
@@ -70,7 +71,7 @@ export class S3Client {
       const problem = answer instanceof Error ? answer : await this.#errorOf(answer);
       const isPassing = answer instanceof Error ? answer.code === 'Server' : again.has(answer.statusCode ?? 0);
       if (!isPassing || attempt === attemptsMax) throw problem;
-      await delay(this.#options.clock, retryMs * 2 ** (attempt - 1));
+      await delay(this.#options.clock, backoffMs(attempt - 1, retryMs));
     }
   }
 

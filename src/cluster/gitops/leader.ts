@@ -1,5 +1,6 @@
 /** The leader's reconciler: applies the files and repositories, and watches both. */
 
+import { backoffMs } from '../../lib/backoff.ts';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -183,7 +184,7 @@ export class ManifestsReconciler extends Reconciler {
     if (!after) return;
     if (after.isDone) this.#refused.delete(id);
     else {
-      const waitMs = refused?.version === version ? Math.min(retryMsMax, refused.waitMs * 2) : retryMsMin;
+      const waitMs = refused?.version === version ? backoffMs(1, refused.waitMs, retryMsMax) : retryMsMin;
       this.#refused.set(id, { version, againMs: clock.monotonicMs() + waitMs, waitMs });
     }
     if (!isDeepStrictEqual(before?.source, after) && (await note(after))) this.#announce(before?.source, after);

@@ -1,5 +1,6 @@
 /** Administrator commands to rotate all keys, also after a node with its secrets was stolen. */
 
+import { conditionOf } from '../../machinery/conditions.ts';
 import { isTrusted } from '../../api/access/certificates/records.ts';
 import type { Api } from '../../api/types.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
@@ -112,7 +113,7 @@ export class KeyAdministration {
     if (view) return view.verdict === 'alive' ? clock.wallMs() : view.lastHeartbeatMs;
     // This node has restarted since.
     const { items } = await api.client().list(r.nodes, { fieldSelector: `metadata.name=${name}` });
-    const ready = items[0]?.status?.conditions?.find(({ type }) => type === 'Ready');
+    const ready = items[0] && conditionOf(items[0], 'Ready');
     const times = [ready?.lastHeartbeatTime, ready?.lastTransitionTime].map((time) => Date.parse(time ?? ''));
     return Math.min(clock.wallMs(), ...times.filter((time) => !Number.isNaN(time)));
   }

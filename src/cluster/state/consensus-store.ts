@@ -2,6 +2,7 @@
  * The cluster store on this peer. Reads come from the local replica, and are linearizable after a barrier. Writes go through
  * consensus. They return when this peer has applied them, and are retried under the same request ID until their outcome is known.
  */
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Entry } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { delay } from '../../lib/clock.ts';
@@ -229,7 +230,7 @@ export class ConsensusStore implements ClusterStore {
     const { consensus } = this.#options;
     const awaited = () => requestIds.some((requestId) => this.#writes.has(requestId));
     let uncertain = false;
-    for (let pauseMs = retryMs.first; awaited(); pauseMs = Math.min(pauseMs * 2, retryMs.most)) {
+    for (let retries = 0; awaited(); retries++) {
       try {
         if (uncertain) await this.#confirmRead();
         const isLone = this.#loneWrites > loneWritesMin;
@@ -241,7 +242,7 @@ export class ConsensusStore implements ClusterStore {
         if (!retryable.has(code)) throw uncertain ? serviceUnavailable(writeUnconfirmed) : error;
         uncertain ||= code === 'ProposalUnknown' || code === 'Timeout';
       }
-      await this.#pause(pauseMs);
+      await this.#pause(retries);
     }
   }
 
@@ -308,17 +309,18 @@ export class ConsensusStore implements ClusterStore {
 
   /** Retries `attempt` with backoff until it succeeds or the signal aborts. */
   async #retry<T>(signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
-    for (let pauseMs = retryMs.first; ; pauseMs = Math.min(pauseMs * 2, retryMs.most)) {
+    for (let retries = 0; ; retries++) {
       try {
         return await attempt();
       } catch (error) {
         if (signal.aborted || !retryable.has(errorCode(error) ?? '')) throw error;
       }
-      await this.#pause(pauseMs, signal);
+      await this.#pause(retries, signal);
     }
   }
 
-  #pause(pauseMs: number, signal?: AbortSignal): Promise<void> {
+  #pause(retries: number, signal?: AbortSignal): Promise<void> {
+    const pauseMs = backoffMs(retries, retryMs.first, retryMs.most);
     const { clock, random } = this.#options;
     return delay(clock, pauseMs / 2 + random.int(pauseMs), signal);
   }

@@ -1,5 +1,6 @@
 /** Drives the upgrade while this peer is the leader. Each step is one transaction, so the next leader can resume. */
 
+import { isReady } from '../../machinery/conditions.ts';
 import type { Api } from '../../api/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -78,7 +79,7 @@ export async function upgradeNodes({
   const { items } = await api.client().list(nodes, { resourceVersion: '0' });
   const ready = new Set(
     items
-      .filter(({ status }) => status?.conditions?.some(({ type, status: is }) => type === 'Ready' && is === 'True'))
+      .filter(isReady)
       .map(({ metadata }) => metadata.name),
   );
   return membersIn(store)

@@ -1,4 +1,5 @@
 /** Decides the next step of an upgrade. Pure. */
+import { isReady } from '../../machinery/conditions.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { UpgradeProblem } from '../../machinery/upgrade-report.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
@@ -110,7 +111,6 @@ export function after(order: UpgradeRecord, step: Step, before: Record<string, n
 
 const restartsOf = ({ status }: Pod) =>
   (status?.containerStatuses ?? []).reduce((sum, { restartCount = 0 }) => sum + restartCount, 0);
-const isReady = ({ status }: Pod) => (status?.conditions ?? []).some(({ type, status }) => type === 'Ready' && status === 'True');
 
 export function readyPods(pods: readonly Pod[]): Record<string, number> {
   return Object.fromEntries(pods.filter(isReady).map((pod) => [pod.metadata.uid, restartsOf(pod)]));

@@ -2,6 +2,7 @@
  * Supervises the agent as a child process. Containers survive its death. It is restarted with backoff, and killed when it stops
  * responding.
  */
+import { backoffMs } from '../../lib/backoff.ts';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { isDeepStrictEqual } from 'node:util';
 import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from '../../agent/agent-options.ts';
@@ -146,7 +147,7 @@ export class AgentProcess implements AgentHandle {
       const startedMs = clock.monotonicMs();
       const outcome = await this.#runOnce(agent);
       if (signal.aborted) return;
-      waitMs = clock.monotonicMs() - startedMs > pauseMs.resetAfter ? pauseMs.first : Math.min(waitMs * 2, pauseMs.most);
+      waitMs = clock.monotonicMs() - startedMs > pauseMs.resetAfter ? pauseMs.first : backoffMs(1, waitMs, pauseMs.most);
       logger.warn({ code: 'AgentExited', outcome, waitMs }, 'the agent exited and will be restarted');
       // This rejects only when the agent is stopped, which ends the loop.
       await delay(clock, waitMs, signal).catch(() => undefined);

@@ -8,20 +8,22 @@ export const wireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const
 
 export const malformed = (why: string): StatusError => badRequest(`the protobuf body cannot be decoded: ${why}`);
 
+function readVarint(bytes: Buffer, cursor: { at: number }): bigint {
+  let value = 0n;
+  for (let shift = 0n; shift < 70n; shift += 7n) {
+    if (cursor.at >= bytes.length) throw malformed('truncated varint');
+    const byte = bytes[cursor.at++]!;
+    value |= BigInt(byte & 0x7f) << shift;
+    if (byte < 0x80) return BigInt.asUintN(64, value);
+  }
+  throw malformed('varint overflow');
+}
+
 /** StatusError 400 when the bytes are not a message. */
 export function* fieldsOf(bytes: Buffer): Generator<Wire> {
-  let at = 0;
-  const varint = (): bigint => {
-    let value = 0n;
-    for (let shift = 0n; shift < 70n; shift += 7n) {
-      if (at >= bytes.length) throw malformed('truncated varint');
-      const byte = bytes[at++]!;
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return BigInt.asUintN(64, value);
-    }
-    throw malformed('varint overflow');
-  };
-  while (at < bytes.length) {
+  const cursor = { at: 0 };
+  const varint = () => readVarint(bytes, cursor);
+  while (cursor.at < bytes.length) {
     const tag = Number(varint() & 0xffffffffn);
     const number = tag >>> 3;
     const kind = tag & 7;
@@ -32,10 +34,15 @@ export function* fieldsOf(bytes: Buffer): Generator<Wire> {
     }
     if (kind !== wireType.fixed64 && kind !== wireType.bytes && kind !== wireType.fixed32) throw malformed(`wire type ${kind}`);
     const length = kind === wireType.bytes ? Number(varint()) : kind === wireType.fixed64 ? 8 : 4;
-    if (length > bytes.length - at) throw malformed('truncated field');
-    yield { number, bytes: bytes.subarray(at, at + length), fixed: kind !== wireType.bytes };
-    at += length;
+    if (length > bytes.length - cursor.at) throw malformed('truncated field');
+    yield { number, bytes: bytes.subarray(cursor.at, cursor.at + length), fixed: kind !== wireType.bytes };
+    cursor.at += length;
   }
+}
+
+/** The elements of a packed list of integers. */
+export function* packedVarints(bytes: Buffer): Generator<bigint> {
+  for (const cursor = { at: 0 }; cursor.at < bytes.length; ) yield readVarint(bytes, cursor);
 }
 
 export function varint(value: number | bigint): number[] {

@@ -13,7 +13,7 @@ import { TypeFile } from '../type-file.ts';
 import type { KubeObject } from '../types.ts';
 import { jsonInteger, readJson } from './exact-json.ts';
 import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
-import { fieldsOf, malformed, type Wire } from './protobuf-wire.ts';
+import { fieldsOf, malformed, type Wire, packedVarints } from './protobuf-wire.ts';
 
 export const messages = new TypeFile<ProtoMessage>('protobuf.json');
 export const protobufType = 'application/vnd.kubernetes.protobuf';
@@ -142,16 +142,7 @@ function packed(run: Buffer, field: ProtoField): unknown[] {
     for (let at = 0; at + 8 <= run.length; at += 8) values.push(run.readDoubleLE(at));
     return values;
   }
-  let value = 0n;
-  let shift = 0n;
-  for (const byte of run) {
-    value |= BigInt(byte & 0x7f) << shift;
-    shift += 7n;
-    if (byte >= 0x80) continue;
-    values.push(field.type === 'bool' ? value !== 0n : jsonInteger(BigInt.asIntN(64, value)));
-    value = shift = 0n;
-  }
-  return values;
+  return Array.from(packedVarints(run), (value) => (field.type === 'bool' ? value !== 0n : jsonInteger(BigInt.asIntN(64, value))));
 }
 
 function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire, depth: number): void {

@@ -2,6 +2,7 @@
  * Multiplexes watches of single ConfigMaps or Secrets. A watch starts with its own request, to avoid delay, and moves into a
  * bundle if it lasts. Its old request ends only when the new one has a response. See docs/adr/0042-large-clusters.md.
  */
+import { backoffMs } from '../../lib/backoff.ts';
 import { Readable } from 'node:stream';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -116,7 +117,7 @@ export class WatchBundles<T extends KubeObject> {
         logger.debug({ resource: resource.resource, error }, 'multiplexed watch closed');
         if (!(error instanceof StatusError && transientCodes.includes(error.code))) return dissolve(request, members, error);
       }
-      pauseMs = clock.monotonicMs() - beganMs > retryMsMax ? retryMsMin : Math.min(2 * pauseMs, retryMsMax);
+      pauseMs = clock.monotonicMs() - beganMs > retryMsMax ? retryMsMin : backoffMs(1, pauseMs, retryMsMax);
       if (request.members.size === 0) break;
       await delay(clock, retryDelayMs(pauseMs, failure, random), signal).catch(() => undefined);
     }

@@ -1,15 +1,14 @@
 /** Reconnects watches and other streaming responses. */
+import { Backoff } from '../../lib/backoff.ts';
 import { ServerFailure } from './call.ts';
 import { failOverIfLost } from './failover.ts';
 
-const waitMs = 250;
-const waitMsMax = 5_000;
 /** A stream that lasted this long is restarted without delay. */
 const lastedMs = 5_000;
 
 /** Reruns `round` whenever it ends, until the signal aborts. Rejects when the server denies it. */
 export async function keepReconnecting(signal: AbortSignal, round: () => Promise<void>): Promise<void> {
-  let nextMs = waitMs;
+  const backoff = new Backoff(250, 5_000);
   while (!signal.aborted) {
     const startedMs = performance.now();
     try {
@@ -19,11 +18,8 @@ export async function keepReconnecting(signal: AbortSignal, round: () => Promise
       if (!(error instanceof ServerFailure)) void failOverIfLost('afterFailure');
       else if (isRefusal(error)) throw error;
     }
-    if (performance.now() - startedMs >= lastedMs) nextMs = waitMs;
-    else {
-      await new Promise((resolve) => setTimeout(resolve, nextMs));
-      nextMs = Math.min(waitMsMax, nextMs * 2);
-    }
+    if (performance.now() - startedMs >= lastedMs) backoff.reset();
+    else await new Promise((resolve) => setTimeout(resolve, backoff.nextMs()));
   }
 }
 
