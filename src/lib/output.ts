@@ -4,11 +4,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import { createWriteStream, rmSync } from 'node:fs';
-import { open, readlink, rename, rm, stat } from 'node:fs/promises';
+import { readlink, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { Writable } from 'node:stream';
 import { errorCode, ignoring } from './errors.ts';
-import { sync } from './sync.ts';
+import { replaceAtomically } from './sync.ts';
 
 export type Output = { file: string } | { stream: Writable };
 
@@ -59,21 +59,12 @@ export async function replaceFile<T>(
     process.kill(process.pid, signal);
   };
   for (const end of terminationSignals) process.once(end, onEnd);
+  const create = async () => {
+    await writeFile(temporary, bytes, { flag: 'wx', mode: 0o600, flush: true });
+    return check(temporary);
+  };
   try {
-    const handle = await open(temporary, 'wx', 0o600);
-    try {
-      for await (const piece of bytes) await handle.writeFile(piece);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
-    const checked = await check(temporary);
-    await rename(temporary, file);
-    await sync(dirname(file));
-    return checked;
-  } catch (error) {
-    await rm(temporary, { force: true });
-    throw error;
+    return await replaceAtomically(file, create, temporary);
   } finally {
     for (const end of terminationSignals) process.off(end, onEnd);
   }

@@ -1,6 +1,7 @@
-/** fsync for a file's content or a directory's entries. */
+/** fsync for a file's content or a directory's entries, and the atomic replacement of a file. */
 import { closeSync, fsyncSync, openSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { open, rename, unlink } from 'node:fs/promises';
+import { dirname } from 'node:path';
 
 export async function sync(path: string): Promise<void> {
   await using handle = await open(path);
@@ -13,5 +14,26 @@ export function syncNow(path: string): void {
     fsyncSync(handle);
   } finally {
     closeSync(handle);
+  }
+}
+
+/**
+ * Replaces a file atomically, also across a power failure. `create` writes and syncs the temporary file. With the default name for
+ * that, a file must have one writer at a time.
+ */
+export async function replaceAtomically<T>(
+  file: string,
+  create: (temporary: string) => Promise<T>,
+  temporary = `${file}.new`,
+): Promise<T> {
+  try {
+    const result = await create(temporary);
+    await rename(temporary, file);
+    await sync(dirname(file));
+    return result;
+  } catch (error) {
+    // The first error is the one to report.
+    await unlink(temporary).catch(() => undefined);
+    throw error;
   }
 }

@@ -2,7 +2,8 @@
  * Attaches the pods of a CRI runtime to the node's pod network. Such a runtime calls CNI plugins, so the agent installs
  * cni-plugin.pl, which calls back to it.
  */
-import { mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { replaceAtomically } from '../../lib/sync.ts';
+import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { writeAtomic } from '../../host/linux/durable-file.ts';
@@ -25,9 +26,8 @@ const usualDirs = { binDir: '/opt/cni/bin', confDir: '/etc/cni/net.d' };
 export async function installPlugin(info: Record<string, string>, agentSocket: string): Promise<void> {
   const { binDir, confDir } = dirsIn(info);
   for (const dir of [binDir, confDir]) await mkdir(dir, { recursive: true });
-  const plugin = join(binDir, pluginName);
-  await writeFile(`${plugin}.new`, perlHead + (await readFile(program, 'utf8')), { mode: 0o755, flush: true });
-  await rename(`${plugin}.new`, plugin);
+  const text = perlHead + (await readFile(program, 'utf8'));
+  await replaceAtomically(join(binDir, pluginName), (temporary) => writeFile(temporary, text, { mode: 0o755, flush: true }));
   const configuration = { cniVersion, name: pluginName, plugins: [{ type: pluginName, agentSocket }] };
   await writeAtomic(join(confDir, ownConfiguration), `${JSON.stringify(configuration, null, 2)}\n`);
 }

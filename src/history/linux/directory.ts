@@ -1,8 +1,8 @@
 /** The history's files on disk. */
-import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
-import { sync } from '../../lib/sync.ts';
+import { replaceAtomically } from '../../lib/sync.ts';
 import type { HistoryDirectory } from '../archive.ts';
 
 const unfinished = '.new';
@@ -34,23 +34,11 @@ export class DiskDirectory implements HistoryDirectory {
 
   async write(name: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<number> {
     const path = join(this.#path, name);
-    const file = await open(path + unfinished, 'w', 0o600);
-    let bytes = 0;
-    try {
-      for await (const piece of content) {
-        await file.appendFile(piece);
-        bytes += piece.length;
-      }
-      await file.sync();
-    } catch (error) {
-      await file.close();
-      await rm(path + unfinished, { force: true });
-      throw error;
-    }
-    await file.close();
-    await rename(path + unfinished, path);
-    await sync(this.#path);
-    return bytes;
+    const create = async (temporary: string) => {
+      await writeFile(temporary, content, { mode: 0o600, flush: true });
+      return (await stat(temporary)).size;
+    };
+    return replaceAtomically(path, create, path + unfinished);
   }
 
   async remove(name: string): Promise<void> {

@@ -3,21 +3,14 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorCode, ignoring } from '../../lib/errors.ts';
-import { sync, syncNow } from '../../lib/sync.ts';
+import { replaceAtomically, syncNow } from '../../lib/sync.ts';
 
 const mode = 0o600;
 const temporaryOf = (file: string): string => `${file}.new`;
 
-/** Atomic across a power failure. `create` writes and syncs the temporary file. */
-export async function replaceFile(file: string, create: (temporary: string) => Promise<void>): Promise<void> {
-  await create(temporaryOf(file));
-  await rename(temporaryOf(file), file);
-  await sync(dirname(file));
-}
-
 /** Atomic across a power failure. */
 export function writeAtomic(file: string, content: string | Uint8Array): Promise<void> {
-  return replaceFile(file, (temporary) => writeFile(temporary, content, { mode, flush: true }));
+  return replaceAtomically(file, (temporary) => writeFile(temporary, content, { mode, flush: true }));
 }
 
 /** `writeAtomic`, blocking. */

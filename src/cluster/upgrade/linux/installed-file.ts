@@ -1,27 +1,22 @@
 /** Writes the files that root runs or reads at boot: the binary and its service files. */
 
+import { replaceAtomically } from '../../../lib/sync.ts';
 import { createReadStream } from 'node:fs';
 import { lstat, open, rm, writeFile } from 'node:fs/promises';
-import { replaceFile } from '../../../host/linux/durable-file.ts';
 import { ignoring } from '../../../lib/errors.ts';
 
 const isRoot = () => process.getuid?.() === 0;
 
 /** `path` has its old or its new content after a power failure or a full disk. Under root it belongs to root:root. */
 export function installFile(path: string, content: string | AsyncIterable<Buffer>, mode: number): Promise<void> {
-  return replaceFile(path, async (temporary) => {
+  return replaceAtomically(path, async (temporary) => {
     await rm(temporary, { force: true });
-    try {
       await using file = await open(temporary, 'wx', mode);
       await writeFile(file, content);
       // A setgid directory passes on its group, and the umask takes bits from the mode.
       if (isRoot()) await file.chown(0, 0);
       await file.chmod(mode);
       await file.sync();
-    } catch (error) {
-      await rm(temporary, { force: true });
-      throw error;
-    }
   });
 }
 
