@@ -12,25 +12,12 @@ const directories: string[] = [
   'agent/pod-facts/',
   'agent/pods/',
   'agent/policies/',
-  'cluster/membership/',
-  'cluster/pki/',
-  'cluster/settings/',
-  'cluster/state/',
+  'cluster/',
   'config/',
   'daemon/',
   'data-dir/',
-  'cluster/alerts/',
-  'cluster/backup/',
-  'cluster/gitops/',
-  'cluster/history/',
-  'cluster/upgrade/',
-  'cluster/vip/',
-  'daemon/api-proxy.ts',
-  'daemon/control/',
-  'daemon/rpc-parts.ts',
-  'daemon/witness/calls.ts',
-  'daemon/witness/control.ts',
   'gossip/',
+  'history/',
   'peer/',
   'records/',
   'rpc/',
@@ -52,13 +39,15 @@ const systemNames = new RegExp(
 
 /** A cli.ts is for the CLI, which always runs on Linux. */
 const isLinux = (file: string): boolean => file.includes('/linux/') || file.endsWith('/cli.ts');
+/** These run in the CLI and in browsers, never in a daemon. */
+const isClient = (file: string): boolean => file.startsWith('src/history/client/');
 const importsOf = (text: string) => text.matchAll(/^(?:import|export)(?! type)\b[^;]*?from '([^']+)'/gm);
 const importsSystem = (statement: string, specifier: string): boolean =>
   (systemModules.test(specifier) && !pureImports.test(statement)) ||
   (specifier === 'node:crypto' && /\brandom(Bytes|Int|Fill)/.test(statement));
 
 export function isAboveHost(file: string): boolean {
-  return directories.some((directory) => file.startsWith(`src/${directory}`)) && !isLinux(file);
+  return directories.some((directory) => file.startsWith(`src/${directory}`)) && !isLinux(file) && !isClient(file);
 }
 
 /** The direct system uses of `file`. `read` returns the text of a file of src/lib that it imports. */

@@ -62,6 +62,16 @@ export class TypedRecord<T> {
   }
 
   /**
+   * Writes the record, or deletes it if `value` is undefined. With `modRevision` (0: the record does not exist), only if the record
+   * still has it. Resolves with the new revision, or undefined after a conflict.
+   */
+  async write(store: ClusterStore, value: T | undefined, signal?: AbortSignal, modRevision?: number): Promise<number | undefined> {
+    const conditions = modRevision === undefined ? [] : [{ key: this.key, modRevision }];
+    const written = await store.write({ conditions, operations: [value === undefined ? this.delete() : this.put(value)] }, signal);
+    return written.ok ? written.revision : undefined;
+  }
+
+  /**
    * Compare-and-swap, repeated after a conflict. Writes nothing if the bytes would stay the same. Resolves with false if the record does not
    * exist, or `change` returns undefined.
    */

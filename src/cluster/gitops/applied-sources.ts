@@ -1,11 +1,10 @@
 /** The inventory of each file and repository, in the replicated state, so that the next leader knows what was applied and what was dropped. */
 
+import { json, RecordSet } from '../../records/record.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
-import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
 import type { Suspect } from './manifests/source-tree.ts';
-
-const prefix = `${manifestsPrefix}applied/`;
 
 export const gitPrefix = 'git/';
 export const fileId = (name: string): string => `file/${name}`;
@@ -96,7 +95,7 @@ export interface Inventory {
 }
 
 export function appliedSources(store: StoreReader): Inventory[] {
-  return store.list(prefix).records.map(({ value, modRevision }) => ({ source: decode(value), revision: modRevision }));
+  return store.list(inventories.prefix).records.map((record) => ({ source: decode(record), revision: record.modRevision }));
 }
 
 /** Release 0.2.0 has no `dropped`: it marks such objects as `leaving`. */
@@ -105,8 +104,11 @@ type StoredSource = Omit<AppliedSource, 'objects' | 'dropped'> & {
   dropped?: DroppedObject[];
 };
 
-function decode(value: Uint8Array): AppliedSource {
-  const { objects, dropped = [], ...rest } = JSON.parse(Buffer.from(value).toString()) as StoredSource;
+const codec = json<StoredSource>();
+const inventories = new RecordSet<AppliedSource>(`${manifestsPrefix}applied/`, { ...codec, decode });
+
+function decode(record: StoreRecord): AppliedSource {
+  const { objects, dropped = [], ...rest } = codec.decode(record);
   const leaving = objects.flatMap(({ leaving, ...object }) => (leaving ? [{ ...object, droppedAt: 0 }] : []));
   return { ...rest, objects: objects.filter(({ leaving }) => !leaving), dropped: [...dropped, ...leaving] };
 }
@@ -115,17 +117,12 @@ function decode(value: Uint8Array): AppliedSource {
  * `revision`: that of the record to replace; 0 for none. Undefined when another node has written it meanwhile, and so is the
  * leader now.
  */
-export async function saveInventory(
+export function saveInventory(
   store: ClusterStore,
   id: string,
   source: AppliedSource | undefined,
   revision: number,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const key = prefix + id;
-  const operation = source
-    ? { type: 'put' as const, key, value: Buffer.from(JSON.stringify(source)) }
-    : { type: 'delete' as const, key };
-  const written = await store.write({ conditions: [{ key, modRevision: revision }], operations: [operation] }, signal);
-  return written.ok ? written.revision : undefined;
+  return inventories.at(id).write(store, source, signal, revision);
 }

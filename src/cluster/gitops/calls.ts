@@ -3,7 +3,7 @@ import { type Clock, delay } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { confirmationIn, confirmationKey, pruneReport, writeRecord } from './pruning/records.ts';
+import { confirmationRecord, pruneReport } from './pruning/records.ts';
 
 /** A confirmation that the leader has not picked up in this time is withdrawn. It is below the API's request timeout. */
 export const confirmationTimeoutMs = 45_000;
@@ -23,16 +23,16 @@ export function pruneHandlers(store: ClusterStore, clock: Clock): Handlers<'GET 
       if (typeof id !== 'string' || id === '') throw refused('the ID of the prune list is required');
       await store.barrier(signal);
       if (pruneReport(store).id !== id) throw outdated();
-      const modRevision = (await writeRecord(store, { key: confirmationKey }, { id, state: 'requested' }, signal)) ?? 0;
+      const modRevision = (await confirmationRecord.write(store, { id, state: 'requested' }, signal)) ?? 0;
       const endMs = clock.monotonicMs() + confirmationTimeoutMs;
       while (clock.monotonicMs() < endMs) {
         await delay(clock, pollIntervalMs, signal);
-        const confirmation = confirmationIn(store)?.value;
+        const confirmation = confirmationRecord.get(store);
         if (confirmation?.id !== id) throw refused('another confirmation has superseded this one: see kontiki status');
         if (confirmation.state === 'outdated') throw outdated();
         if (confirmation.state === 'done') return { pruned: confirmation.pruned, failures: confirmation.failures };
       }
-      const isWithdrawn = (await writeRecord(store, { key: confirmationKey, modRevision }, undefined, signal)) !== undefined;
+      const isWithdrawn = (await confirmationRecord.write(store, undefined, signal, modRevision)) !== undefined;
       throw refused(
         isWithdrawn
           ? 'nothing was pruned: the leader is busy or runs an older release. Run the command again'

@@ -25,7 +25,7 @@ import { fileSources, superseded } from './file-sources.ts';
 import { afterRestore, dropping, Lineages } from './inventory.ts';
 import type { Tools } from './manifests/source-tree.ts';
 import { Pruner } from './pruning/pruner.ts';
-import { confirmationKey } from './pruning/records.ts';
+import { confirmationRecord } from './pruning/records.ts';
 import { directoriesPrefix, filesPrefix, forgetting, savedFiles } from './saved-files.ts';
 import { clusterIdOf, controlPlane, type RepositoryState, Summaries, survey, wantedFile } from './survey.ts';
 
@@ -72,7 +72,7 @@ export class ManifestsReconciler extends Reconciler {
       clock,
       logger,
       intervalMs: () => (this.#pruner.isUrgent ? urgentRoundMs : roundMs),
-      watch: [records(store.local, filesPrefix, directoriesPrefix, confirmationKey), ...options.watch],
+      watch: [records(store.local, filesPrefix, directoriesPrefix, confirmationRecord.key), ...options.watch],
       reconcile: async (signal) => {
         await this.#applyAll(signal);
         await this.#prune(signal);

@@ -2,8 +2,8 @@
  * Handles a controller that hangs. Its key is quarantined in the replicated state, for this leader and the next, and an Event on the
  * object says so. After two stalls within an hour this node may be the cause, so it transfers leadership.
  */
+import { RecordSet } from '../../records/record.ts';
 import { type QuarantinedKey, versionOf } from '../../controllers/key-quarantine.ts';
-import { decodeJson } from '../../lib/bytes.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import { errorCode, KontikiError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -14,7 +14,8 @@ import type { Work } from '../../machinery/client/loop-progress.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 
-const prefix = '/kontiki/set-aside/';
+const records = new RecordSet<QuarantinedKey>('/kontiki/set-aside/');
+const recordOf = ({ loop, key }: Pick<Work, 'loop' | 'key'>) => records.at(`${loop}/${key}`);
 /** A key is skipped for this long, or until its object changes. A second stall within this time transfers leadership. */
 const quarantineMs = 3_600_000;
 /** The limit on quarantined keys. Beyond it, the oldest are retried. */
@@ -33,7 +34,7 @@ export interface ControllerStallsOptions {
 /** Keys that no controller should work on until their object changes. */
 export function quarantinedKeys(store: StoreReader, clock: Clock): QuarantinedKey[] {
   const nowMs = clock.wallMs();
-  return recordsOf(store).filter(({ untilMs }) => periodLeftMs(untilMs - quarantineMs, quarantineMs, nowMs) > 0);
+  return records.list(store).filter(({ untilMs }) => periodLeftMs(untilMs - quarantineMs, quarantineMs, nowMs) > 0);
 }
 
 export class ControllerStalls {
@@ -71,13 +72,10 @@ export class ControllerStalls {
     if (resource && name) object = await client.get(resource, name, { ...(namespace ? { namespace } : {}), signal });
     const untilMs = clock.wallMs() + quarantineMs;
     const key: QuarantinedKey = { ...work, ...(object ? { version: versionOf(object) } : {}), untilMs };
-    const over = recordsOf(store)
+    const over = records.list(store)
       .sort((a, b) => b.untilMs - a.untilMs)
-      .filter((each, at) => (each.untilMs <= clock.wallMs() || at >= keysMax - 1) && storeKey(each) !== storeKey(key));
-    const operations = [
-      { type: 'put' as const, key: storeKey(key), value: Buffer.from(JSON.stringify(key)) },
-      ...over.map((each) => ({ type: 'delete' as const, key: storeKey(each) })),
-    ];
+      .filter((each, at) => (each.untilMs <= clock.wallMs() || at >= keysMax - 1) && recordOf(each).key !== recordOf(key).key);
+    const operations = [recordOf(key).put(key), ...over.map((each) => recordOf(each).delete())];
     await store.write({ conditions: [], operations }, signal);
     if (!object) return;
     const recorder = new EventRecorder({ client, component: 'kontiki', clock, logger, signal });
@@ -87,12 +85,4 @@ export class ControllerStalls {
     recorder.record(object, 'Warning', 'SetAside', message);
     await recorder.flush();
   }
-}
-
-function recordsOf(store: StoreReader): QuarantinedKey[] {
-  return store.list(prefix).records.map(({ value }) => decodeJson<QuarantinedKey>(value));
-}
-
-function storeKey({ loop, key }: Pick<Work, 'loop' | 'key'>): string {
-  return `${prefix}${loop}/${key}`;
 }

@@ -1,4 +1,5 @@
 /** Rewrites the store for a new single-node cluster, after a restore or the loss of the other nodes. Pure. */
+import { nodeNameRecords } from '../../../records/cluster-records.ts';
 import { pagePrefix } from '../../../api/access/tokens/page-sessions.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import {
@@ -34,7 +35,7 @@ export function initialRevision(known: number, nowMs: number): number {
   return byClock > known ? byClock : known + revisionMargin;
 }
 
-const nodeNamePrefix = '/kontiki/node-names/';
+const nodeNamePrefix = nodeNameRecords.prefix;
 const nodePrefix = '/registry/core/nodes/';
 
 export interface NewClusterResult extends StoreRevision {

@@ -12,15 +12,7 @@ import type { Survey } from '../survey.ts';
 import { cascades } from './cascade.ts';
 import { type Action, type Decision, isAction, planPruning } from './plan.ts';
 import { planId, reportOf, waiting } from './plan-report.ts';
-import {
-  type Confirmation,
-  confirmationIn,
-  confirmationKey,
-  emptyReport,
-  pruneReport,
-  reportKey,
-  writeRecord,
-} from './records.ts';
+import { type Confirmation, confirmationRecord, emptyReport, pruneReport, reportRecord } from './records.ts';
 import { executeDecision } from './removing.ts';
 import { Settling } from './settling.ts';
 
@@ -54,8 +46,8 @@ export class Pruner {
     const { store, cluster, clock } = this.#options;
     const startMs = clock.monotonicMs();
     const gate = this.#settling.check(survey, startMs);
-    const confirmation = confirmationIn(store);
-    const request = confirmation?.value.state === 'requested' ? confirmation : undefined;
+    const confirmation = confirmationRecord.read(store);
+    const request = confirmation.value?.state === 'requested' ? confirmation : undefined;
     const isPaused = !request && startMs < this.#nextPlanMs;
     this.isUrgent = isPaused || (gate.isSettling && survey.sources.some(({ dropped }) => dropped.length > 0));
     if (isPaused) return;
@@ -67,12 +59,12 @@ export class Pruner {
     });
     this.#nextPlanMs = startMs + pauseFactor * (clock.monotonicMs() - startMs);
 
-    const id = request?.value.id ?? '';
+    const id = request?.value?.id ?? '';
     const answer = (modRevision: number, value: Confirmation) =>
-      writeRecord(store, { key: confirmationKey, modRevision }, value, signal);
+      confirmationRecord.write(store, value, signal, modRevision);
     const isCurrent = id === planId(plan, survey.clusterId);
     // A request is consumed either way, so it never applies to a later plan. The write fails if the request was withdrawn.
-    const taken = request && (await answer(request.revision, { id, state: isCurrent ? 'running' : 'outdated' }));
+    const taken = request && (await answer(request.unchanged.modRevision, { id, state: isCurrent ? 'running' : 'outdated' }));
     const confirmed = isCurrent && taken !== undefined ? waiting(plan) : [];
 
     const automatic = plan.filter(isAction).filter(({ hold }) => !hold);
@@ -118,7 +110,7 @@ export class Pruner {
     const { store, record } = this.#options;
     const before = pruneReport(store);
     if (isDeepStrictEqual(report, before)) return;
-    await writeRecord(store, { key: reportKey }, report.pending.length > 0 ? report : undefined, signal);
+    await reportRecord.write(store, report.pending.length > 0 ? report : undefined, signal);
     const errorOf = ({ blockers, failures }: PruneReport) => blockers[0] ?? failures[0];
     if (errorOf(report) !== undefined && errorOf(report) !== errorOf(before)) {
       record('Warning', 'ManifestsNotPruned', `removed objects have not been pruned: ${errorOf(report)}`);

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pruneListLines } from '../../../../../src/cli/manifests/manifests-commands.ts';
-import { confirmationIn, confirmationKey, pruneReport, writeRecord } from '../../../../../src/cluster/gitops/pruning/records.ts';
+import { confirmationRecord, pruneReport } from '../../../../../src/cluster/gitops/pruning/records.ts';
 import { errorCode } from '../../../../../src/lib/errors.ts';
 import * as r from '../../../../../src/machinery/resources.ts';
 import { rings } from '../../../controllers/whole-cluster.ts';
@@ -210,14 +210,14 @@ test('a confirmation counts only for the list that was shown, and only once', as
     const shown = pruneReport(store).id;
     await client.create(r.configMaps, { metadata: { name: 'new' } }, { namespace: 'app' });
     await isRefused(shown);
-    assert.is(confirmationIn(store)?.value.state, 'outdated', 'the leader has noticed, since the report was not new yet');
+    assert.is(confirmationRecord.get(store)?.state, 'outdated', 'the leader has noticed, since the report was not new yet');
     await client.delete(r.configMaps, 'new', { namespace: 'app' });
     await world.settle();
     assert.is(pruneReport(store).id, shown);
     assert.ok(await world.find(r.namespaces, 'app'), 'the used confirmation does not count again');
     await world.restart(() => isRefused(shown));
-    assert.is(confirmationIn(store), undefined, 'without a leader it is withdrawn');
-    await world.restart(() => writeRecord(store, { key: confirmationKey }, { id: shown, state: 'requested' }));
+    assert.is(confirmationRecord.get(store), undefined, 'without a leader it is withdrawn');
+    await world.restart(() => confirmationRecord.write(store, { id: shown, state: 'requested' }));
     await world.settle();
     assert.ok(await world.find(r.namespaces, 'app'), 'a new leader does not act on an old confirmation');
     assert.equal(await world.confirm(shown), { pruned: 1, failures: [] });
