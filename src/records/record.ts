@@ -65,9 +65,17 @@ export class TypedRecord<T> {
    * Writes the record, or deletes it if `value` is undefined. With `modRevision` (0: the record does not exist), only if the record
    * still has it. Resolves with the new revision, or undefined after a conflict.
    */
-  async write(store: ClusterStore, value: T | undefined, signal?: AbortSignal, modRevision?: number): Promise<number | undefined> {
+  async write(
+    store: ClusterStore,
+    value: T | undefined,
+    signal?: AbortSignal,
+    modRevision?: number,
+  ): Promise<number | undefined> {
     const conditions = modRevision === undefined ? [] : [{ key: this.key, modRevision }];
-    const written = await store.write({ conditions, operations: [value === undefined ? this.delete() : this.put(value)] }, signal);
+    const written = await store.write(
+      { conditions, operations: [value === undefined ? this.delete() : this.put(value)] },
+      signal,
+    );
     return written.ok ? written.revision : undefined;
   }
 

@@ -3,8 +3,9 @@
  * long as the peer is a member. The peer with the smaller ID dials first; the other waits briefly for that. A relayed link moves
  * to a direct connection as soon as one opens, and stays up meanwhile.
  */
-import { backoffMs } from '../lib/backoff.ts';
+
 import type { Connection } from '@libp2p/interface';
+import { backoffMs } from '../lib/backoff.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { abortable, deferred } from '../lib/deferred.ts';
 import { errorMessage } from '../lib/errors.ts';

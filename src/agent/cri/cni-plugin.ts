@@ -2,12 +2,13 @@
  * Attaches the pods of a CRI runtime to the node's pod network. Such a runtime calls CNI plugins, so the agent installs
  * cni-plugin.pl, which calls back to it.
  */
-import { replaceAtomically } from '../../lib/sync.ts';
+
 import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { writeAtomic } from '../../host/linux/durable-file.ts';
 import { familyOf } from '../../lib/addresses.ts';
+import { replaceAtomically } from '../../lib/sync.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { ownConfiguration } from '../cni/network-dir.ts';
 import { AgentError } from '../errors.ts';

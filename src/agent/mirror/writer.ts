@@ -3,8 +3,9 @@
  * persisted everything. An unresponsive node is removed from the record's in-sync set before anything is acknowledged without it,
  * and rejoins after a resync: see src/machinery/volumes/replica-record.ts.
  */
-import { backoffMs } from '../../lib/backoff.ts';
+
 import { setMaxListeners } from 'node:events';
+import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';

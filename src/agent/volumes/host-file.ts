@@ -2,11 +2,12 @@
  * A file that a Compose service mounts for writing. The node that ran `kontiki compose up` has the original. Other nodes create
  * it from a Secret, and keep it in sync until something else writes to it.
  */
-import { replaceAtomically } from '../../lib/sync.ts';
+
 import { createHash } from 'node:crypto';
 import { lstat, mkdir, open, readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
+import { replaceAtomically } from '../../lib/sync.ts';
 import { composeOptionsOf, contentKey, type HostFile } from '../../machinery/pods/compose-options.ts';
 import type { VolumeContext } from './volume-type.ts';
 
@@ -47,11 +48,11 @@ async function provide(path: string, content: Buffer, { uid, gid, mode }: HostFi
 
 function replace(path: string, content: Buffer | string, { uid, gid, mode }: Omit<HostFile, 'volume' | 'from'>) {
   const create = async (unfinished: string) => {
-  await using file = await open(unfinished, 'wx', 0o600);
-  await file.writeFile(content);
-  await file.chown(uid, gid);
-  await file.chmod(mode);
-  await file.sync();
-};
+    await using file = await open(unfinished, 'wx', 0o600);
+    await file.writeFile(content);
+    await file.chown(uid, gid);
+    await file.chmod(mode);
+    await file.sync();
+  };
   return replaceAtomically(path, create, `${path}.${crypto.randomUUID()}`);
 }

@@ -1,12 +1,12 @@
 /** Signed requests to an S3 server, retried a few times when it is busy or unreachable. */
 
-import { backoffMs } from '../../lib/backoff.ts';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import type { LookupFunction } from 'node:net';
 import aws4 from 'aws4';
+import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { ownProperty } from '../../lib/own-property.ts';

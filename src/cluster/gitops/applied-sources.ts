@@ -1,8 +1,8 @@
 /** The inventory of each file and repository, in the replicated state, so that the next leader knows what was applied and what was dropped. */
 
-import { json, RecordSet } from '../../records/record.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
+import { json, RecordSet } from '../../records/record.ts';
 import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
 import type { Suspect } from './manifests/source-tree.ts';
 

@@ -1,7 +1,7 @@
 /** The leader's reconciler: applies the files and repositories, and watches both. */
 
-import { backoffMs } from '../../lib/backoff.ts';
 import { isDeepStrictEqual } from 'node:util';
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';

@@ -1,11 +1,11 @@
 /** Administrator commands to rotate all keys, also after a node with its secrets was stolen. */
 
-import { conditionOf } from '../../machinery/conditions.ts';
 import { isTrusted } from '../../api/access/certificates/records.ts';
 import type { Api } from '../../api/types.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { caId } from '../../machinery/access/credentials.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { referencesOf } from '../../machinery/pods/pod-references.ts';
 import * as r from '../../machinery/resources.ts';

@@ -2,8 +2,9 @@
  * The cluster store on this peer. Reads come from the local replica, and are linearizable after a barrier. Writes go through
  * consensus. They return when this peer has applied them, and are retried under the same request ID until their outcome is known.
  */
-import { backoffMs } from '../../lib/backoff.ts';
+
 import type { Entry } from '../../consensus/types.ts';
+import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { delay } from '../../lib/clock.ts';
 import { Deadlines } from '../../lib/deadlines.ts';

@@ -1,9 +1,9 @@
 /** Drives the upgrade while this peer is the leader. Each step is one transaction, so the next leader can resume. */
 
-import { isReady } from '../../machinery/conditions.ts';
 import type { Api } from '../../api/types.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { nodes, pods } from '../../machinery/resources.ts';
 import { holdsState, isWitness } from '../../records/cluster-records.ts';
@@ -77,11 +77,7 @@ export async function upgradeNodes({
   ownId,
 }: Pick<UpgradeReconcilerOptions, 'store' | 'api' | 'health'> & { ownId: string | undefined }): Promise<UpgradeNode[]> {
   const { items } = await api.client().list(nodes, { resourceVersion: '0' });
-  const ready = new Set(
-    items
-      .filter(isReady)
-      .map(({ metadata }) => metadata.name),
-  );
+  const ready = new Set(items.filter(isReady).map(({ metadata }) => metadata.name));
   return membersIn(store)
     .filter(({ wanted }) => wanted !== 'gone')
     .map((member) => {

@@ -2,7 +2,7 @@
  * Handles a controller that hangs. Its key is quarantined in the replicated state, for this leader and the next, and an Event on the
  * object says so. After two stalls within an hour this node may be the cause, so it transfers leadership.
  */
-import { RecordSet } from '../../records/record.ts';
+
 import { type QuarantinedKey, versionOf } from '../../controllers/key-quarantine.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import { errorCode, KontikiError } from '../../lib/errors.ts';
@@ -12,6 +12,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
 import type { Work } from '../../machinery/client/loop-progress.ts';
 import type { KubeObject } from '../../machinery/types.ts';
+import { RecordSet } from '../../records/record.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 
 const records = new RecordSet<QuarantinedKey>('/kontiki/set-aside/');
@@ -72,7 +73,8 @@ export class ControllerStalls {
     if (resource && name) object = await client.get(resource, name, { ...(namespace ? { namespace } : {}), signal });
     const untilMs = clock.wallMs() + quarantineMs;
     const key: QuarantinedKey = { ...work, ...(object ? { version: versionOf(object) } : {}), untilMs };
-    const over = records.list(store)
+    const over = records
+      .list(store)
       .sort((a, b) => b.untilMs - a.untilMs)
       .filter((each, at) => (each.untilMs <= clock.wallMs() || at >= keysMax - 1) && recordOf(each).key !== recordOf(key).key);
     const operations = [recordOf(key).put(key), ...over.map((each) => recordOf(each).delete())];

@@ -2,10 +2,11 @@
  * Supervises the agent as a child process. Containers survive its death. It is restarted with backoff, and killed when it stops
  * responding.
  */
-import { backoffMs } from '../../lib/backoff.ts';
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { isDeepStrictEqual } from 'node:util';
 import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from '../../agent/agent-options.ts';
+import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { type Deferred, deferred } from '../../lib/deferred.ts';
 import { entryFile } from '../../lib/entry-points.ts';

@@ -13,7 +13,7 @@ import { TypeFile } from '../type-file.ts';
 import type { KubeObject } from '../types.ts';
 import { jsonInteger, readJson } from './exact-json.ts';
 import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
-import { fieldsOf, malformed, type Wire, packedVarints } from './protobuf-wire.ts';
+import { fieldsOf, malformed, packedVarints, type Wire } from './protobuf-wire.ts';
 
 export const messages = new TypeFile<ProtoMessage>('protobuf.json');
 export const protobufType = 'application/vnd.kubernetes.protobuf';
@@ -142,7 +142,9 @@ function packed(run: Buffer, field: ProtoField): unknown[] {
     for (let at = 0; at + 8 <= run.length; at += 8) values.push(run.readDoubleLE(at));
     return values;
   }
-  return Array.from(packedVarints(run), (value) => (field.type === 'bool' ? value !== 0n : jsonInteger(BigInt.asIntN(64, value))));
+  return Array.from(packedVarints(run), (value) =>
+    field.type === 'bool' ? value !== 0n : jsonInteger(BigInt.asIntN(64, value)),
+  );
 }
 
 function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire, depth: number): void {

@@ -2,8 +2,9 @@
  * Multiplexes watches of single ConfigMaps or Secrets. A watch starts with its own request, to avoid delay, and moves into a
  * bundle if it lasts. Its old request ends only when the new one has a response. See docs/adr/0042-large-clusters.md.
  */
-import { backoffMs } from '../../lib/backoff.ts';
+
 import { Readable } from 'node:stream';
+import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';

@@ -14,7 +14,10 @@ function outcomeOf(body: string): number[] {
     const { passed, failed } = await runSuite(uvuSuite('one', 'unit', process.argv[1], 'one', []), { TEST_NAME: '' });
     console.log(JSON.stringify([passed, failed]));`;
   try {
-    writeFileSync(join(dir, 'one.mjs'), `import { test } from '${import.meta.resolve('uvu')}'; test('one', ${body}); test.run();`);
+    writeFileSync(
+      join(dir, 'one.mjs'),
+      `import { test } from '${import.meta.resolve('uvu')}'; test('one', ${body}); test.run();`,
+    );
     const output = execFileSync(process.execPath, ['--input-type=module', '-e', runner, dir], { encoding: 'utf8' });
     return JSON.parse(output.trimEnd().split('\n').at(-1)!);
   } finally {

@@ -1,5 +1,5 @@
 /** Rewrites the store for a new single-node cluster, after a restore or the loss of the other nodes. Pure. */
-import { nodeNameRecords } from '../../../records/cluster-records.ts';
+
 import { pagePrefix } from '../../../api/access/tokens/page-sessions.ts';
 import { decodeJson } from '../../../lib/bytes.ts';
 import {
@@ -9,6 +9,7 @@ import {
   type MemberRecord,
   memberKey,
   memberPrefix,
+  nodeNameRecords,
   type SettingsRecord,
   settingsKey,
   tokenPrefix,

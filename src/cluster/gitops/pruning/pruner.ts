@@ -60,8 +60,7 @@ export class Pruner {
     this.#nextPlanMs = startMs + pauseFactor * (clock.monotonicMs() - startMs);
 
     const id = request?.value?.id ?? '';
-    const answer = (modRevision: number, value: Confirmation) =>
-      confirmationRecord.write(store, value, signal, modRevision);
+    const answer = (modRevision: number, value: Confirmation) => confirmationRecord.write(store, value, signal, modRevision);
     const isCurrent = id === planId(plan, survey.clusterId);
     // A request is consumed either way, so it never applies to a later plan. The write fails if the request was withdrawn.
     const taken = request && (await answer(request.unchanged.modRevision, { id, state: isCurrent ? 'running' : 'outdated' }));

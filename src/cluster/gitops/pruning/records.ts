@@ -1,7 +1,7 @@
 /** The leader's report on pruning and an administrator's confirmation, in the replicated state, so that any node can show and confirm it. */
 
-import { TypedRecord } from '../../../records/record.ts';
 import { manifestsPrefix } from '../../../records/cluster-records.ts';
+import { TypedRecord } from '../../../records/record.ts';
 import type { PruneReport, PruneResult } from '../../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../../store/types.ts';
 

@@ -1,9 +1,9 @@
 /** Writes the files that root runs or reads at boot: the binary and its service files. */
 
-import { replaceAtomically } from '../../../lib/sync.ts';
 import { createReadStream } from 'node:fs';
 import { lstat, open, rm, writeFile } from 'node:fs/promises';
 import { ignoring } from '../../../lib/errors.ts';
+import { replaceAtomically } from '../../../lib/sync.ts';
 
 const isRoot = () => process.getuid?.() === 0;
 
@@ -11,12 +11,12 @@ const isRoot = () => process.getuid?.() === 0;
 export function installFile(path: string, content: string | AsyncIterable<Buffer>, mode: number): Promise<void> {
   return replaceAtomically(path, async (temporary) => {
     await rm(temporary, { force: true });
-      await using file = await open(temporary, 'wx', mode);
-      await writeFile(file, content);
-      // A setgid directory passes on its group, and the umask takes bits from the mode.
-      if (isRoot()) await file.chown(0, 0);
-      await file.chmod(mode);
-      await file.sync();
+    await using file = await open(temporary, 'wx', mode);
+    await writeFile(file, content);
+    // A setgid directory passes on its group, and the umask takes bits from the mode.
+    if (isRoot()) await file.chown(0, 0);
+    await file.chmod(mode);
+    await file.sync();
   });
 }
 
