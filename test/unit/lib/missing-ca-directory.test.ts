@@ -11,7 +11,7 @@ test("without a CA directory nothing is printed, and the host's bundle is truste
   const env = { SSL_CERT_DIR: join(directory, 'missing'), SSL_CERT_FILE: join(directory, 'bundle.pem') };
   writeFileSync(env.SSL_CERT_FILE, rootCertificates.slice(0, 2).join('\n'));
   const module = import.meta.resolve('../../../src/lib/system-trust.ts');
-  const script = `(await import('${module}')).trustSystemAuthorities(); console.log(tls.getCACertificates().length)`;
+  const script = `(await import('${module}')).trustSystemCas(); console.log(tls.getCACertificates().length)`;
   const args = ['--disable-warning=ExperimentalWarning', '-e', script];
   const { stdout, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
   rmSync(directory, { recursive: true });

@@ -33,8 +33,8 @@ async function asked(environment: Record<string, string>): Promise<{ texts: stri
   const program = `
     import https from 'node:https';
     import tls from 'node:tls';
-    import { trustSystemAuthorities } from '${new URL('../../../src/lib/system-trust.ts', import.meta.url)}';
-    trustSystemAuthorities();
+    import { trustSystemCas } from '${new URL('../../../src/lib/system-trust.ts', import.meta.url)}';
+    trustSystemCas();
     const byFetch = fetch('${url}').then((response) => response.text(), (error) => error.cause.code);
     const byHttps = new Promise((resolve) =>
       https.get('${url}', (response) => response.setEncoding('utf8').on('data', resolve)).on('error', ({ code }) => resolve(code)));

@@ -105,7 +105,7 @@ function removeDir(dir: string, kept: readonly string[]): void {
 }
 
 /**
- * Like resetMachine, but keeps the data: the daemon's next start finds the host as after a reboot. Returns why another container
+ * Like resetNode, but keeps the data: the daemon's next start finds the host as after a reboot. Returns why another container
  * runtime still has records of pods whose processes have exited.
  */
 export async function clearNode(config: NodeConfig, clock: Clock = systemClock): Promise<Error[]> {

@@ -233,8 +233,8 @@ test('a reset logs what it removes and why, on standard error, since the log of 
   const config = `{dataDir: ${dataDir}, agent: {cgroupRoot: kontiki-reset-test-${process.pid}}}`;
   const program = `
     const { parseConfig } = await import(${source('config/linux/load.ts')});
-    const { resetMachine } = await import(${source('cluster/membership/linux/reset.ts')});
-    await resetMachine(parseConfig(${JSON.stringify(config)}, 'test'));`;
+    const { resetNode } = await import(${source('cluster/membership/linux/reset.ts')});
+    await resetNode(parseConfig(${JSON.stringify(config)}, 'test'));`;
   const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
   assert.equal(
     parseLog(stderr).map(({ code, target, reason }) => ({ code, target, reason })),
