@@ -113,7 +113,7 @@ async function changesOf(lab: Lab): Promise<{ atMs: number; writes: Written[] }[
   const { files } = await callDaemon(paths.controlSocket, 'GET /past/files');
   const changes = files
     .filter(({ kind }) => kind === 'changes')
-    .map(({ name }) => decodeChanges(readFileSync(join(paths.past, name))));
+    .map(({ name }) => decodeChanges(readFileSync(join(paths.history, name))));
   return (await Promise.all(changes)).flat().map(({ atMs, writes }) => ({
     atMs,
     writes: writes.map(([key, value]) => [key, value && Buffer.from(value).toString()]),

@@ -78,13 +78,13 @@ export interface ComposedAgent {
 export function agentOf(basis: AgentContext, stopping: AbortController, composed: ComposedAgent): Agent {
   const { node, networking, held, volumes, ioMonitor, lease, pods, probing, serving, mountsBelow } = composed;
   const { options, clock, logger, notice, signal } = basis;
-  const { containers, keeper, imageCollector, warnNode } = node;
+  const { containers, statusUpdater, imageCollector, warnNode } = node;
   const { services, slices, policies, ports, ingress } = networking;
   const { localVolumes, mirrors, drivers, driverVolumes } = volumes;
   const { devices, claims, claimDrivers } = held;
   const { leaseGate, keepLeaseGuard, leaseWatch } = lease;
   const { manager, cpuManager, pressure, switchOff, exits, watchExits, signing } = pods;
-  const { stats, history, server, imageDoor, kubeletPort } = serving;
+  const { stats, history, server, imageListener, kubeletPort } = serving;
   const { probe } = probing;
   let watchesDone: Promise<unknown> | undefined;
   return {
@@ -92,7 +92,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
     signTokensWith(key) {
       signing.key = key;
       for (const { waker } of manager.all()) waker.wake();
-      keeper.refresh();
+      statusUpdater.refresh();
     },
     balanceAt: (addresses) => networking.announcements.setPool(addresses),
     endPods: () => switchOff.endPods(manager),
@@ -124,10 +124,10 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       claims.follow(() => new Set(manager.all().map(({ uid }) => uid)));
       await cpuManager.start();
       // Running pods keep their ports. In a new cluster the Gateway CRDs exist once the pod network is up, and pods come first.
-      const connected = Promise.race([keeper.networkReported, delay(clock, connectedMs, signal).catch(() => undefined)]);
+      const connected = Promise.race([statusUpdater.networkReported, delay(clock, connectedMs, signal).catch(() => undefined)]);
       watchesDone = Promise.all([watchesDone, connected.then(() => ingress.start(signal))]);
       ports.start();
-      keeper.start({
+      statusUpdater.start({
         onNetworkStarted: () =>
           networking.onNetworkStarted(() => new Map(manager.all().map(({ uid, paths }) => [uid, paths.netns]))),
         pressure: () => pressure.conditions,
@@ -139,7 +139,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
         tokenKey: () => (manager.all().every((worker) => worker.hasCurrentTokens()) ? signing.key : undefined),
       });
       // After the first report, so that the probe does not delay the node's readiness.
-      void keeper.networkReported.then(() => probe?.start());
+      void statusUpdater.networkReported.then(() => probe?.start());
       devices.follow({
         cpus: () => cpuManager.allocatable,
         retry: (podUid) => manager.get(podUid)?.runs().waits.retry(),
@@ -147,7 +147,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
           const worker = manager.get(podUid);
           if (worker) void loseDevice(worker, loss, logger);
         },
-        changed: () => keeper.refresh(),
+        changed: () => statusUpdater.refresh(),
       });
       pressure.start(() => manager.evictablePods());
       leaseGate.start(manager);
@@ -156,12 +156,12 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       imageCollector?.start();
       history.start();
       await server.listen();
-      await imageDoor?.listen();
+      await imageListener?.listen();
       logger.info({ node: options.nodeName, socket: options.agentSocket }, 'agent started');
     },
     async withdraw() {
       probe?.stop();
-      await keeper
+      await statusUpdater
         .withdrawProbe(timeoutSignal(clock, withdrawMs))
         .catch((error: unknown) => logger.debug({ error }, 'failed to remove the network condition'));
     },
@@ -172,7 +172,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       await history.stop();
       await kubeletPort?.close();
       await server.close();
-      await imageDoor?.close();
+      await imageListener?.close();
       await leaseWatch?.stop();
       await imageCollector?.stop();
       leaseGate.stop();
@@ -182,7 +182,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       claimDrivers.stop();
       await claims.stop();
       await devices.stop();
-      await keeper.stop();
+      await statusUpdater.stop();
       exits.stop();
       await containers.stop();
       await watchesDone;

@@ -137,7 +137,7 @@ async function main(): Promise<void> {
     network,
     // Plugins need a Pod in the API to connect a namespace, and some maintain the condition themselves.
     probesNetwork: !options.cni?.podNetwork,
-    machine: node,
+    hostInfo: node,
     clock,
     random: systemRandom,
     logger,

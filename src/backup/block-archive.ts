@@ -33,7 +33,7 @@ export interface OpenedList extends BlockList {
 }
 
 export interface Archive {
-  place: BackupTarget;
+  target: BackupTarget;
   dir: string;
   /** Eight hexadecimal digits. */
   id: string;
@@ -60,16 +60,16 @@ const listMax = 256 << 20;
 
 /** `blocks` yields the whole file in blocks of `blockBytes`, the last one shorter. Returns the backup's name and how much was new. */
 export async function archiveFile(
-  { place, dir, id, owner }: Archive,
+  { target, dir, id, owner }: Archive,
   savedMs: number,
   blocks: AsyncIterable<Uint8Array>,
   about: Record<string, string>,
   blockBytes = archiveBlockBytes,
 ): Promise<{ name: string; bytes: number; storedBytes: number }> {
-  await place.checkWritable();
+  await target.checkWritable();
   const stored = `${dir}/${id}`;
-  await place.tidy(stored, () => true);
-  const known = new Set((await place.list(stored)).map(({ name }) => name));
+  await target.tidy(stored, () => true);
+  const known = new Set((await target.list(stored)).map(({ name }) => name));
   const list: BlockList = { format: 1, bytes: 0, blockBytes, blocks: [], about };
   const files: (string | null)[] = [];
   let storedBytes = 0;
@@ -87,7 +87,7 @@ export async function archiveFile(
       known.add(file);
       const write = async () => {
         const packed = await lockedFor(owner, await compress(block));
-        await writeChecked(place, `${stored}/${file}`, packed);
+        await writeChecked(target, `${stored}/${file}`, packed);
         storedBytes += packed.length;
       };
       const writing: Promise<void> = write()
@@ -105,7 +105,11 @@ export async function archiveFile(
   if (failure) throw failure.error;
   const name = timedName(savedMs, id, archiveKind);
   const locked = owner && { encrypted: (await lockedFor(owner, Buffer.from(JSON.stringify(list)))).toString('base64') };
-  await writeChecked(place, `${dir}/${name}`, Buffer.from(JSON.stringify(locked ? { ...list, blocks: files, ...locked } : list)));
+  await writeChecked(
+    target,
+    `${dir}/${name}`,
+    Buffer.from(JSON.stringify(locked ? { ...list, blocks: files, ...locked } : list)),
+  );
   return { name, bytes: list.bytes, storedBytes };
 }
 
@@ -140,19 +144,19 @@ async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 /** Removes all but the latest `keep` backups, then unreferenced blocks. */
-export async function removeOldArchives({ place, dir, id }: Archive, keep: number): Promise<void> {
-  const names = (await place.list(dir)).map(({ name }) => name);
+export async function removeOldArchives({ target, dir, id }: Archive, keep: number): Promise<void> {
+  const names = (await target.list(dir)).map(({ name }) => name);
   const old = backupsToPrune(names, id, archiveKind, keep, systemClock.wallMs());
   if (old.length === 0) return;
   const needed = new Set<string | null>();
   for (const name of names) {
     if (old.includes(name) || readTimedName(name, archiveKind)?.id !== id) continue;
-    for (const digest of (await readBlockList(place, `${dir}/${name}`)).blocks) needed.add(digest);
+    for (const digest of (await readBlockList(target, `${dir}/${name}`)).blocks) needed.add(digest);
   }
   // Lists go before blocks, so that an existing backup is always complete.
-  for (const name of old) await place.remove(`${dir}/${name}`);
-  for (const { name } of await place.list(`${dir}/${id}`)) {
-    if (blockName.test(name) && !needed.has(name)) await place.remove(`${dir}/${id}/${name}`);
+  for (const name of old) await target.remove(`${dir}/${name}`);
+  for (const { name } of await target.list(`${dir}/${id}`)) {
+    if (blockName.test(name) && !needed.has(name)) await target.remove(`${dir}/${id}/${name}`);
   }
 }
 

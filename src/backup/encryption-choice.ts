@@ -7,7 +7,7 @@ import { type BackupTarget, isBucket, TargetError, type TargetSettings } from '.
  */
 export async function requireEncryptionChoice({ to }: TargetSettings, target: BackupTarget): Promise<void> {
   if (!isBucket(to)) return;
-  const [files, dirs] = await Promise.all([target.list(''), target.folders('')]);
+  const [files, dirs] = await Promise.all([target.list(''), target.dirs('')]);
   if (files.length + dirs.length > 0) return;
   throw new TargetError(
     'Undecided',

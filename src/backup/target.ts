@@ -64,7 +64,7 @@ export interface BackupTarget {
   /** The files directly in a directory ('': the root), sorted by name. Empty if it does not exist. */
   list(dir: string): Promise<Stored[]>;
   /** The subdirectories of a directory, sorted by name. */
-  folders(dir: string): Promise<string[]>;
+  dirs(dir: string): Promise<string[]>;
   read(name: string): AsyncIterable<Uint8Array>;
   /** Stores the bytes if `check` accepts them as read back. A listing shows all of the file or nothing. Only the owner can read it. */
   write<T>(name: string, bytes: AsyncIterable<Uint8Array>, check: (written: AsyncIterable<Uint8Array>) => Promise<T>): Promise<T>;

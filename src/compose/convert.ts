@@ -39,7 +39,8 @@ const order = (kind: string) => (kinds.includes(kind) ? kinds.indexOf(kind) : ki
 /** Throws ComposeError for invalid files, or a setting that would lose data here. */
 export function convert(options: ConvertOptions, sources: Sources): Converted {
   const notesByKey = new Map<string, Note>();
-  const report: ReportNote = (note) => notesByKey.set(`${note.place.file}:${note.place.line}:${note.of}:${note.text}`, note);
+  const report: ReportNote = (note) =>
+    notesByKey.set(`${note.location.file}:${note.location.line}:${note.of}:${note.text}`, note);
   const project = readProject(options, sources, report);
   reportNetworks(project, report);
   const scopes = scopesOf(project, options, sources, report);
@@ -54,14 +55,16 @@ export function convert(options: ConvertOptions, sources: Sources): Converted {
       const [key, labelled] = [`${kind}/${metadata.name}`, { ...object, metadata: { ...metadata, labels } }];
       if (objects.has(key) && !isDeepStrictEqual(objects.get(key), labelled)) {
         const text = `two different things would both become ${key}; rename one of them`;
-        report({ place: host.place, of: `services.${host.service}`, text, isError: true });
+        report({ location: host.location, of: `services.${host.service}`, text, isError: true });
       }
       objects.set(key, labelled);
     }
   }
-  const notes = [...notesByKey.values()].sort((a, b) => a.place.file.localeCompare(b.place.file) || a.place.line - b.place.line);
+  const notes = [...notesByKey.values()].sort(
+    (a, b) => a.location.file.localeCompare(b.location.file) || a.location.line - b.location.line,
+  );
   const error = notes.find(({ isError }) => isError);
-  if (error && !options.isLenient) throw new ComposeError(error.place, `${error.of}: ${error.text}`);
+  if (error && !options.isLenient) throw new ComposeError(error.location, `${error.of}: ${error.text}`);
   const unselected = [...project.services.keys()].filter((service) => !project.selected.has(service));
   return {
     project: project.name,
@@ -77,15 +80,15 @@ function scopesOf(project: Project, { volumeSize, imageFactsOf }: ConvertOptions
   const scopes = new Map<string, Scope>();
   const scopeOf = (service: string) => scopes.get(service);
   const services = new Map<string, string>();
-  for (const [service, { fields, place }] of project.services) {
+  for (const [service, { fields, location }] of project.services) {
     const name = hostName(service);
     const other = services.get(name);
     if (other !== undefined)
-      throw new ComposeError(place, `the services ${service} and ${other} both map to the Kubernetes name ${name}`);
+      throw new ComposeError(location, `the services ${service} and ${other} both map to the Kubernetes name ${name}`);
     services.set(name, service);
     const imageFacts = (project.selected.has(service) && imageFactsOf?.(name)) || { paths: [], isComplete: true };
     const pod = hostName(project.hosts.get(service) ?? service);
-    scopes.set(service, { service, name, pod, place, fields, project, sources, volumeSize, imageFacts, scopeOf, report });
+    scopes.set(service, { service, name, pod, location, fields, project, sources, volumeSize, imageFacts, scopeOf, report });
   }
   return [...scopes.values()];
 }

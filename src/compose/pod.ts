@@ -95,10 +95,10 @@ function mountsOf(scope: Scope) {
 
 /** One service's contribution to its pod. */
 function partOf(scope: Scope, mounted: ReturnType<typeof mountsOf>, shape: Shape, sharesPod: boolean) {
-  const { fields, name, pod, place, service } = scope;
+  const { fields, name, pod, location, service } = scope;
   if (sharesPod && (replicasOf(scope) !== 1 || isGlobal(scope))) {
     const text = `shares the pod ${pod} by network_mode, so it must have exactly one replica`;
-    scope.report({ place, of: `services.${service}`, text, isError: true });
+    scope.report({ location, of: `services.${service}`, text, isError: true });
   }
   checkNetworkMode(scope);
   reportDeploy(scope);

@@ -23,7 +23,7 @@ export interface Sources {
 
 /** A deviation of the cluster's behavior from the file. */
 export interface Note {
-  place: SourceLocation;
+  location: SourceLocation;
   /** Such as `services.web.logging`. */
   of: string;
   text: string;

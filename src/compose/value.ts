@@ -3,7 +3,7 @@ import { ComposeError } from './errors.ts';
 import type { SourceLocation } from './source-location.ts';
 
 interface Written {
-  place: SourceLocation;
+  location: SourceLocation;
   /** Applied to an earlier file's value instead of a merge. */
   instead?: 'reset' | 'override';
 }
@@ -34,7 +34,7 @@ const isNothing = (value: Value | undefined): value is undefined =>
   value === undefined || (isText(value) && value.text === undefined);
 
 export function stringOf(value: Value): string {
-  if (!isText(value)) throw new ComposeError(value.place, 'expected a string');
+  if (!isText(value)) throw new ComposeError(value.location, 'expected a string');
   return value.text ?? '';
 }
 
@@ -47,14 +47,14 @@ export function numberOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;
   const number = Number((isText(value) && value.typed) || word);
-  if (!Number.isFinite(number)) throw new ComposeError(value.place, `"${word}" is not a number`);
+  if (!Number.isFinite(number)) throw new ComposeError(value.location, `"${word}" is not a number`);
   return number;
 }
 
 export function isTrue(value: Value | undefined): boolean {
   const word = wordOf(value)?.toLowerCase();
   if (value === undefined || word === undefined || ['false', 'no', 'n', 'off'].includes(word)) return false;
-  if (!['true', 'yes', 'y', 'on'].includes(word)) throw new ComposeError(value.place, `"${word}" is neither true nor false`);
+  if (!['true', 'yes', 'y', 'on'].includes(word)) throw new ComposeError(value.location, `"${word}" is neither true nor false`);
   return true;
 }
 
@@ -70,13 +70,13 @@ export function externalOf(declared: Value | undefined): { isExternal: boolean; 
 /** A single text counts as a list of one. */
 export function itemsOf(value: Value | undefined): readonly Value[] {
   if (isNothing(value)) return [];
-  if (isFields(value)) throw new ComposeError(value.place, 'expected a list');
+  if (isFields(value)) throw new ComposeError(value.location, 'expected a list');
   return isList(value) ? value.items : [value];
 }
 
 export function fieldsOf(value: Value | undefined): ReadonlyMap<string, Value> {
   if (isNothing(value)) return new Map();
-  if (!isFields(value)) throw new ComposeError(value.place, 'expected a mapping');
+  if (!isFields(value)) throw new ComposeError(value.location, 'expected a mapping');
   return value.fields;
 }
 
@@ -89,8 +89,8 @@ export function pairsOf(value: Value | undefined): ReadonlyMap<string, Value> {
       const text = stringOf(item);
       const at = text.indexOf('=');
       return at < 0
-        ? [text, { place: item.place, text: undefined }]
-        : [text.slice(0, at), { place: item.place, text: text.slice(at + 1) }];
+        ? [text, { location: item.location, text: undefined }]
+        : [text.slice(0, at), { location: item.location, text: text.slice(at + 1) }];
     }),
   );
 }
@@ -102,6 +102,6 @@ export function bytesOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;
   const [, size, unit = ''] = /^(\d+(?:\.\d*)?|\.\d+) ?([kmgt]?)i?b?$/i.exec(word) ?? [];
-  if (size === undefined) throw new ComposeError(value.place, `invalid size "${word}": expected a value such as 64m`);
+  if (size === undefined) throw new ComposeError(value.location, `invalid size "${word}": expected a value such as 64m`);
   return Math.floor(Number(size) * (unitBytes[unit.toLowerCase()] ?? 1));
 }

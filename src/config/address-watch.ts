@@ -33,7 +33,7 @@ export class AddressWatch {
   #former: string | undefined;
   /** The interface that last had the address. */
   #device: string | undefined;
-  #found: { address: string | undefined; looks: number } | undefined;
+  #found: { address: string | undefined; sightings: number } | undefined;
 
   constructor(options: AddressWatchOptions) {
     const { address, clock, logger } = options;
@@ -77,8 +77,8 @@ export class AddressWatch {
     // The address was gone before the first poll.
     this.#device ??= fallback;
     const address = this.#device && successorOf(this.#address, this.#device, devices, fallback);
-    const sightings = address === this.#found?.address ? this.#found!.looks + 1 : 1;
-    this.#found = { address, looks: sightings };
+    const sightings = address === this.#found?.address ? this.#found!.sightings + 1 : 1;
+    this.#found = { address, sightings };
     if (address === undefined || sightings < sightingsMin) return;
     this.#address = address;
     this.#found = undefined;

@@ -40,7 +40,7 @@ export interface NodeConfig {
   /** Next to the configured data directory path, so it also exists when that is a symlink to a missing disk: see MembershipFile. */
   noteFile: string;
   /** Next to the data directory too: see BackupTargetFile. */
-  placeFile: string;
+  backupTargetFile: string;
   witness: boolean;
   peer: { port: number };
   api: { address: string; port: number; sharedAddress?: string; extraNames: string[] };
@@ -163,7 +163,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   }
   if (problems.length === 0) {
     config.noteFile = `${resolve(config.dataDir)}.member.json`;
-    config.placeFile = `${resolve(config.dataDir)}.backup.json`;
+    config.backupTargetFile = `${resolve(config.dataDir)}.backup.json`;
   }
   // The kernel lists mounts by real path. A search for a pod's mounts by another path finds none, and would delete through them.
   if (problems.length === 0) config.dataDir = files.realPath(config.dataDir);

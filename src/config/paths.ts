@@ -5,7 +5,7 @@ export function pathsOf(dataDir: string) {
     members: `${dataDir}/members.json`,
     audit: `${dataDir}/audit/audit.log`,
     clusterKey: `${dataDir}/cluster.key`,
-    past: `${dataDir}/past`,
+    history: `${dataDir}/past`,
     repositories: `${dataDir}/repositories`,
     upgrade: `${dataDir}/upgrade`,
     raft: `${dataDir}/raft`,

@@ -164,7 +164,7 @@ export class FileLogStorage implements LogStorage {
     if (entries.length === 0) return;
     assert(loan && entries[0]!.index === loan.lastIndex + 1, 'entries come back with the loan that they follow');
     const hardState = { ...loan.hardState, commit: entries.at(-1)!.index - 1 };
-    this.#advance({ hardState, entries }, { records: entries.length, bytes, toldNext: loan.followed });
+    this.#advance({ hardState, entries }, { records: entries.length, bytes, recordsNext: loan.followed });
   }
 
   /** Resolves when all I/O has finished. `write` must not be called afterwards. */
@@ -202,13 +202,13 @@ export class FileLogStorage implements LogStorage {
     // A file written by an earlier release may have no space left for the zero sector.
     await this.#file!.write(record.subarray(0, this.#last.bytes - this.#end), this.#end, this.#mayBlock());
     const bytes = record.length - (this.#last.former.isUsed ? sectorBytes : 0);
-    this.#advance(batch, { records: 1, bytes, toldNext: hasNextSegmentFlag(record) });
+    this.#advance(batch, { records: 1, bytes, recordsNext: hasNextSegmentFlag(record) });
   }
 
-  #advance(batch: LogBatch, written: { records: number; bytes: number; toldNext: boolean }): void {
+  #advance(batch: LogBatch, written: { records: number; bytes: number; recordsNext: boolean }): void {
     this.#sequence += written.records;
     this.#end += written.bytes;
-    this.#hasRecordedNext ||= written.toldNext;
+    this.#hasRecordedNext ||= written.recordsNext;
     this.#position = positionAfter(this.#position!, batch);
     const lastIndex = batch.entries?.at(-1)?.index;
     if (lastIndex !== undefined && lastIndex > this.#last.lastIndex) this.#last.lastIndex = lastIndex;

@@ -107,7 +107,7 @@ export interface StartControllersOptions {
   readonly progress?: LoopProgress;
   readonly setAside?: KeyQuarantine;
   /** Informer caches shared with other controllers. */
-  readonly copies?: SharedInformerCaches;
+  readonly caches?: SharedInformerCaches;
 }
 
 /** A controller registers with informers on creation; `run` starts once they have synced. */
@@ -133,7 +133,7 @@ export class ControllerContext implements StartControllersOptions {
   readonly record: RecordDecision;
   readonly progress: LoopProgress;
   readonly setAside: KeyQuarantine;
-  readonly copies: SharedInformerCaches;
+  readonly caches: SharedInformerCaches;
   readonly signal: AbortSignal;
   readonly #informers = new Map<string, Informer<KubeObject>>();
   readonly #recorders: EventRecorder[] = [];
@@ -149,7 +149,7 @@ export class ControllerContext implements StartControllersOptions {
     this.record = given.record ?? (() => undefined);
     this.progress = given.progress ?? new LoopProgress(given.clock);
     this.setAside = given.setAside ?? new KeyQuarantine([], given.client, given.clock);
-    this.copies = given.copies ?? new SharedInformerCaches();
+    this.caches = given.caches ?? new SharedInformerCaches();
     this.signal = signal;
   }
 
@@ -158,8 +158,8 @@ export class ControllerContext implements StartControllersOptions {
     const key = informerKey(resource, scope);
     const known = this.#informers.get(key);
     if (known) return known as unknown as Informer<T>;
-    const { client, clock, random, logger, copies } = this;
-    const informer = new Informer({ ...scope, client, resource, clock, random, logger, copies });
+    const { client, clock, random, logger, caches } = this;
+    const informer = new Informer({ ...scope, client, resource, clock, random, logger, caches });
     this.#informers.set(key, informer as unknown as Informer<KubeObject>);
     return informer;
   }

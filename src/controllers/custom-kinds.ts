@@ -61,9 +61,9 @@ export function watchCustomKinds(
     if (watched.get(name)?.identity === identity) return;
     drop(name);
     if (!isEstablished(definition)) return;
-    const copies = shared.get(identity) ?? new SharedInformerCaches();
-    shared.set(identity, copies);
-    const informer = new Informer<KubeObject>({ client, resource, ownershipOnly: true, clock, random, logger, copies });
+    const caches = shared.get(identity) ?? new SharedInformerCaches();
+    shared.set(identity, caches);
+    const informer = new Informer<KubeObject>({ client, resource, ownershipOnly: true, clock, random, logger, caches });
     const stop = new AbortController();
     const source = { resource, informer };
     watched.set(name, { source, identity, stop });

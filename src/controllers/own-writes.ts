@@ -16,13 +16,13 @@ interface Write {
 
 export class OwnWrites<T extends KubeObject> {
   readonly #clock: Clock;
-  readonly #copy: Informer<T>;
+  readonly #cache: Informer<T>;
   /** Keyed by owner, then by the object's key. */
   readonly #writes = new Map<string, Map<string, Write>>();
 
-  constructor(clock: Clock, copy: Informer<T>) {
+  constructor(clock: Clock, cache: Informer<T>) {
     this.#clock = clock;
-    this.#copy = copy;
+    this.#cache = cache;
   }
 
   /** `object` is the server's response. */
@@ -42,7 +42,7 @@ export class OwnWrites<T extends KubeObject> {
     let waitMs = 0;
     for (const [key, { version, atMs }] of this.#writes.get(owner) ?? []) {
       const { namespace, name } = splitKey(key);
-      const known = this.#copy.get(namespace, name);
+      const known = this.#cache.get(namespace, name);
       const leftMs = atMs + timeoutMs - this.#clock.monotonicMs();
       if ((known && versionOf(known) >= version) || leftMs <= 0) this.#writes.get(owner)?.delete(key);
       else waitMs = Math.max(waitMs, leftMs);

@@ -27,7 +27,7 @@ export const workloadKey = ({ resource }: WorkloadKind, { metadata }: Workload):
 export function workloadAt(kinds: readonly WorkloadKind[], key: string) {
   const [plural, namespace = '', name = ''] = key.split('/');
   const { resource, informer } = kinds.find((kind) => kind.resource.resource === plural)!;
-  return { informer, place: { resource, namespace, name } };
+  return { informer, ref: { resource, namespace, name } };
 }
 
 /** Why pods are replaced. */

@@ -60,15 +60,15 @@ interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPa
 
 export async function apiPart(node: Node & ApiNeeds) {
   const { config, paths, identity, state, health, disk, shared, audit, history, later, host, clock, logger } = node;
-  const { settings, encryption, authority } = node.opened;
+  const { settings, encryption, ca } = node.opened;
   const { local: store } = state;
   const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
-  const frontProxy = await frontProxyOf(authority, node.host);
+  const frontProxy = await frontProxyOf(ca, node.host);
   const api: Api = createApi({
     kinds,
     store: encryption.store,
     nodeHealth: health,
-    lostSinceMs: (id) => lostSinceMs(authority, id),
+    lostSinceMs: (id) => lostSinceMs(ca, id),
     isMember: (nodeName) => store.get(nodeNameKey(nodeName)) !== undefined,
     // Called for each write.
     diskPressure: () => (disk.state.low || health.hasLowDisk ? diskPressure(voters()) : undefined),
@@ -116,26 +116,26 @@ export async function servePart(
   node: Node & Awaited<ReturnType<typeof apiPart>> & { agent: AgentHandle; issuer: KubeconfigIssuer },
 ) {
   const { config, paths, api, agent, opened, shared, issuer, frontProxy, host, clock, logger } = node;
-  const { settings, encryption, authority } = opened;
+  const { settings, encryption, ca } = opened;
   const sharedAddress = () => shared.sharedAddress;
   const tls = {
-    ca: acceptedCas(authority),
-    ...(await servingCertificate({ config, settings, authority, sharedAddress, host })),
+    ca: acceptedCas(ca),
+    ...(await servingCertificate({ config, settings, ca, sharedAddress, host })),
   };
   // For clients that have connected to a worker. The key stays here.
   const certificateFor = async (names: readonly string[]) => ({
-    ca: acceptedCas(authority),
-    ...(await issueServerCertificate(authority, names, node.host)),
+    ca: acceptedCas(ca),
+    ...(await issueServerCertificate(ca, names, node.host)),
   });
   await node.listenApi(api, { host: config.api.address, port: config.api.port, tls, certificateFor });
   agent.renewTls(tls);
   await node.listenApiSocket(api, paths.apiSocket, agentUser(config));
   try {
-    await ensureKubeconfig(config, authority, paths, host, issuer, timeoutSignal(clock, kubeconfigTimeoutMs));
+    await ensureKubeconfig(config, ca, paths, host, issuer, timeoutSignal(clock, kubeconfigTimeoutMs));
   } catch (error) {
     logger.warn({ error }, 'postponed writing the admin kubeconfig: other nodes are not reachable yet');
   }
-  const signer = caMark(authority);
+  const signer = caMark(ca);
   const renewal = certificateRenewal({
     servers: [api, agent],
     frontProxy,
@@ -145,9 +145,9 @@ export async function servePart(
     paths,
     host,
     logger,
-    isDue: (last = signer) => isCaOld(authority, clock) || last !== caMark(authority),
+    isDue: (last = signer) => isCaOld(ca, clock) || last !== caMark(ca),
     async cluster(signal) {
-      adoptCa(authority, await renewedCa({ store: encryption.store, host, logger }, signal));
+      adoptCa(ca, await renewedCa({ store: encryption.store, host, logger }, signal));
       return opened;
     },
   });

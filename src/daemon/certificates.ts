@@ -45,7 +45,7 @@ export function certificateRenewal(context: {
   servers: readonly TlsServer[];
   frontProxy?: FrontProxyFiles;
   config: NodeConfig;
-  cluster: (signal: AbortSignal) => Promise<{ settings: SettingsRecord; authority: CaRecord }>;
+  cluster: (signal: AbortSignal) => Promise<{ settings: SettingsRecord; ca: CaRecord }>;
   isDue?: (signer: string | undefined) => boolean;
   /** The virtual IP, if any. */
   sharedAddress?: () => string | undefined;
@@ -70,18 +70,18 @@ export function certificateRenewal(context: {
       const ageMs = clock.wallMs() - issuedMs;
       // After the clock was set back, they may not be valid yet.
       if (ageMs >= 0 && ageMs < renewalAgeMs && !isDue(signer) && address === named) {
-        if (issuer) await ensureKubeconfig(config, issuer.authority, paths, host, issuer, signal);
+        if (issuer) await ensureKubeconfig(config, issuer.ca, paths, host, issuer, signal);
         return;
       }
-      const { settings, authority } = await cluster(signal);
-      const mark = caMark(authority);
+      const { settings, ca } = await cluster(signal);
+      const mark = caMark(ca);
       const tls = {
-        ca: acceptedCas(authority),
-        ...(await servingCertificate({ config, settings, authority, sharedAddress, host })),
+        ca: acceptedCas(ca),
+        ...(await servingCertificate({ config, settings, ca, sharedAddress, host })),
       };
       for (const server of servers) server.renewTls(tls);
-      if (frontProxy) Object.assign(frontProxy, await frontProxyOf(authority, host));
-      await ensureKubeconfig(config, authority, paths, host, issuer, signal);
+      if (frontProxy) Object.assign(frontProxy, await frontProxyOf(ca, host));
+      await ensureKubeconfig(config, ca, paths, host, issuer, signal);
       issuedMs = clock.wallMs();
       signer = mark;
       named = address;
@@ -99,13 +99,13 @@ export function agentUser({ nodeName }: { nodeName: string }): User {
 export function servingCertificate(context: {
   config: NodeConfig;
   settings: SettingsRecord;
-  authority: CaRecord;
+  ca: CaRecord;
   sharedAddress?: () => string | undefined;
   host: Host;
 }) {
-  const { config, settings, authority, sharedAddress, host } = context;
+  const { config, settings, ca, sharedAddress, host } = context;
   const shared = sharedAddress?.();
-  return issueServerCertificate(authority, [...servedNames(config, settings, host.network), ...(shared ? [shared] : [])], host);
+  return issueServerCertificate(ca, [...servedNames(config, settings, host.network), ...(shared ? [shared] : [])], host);
 }
 
 /** All names by which clients know this node's API; its own name first. */

@@ -213,9 +213,9 @@ export class Daemon {
 
   /** Runs at each start of a worker, because a crash may have interrupted it. The credentials are removed too. */
   #dropState(): void {
-    const { raft, store, past, clusterKey, kubeconfig } = this.#paths;
+    const { raft, store, history, clusterKey, kubeconfig } = this.#paths;
     const removal = { reason: { type: 'superseded', by: 'the control-plane nodes' }, logger: this.#logger } as const;
-    for (const path of [raft, store, past, clusterKey, kubeconfig]) {
+    for (const path of [raft, store, history, clusterKey, kubeconfig]) {
       if (this.#files.exists(path)) this.#files.removeData(path, removal);
     }
   }

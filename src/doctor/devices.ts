@@ -7,27 +7,27 @@ import { errorCode } from '../lib/errors.ts';
 import { type Finding, good, warning } from './finding.ts';
 
 /** Common USB devices and GPUs. Names that are stable across hotplugs come first. */
-const kinds: { what: string; name: string; places: [folder: string, file: RegExp][]; shared?: true }[] = [
+const kinds: { what: string; name: string; locations: [folder: string, file: RegExp][]; shared?: true }[] = [
   {
     what: 'serial device',
     name: 'serial',
-    places: [
+    locations: [
       ['serial/by-id', /./],
       ['', /^tty(USB|ACM)\d+$/],
     ],
   },
-  { what: 'tuner', name: 'tuner', places: [['dvb', /^adapter\d+$/]] },
+  { what: 'tuner', name: 'tuner', locations: [['dvb', /^adapter\d+$/]] },
   {
     what: 'camera or capture card',
     name: 'video',
-    places: [
+    locations: [
       ['v4l/by-id', /-index0$/],
       ['', /^video\d+$/],
     ],
   },
-  { what: 'GPU', name: 'gpu', places: [['dri', /^renderD\d+$/]], shared: true },
-  { what: 'Coral accelerator', name: 'coral', places: [['', /^apex_\d+$/]] },
-  { what: 'sound card', name: 'sound', places: [['snd', /^controlC\d+$/]], shared: true },
+  { what: 'GPU', name: 'gpu', locations: [['dri', /^renderD\d+$/]], shared: true },
+  { what: 'Coral accelerator', name: 'coral', locations: [['', /^apex_\d+$/]] },
+  { what: 'sound card', name: 'sound', locations: [['snd', /^controlC\d+$/]], shared: true },
 ];
 /** Several containers may share a GPU. The administrator decides how many. */
 const sharedCount = 4;
@@ -41,8 +41,8 @@ export function examineDevices(configured: readonly ConfiguredDevice[], root = '
   const missing = paths.filter(({ path }) => !existsSync(path));
   const used = new Set(paths.map(({ path }) => path));
   const isUsed = (path: string) => [...used].some((one) => path === one || path.startsWith(`${one}/`));
-  const found = kinds.flatMap(({ what, name, places, shared }) => {
-    const files = places.map(([dir, file]) => filesIn(join(root, dir), file)).find(({ length }) => length > 0) ?? [];
+  const found = kinds.flatMap(({ what, name, locations, shared }) => {
+    const files = locations.map(([dir, file]) => filesIn(join(root, dir), file)).find(({ length }) => length > 0) ?? [];
     return files.map((path) => {
       if (isUsed(path)) return good('device', `${what} ${path}, available to pods`);
       const line = `- {name: home.example/${name}, paths: [${path}]${shared ? `, count: ${sharedCount}` : ''}}`;

@@ -51,9 +51,9 @@ export async function readReplicaPeers(client: Client, nodeName: string, signal:
   const [volumes, all] = await Promise.all([client.list(persistentVolumes, options), client.list(nodes, options)]);
   const ours = volumes.items
     .flatMap((volume) => replicaRecordOf(volume) ?? [])
-    .filter((copies) => replicaNodesOf(copies).includes(nodeName));
+    .filter((record) => replicaNodesOf(record).includes(nodeName));
   return all.items.flatMap(({ metadata: { name }, status }) => {
-    const shared = ours.filter((copies) => replicaNodesOf(copies).includes(name));
+    const shared = ours.filter((record) => replicaNodesOf(record).includes(name));
     const host = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
     if (name === nodeName || shared.length === 0 || host === undefined) return [];
     return { name, host, isInSync: shared.every(({ current }) => current.includes(name) && current.includes(nodeName)) };

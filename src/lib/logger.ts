@@ -19,12 +19,12 @@ export interface Logger {
   child(fields: Record<string, unknown>): Logger;
 }
 
-/** `room` names the subsystem, like the directories of src. Errors go into the field `error`. */
-export function createLogger(room: string, level: LogLevel): Logger {
+/** `module` names the subsystem, like the directories of src. Errors go into the field `error`. */
+export function createLogger(module: string, level: LogLevel): Logger {
   return pino(
     {
       level,
-      base: { room },
+      base: { room: module },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
       serializers: { error: loggedError },

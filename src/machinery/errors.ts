@@ -12,13 +12,13 @@ export class MachineryError extends KontikiError<MachineryErrorCode> {
 /** An error in a user's manifest. */
 export class ManifestError extends KontikiError<'BadManifest'> {
   override name = 'ManifestMistake';
-  readonly place: { readonly file: string; readonly line?: number };
+  readonly location: { readonly file: string; readonly line?: number };
   readonly why: string;
 
   constructor(location: { file: string; line?: number }, why: string) {
     const { file, line } = location;
     super('BadManifest', `${file}${line === undefined ? '' : `:${line}`}: ${why}`, { file, line });
-    this.place = location;
+    this.location = location;
     this.why = why;
   }
 }

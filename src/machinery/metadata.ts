@@ -190,8 +190,8 @@ export function validateLabelSelector(selector: LabelSelector | null | undefined
       errors.push(invalidValue(`${at}.operator`, operator ?? '', 'not a valid selector operator'));
     }
     errors.push(...problems(`${at}.key`, key ?? '', isQualifiedName(key ?? '')));
-    for (const [place, value] of (values ?? []).entries()) {
-      errors.push(...problems(`${at}.values[${place}]`, value, isLabelValue(value)));
+    for (const [index, value] of (values ?? []).entries()) {
+      errors.push(...problems(`${at}.values[${index}]`, value, isLabelValue(value)));
     }
   }
   return errors;

@@ -121,7 +121,7 @@ export async function startServices(
 
   const leaseServer = await serveLease(sockets, options.leaseSocket, peer.lease, barrier);
   const streamsServer = await serveStreams(sockets, options.streamsSocket, {
-    machines: (names, image) => nodesToAsk({ transport, members: peer.members, holdsState, introductions }, names, image),
+    findPeers: (names, image) => nodesToAsk({ transport, members: peer.members, holdsState, introductions }, names, image),
     openRelayed: (service, signal, except) => peer.relay.open(service, signal, except),
     openStream: (to, service, signal) =>
       transport.openStream(to, service, signal).catch((error: unknown) => {

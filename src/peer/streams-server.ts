@@ -14,7 +14,7 @@ const lineBytesMax = 2_048;
 const openMs = 5_000;
 
 export interface StreamsServerOptions {
-  machines: (names: readonly string[], image: string | undefined) => Promise<ImagePeers>;
+  findPeers: (names: readonly string[], image: string | undefined) => Promise<ImagePeers>;
   /** See VoterRelay. */
   openRelayed: (service: RelayedService, signal: AbortSignal, except: string | undefined) => Promise<Duplex>;
   openStream: (peer: string, service: string, signal: AbortSignal) => Promise<Duplex>;
@@ -33,12 +33,12 @@ export function serveStreams(sockets: Sockets, path: string, options: StreamsSer
 
 async function passThrough(
   socket: Duplex,
-  { machines, openRelayed, openStream, onBroken, clock }: StreamsServerOptions,
+  { findPeers, openRelayed, openStream, onBroken, clock }: StreamsServerOptions,
 ): Promise<void> {
   const { line, rest } = await firstLine(socket);
   const [peer, second, third] = line.split(' ') as [string, string?, string?];
   if (peer === peersQuery) {
-    const found = await machines(second ? second.split(',') : [], third);
+    const found = await findPeers(second ? second.split(',') : [], third);
     return void socket.end(`${JSON.stringify(found)}\n`);
   }
   if (peer === '*') {
@@ -49,7 +49,8 @@ async function passThrough(
     return join(socket, stream, onBroken);
   }
   const name = peer.startsWith('@') ? peer.slice(1) : undefined;
-  const id = name === undefined ? peer : (await machines([name], undefined)).others.find(({ nodeName }) => nodeName === name)?.id;
+  const id =
+    name === undefined ? peer : (await findPeers([name], undefined)).others.find(({ nodeName }) => nodeName === name)?.id;
   if (id === undefined) throw new Error(`no link to node ${name}`);
   const stream = await openStream(id, second ?? 'agent', timeoutSignal(clock, openMs));
   if (rest.length > 0) stream.write(rest);

@@ -30,8 +30,8 @@ function extension(hex: string, isCritical: boolean, value: Buffer): Buffer {
 
 /** Each may appear once in a certificate. */
 export const extensions = {
-  authority: extension('551d13', true, der(sequence, isTrue)),
-  noAuthority: extension('551d13', true, der(sequence)),
+  ca: extension('551d13', true, der(sequence, isTrue)),
+  notCa: extension('551d13', true, der(sequence)),
   /** keyCertSign and cRLSign. */
   signsCertificates: extension('551d0f', true, der(bits, Uint8Array.of(1, 0b0000_0110))),
   signs: extension('551d0f', true, der(bits, Uint8Array.of(7, 0b1000_0000))),

@@ -66,7 +66,7 @@ export async function replaceCa(present: CaRecord, host: PkiHost, lostMs?: numbe
 function bridgeTo(next: CaRecord, present: CaRecord, host: PkiHost): string {
   const [subject, issuer] = [new X509Certificate(next.cert), new X509Certificate(present.cert)];
   const [publicKey, issuerKey] = [publicKeyOf(subject), publicKeyOf(issuer)];
-  const { authority, signsCertificates, ownKey, keyOfIssuer } = extensions;
+  const { ca, signsCertificates, ownKey, keyOfIssuer } = extensions;
   const content = {
     serialNumber: serialNumber(host),
     issuer: subjectOf(issuer),
@@ -74,7 +74,7 @@ function bridgeTo(next: CaRecord, present: CaRecord, host: PkiHost): string {
     from: issuer.validFromDate,
     until: issuer.validToDate,
     publicKey,
-    extensions: [authority, signsCertificates, ownKey(publicKey), keyOfIssuer(issuerKey)],
+    extensions: [ca, signsCertificates, ownKey(publicKey), keyOfIssuer(issuerKey)],
   };
   return signedCertificate(content, createPrivateKey(present.key));
 }
@@ -110,7 +110,7 @@ function caCertificate(name: Buffer, publicKey: Buffer, privateKey: KeyObject, h
     from: new Date(0),
     until: new Date(host.clock.wallMs() + caDays * dayMs),
     publicKey,
-    extensions: [extensions.authority, extensions.signsCertificates, extensions.ownKey(publicKey)],
+    extensions: [extensions.ca, extensions.signsCertificates, extensions.ownKey(publicKey)],
   };
   return signedCertificate(content, privateKey);
 }
@@ -163,7 +163,7 @@ function issued(
       ...content,
       serialNumber: serialNumber(host),
       issuer: subjectOf(issuer),
-      extensions: [extensions.noAuthority, extensions.keyOfIssuer(publicKeyOf(issuer)), ...content.extensions],
+      extensions: [extensions.notCa, extensions.keyOfIssuer(publicKeyOf(issuer)), ...content.extensions],
     },
     createPrivateKey(ca.key),
   );

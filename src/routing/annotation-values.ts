@@ -81,7 +81,7 @@ export const authSecret: Reader = (value, { login }) => {
   login.secret = value;
   return true;
 };
-export const clientAuthorities: Reader = (value, draft) => {
+export const clientCas: Reader = (value, draft) => {
   if (!/^([\w.-]+\/)?[\w.-]+$/.test(value)) return false;
   draft.caCertificates = { wanted: `${draft.prefix}auth-tls-secret`, secret: value };
   return true;

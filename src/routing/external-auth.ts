@@ -113,7 +113,7 @@ export interface AuthAnnotations {
   address?: AuthAddress;
   path?: Template;
   method?: string;
-  told?: string[];
+  responseHeaders?: string[];
   page?: string;
   /** The query parameter that passes the original URL to the sign-in page. */
   parameter?: string;
@@ -123,14 +123,14 @@ export interface AuthAnnotations {
 
 /** Undefined without an auth server. Source: documentation of ingress-nginx, "External Authentication". */
 export function externalAuthOf(words: AuthAnnotations, namespace: string): ExternalAuthSpec | undefined {
-  const { address, path = [], method, told = [], returnsTo = [{ part: 'uri' }], always } = words;
+  const { address, path = [], method, responseHeaders = [], returnsTo = [{ part: 'uri' }], always } = words;
   if (!address) return undefined;
   const page = words.page === undefined ? undefined : pageIn(words.page, words.parameter);
   return {
     namespace,
     address,
     path,
-    told,
+    responseHeaders,
     returnsTo,
     trustsAny: true,
     cookies: always ? 'all' : 'unless-error',

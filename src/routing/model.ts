@@ -131,7 +131,7 @@ export interface KeyDemand {
   list: string;
   /** The headers or query parameters that may carry the key. */
   names: string[];
-  places: ('header' | 'query')[];
+  locations: ('header' | 'query')[];
   /** Strips the key before forwarding. */
   hides?: true;
   /** OPTIONS requests need no key. */
@@ -156,9 +156,9 @@ export interface SignIn {
   /** The return URL passed to the auth server. */
   returnsTo?: Template;
   /** Auth response headers passed to pods. They never come from clients. */
-  told: string[];
+  responseHeaders: string[];
   /** A regular expression for more such header names. */
-  toldPattern?: string;
+  responseHeadersPattern?: string;
   /** Auth response cookies passed to clients: these, all, or all unless the pod returns an error. */
   cookies?: string[] | 'all' | 'unless-error';
   /** The redirect target for unauthenticated clients. */
@@ -208,7 +208,7 @@ export interface PathChange {
   match: string;
   to: string;
   /** Passes the removed part to pods in X-Forwarded-Prefix. */
-  tells?: true;
+  forwardsPrefix?: true;
 }
 
 /** Like PathChange, for the whole request URL. */

@@ -16,7 +16,7 @@ export interface WatchOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly copies?: SharedInformerCaches;
+  readonly caches?: SharedInformerCaches;
 }
 
 export class DriverStorage {

@@ -41,9 +41,9 @@ export class FreedVolumes extends VolumeBinder {
 
   override volume(name: string): PersistentVolume | undefined {
     const volume = super.volume(name);
-    const copies = volume && replicaRecordOf(volume);
-    if (!copies || copies.writer === undefined || copies.writer !== this.left) return volume;
-    const ended = changedReplicaRecord(copies, { type: 'end', term: copies.term, equal: false }) ?? copies;
+    const record = volume && replicaRecordOf(volume);
+    if (!record || record.writer === undefined || record.writer !== this.left) return volume;
+    const ended = changedReplicaRecord(record, { type: 'end', term: record.term, equal: false }) ?? record;
     const annotations = { ...volume.metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(ended) };
     return { ...volume, metadata: { ...volume.metadata, annotations } };
   }

@@ -47,7 +47,7 @@ export interface StartSchedulerOptions {
   /** Whether to skip a pod because it blocked all controllers before. */
   readonly isSetAside?: (key: string, pod: Pod) => boolean;
   /** Informer caches shared with controllers. Default: its own. */
-  readonly copies?: SharedInformerCaches;
+  readonly caches?: SharedInformerCaches;
   /** Default: no settings, and no rebalancing. */
   readonly settings?: SchedulerSettings;
 }
@@ -66,8 +66,8 @@ const bindingsMax = 128;
 
 /** Runs until the signal is aborted; resolves when the last binding has ended. */
 export async function startScheduler(options: StartSchedulerOptions, signal: AbortSignal): Promise<void> {
-  const { client, clock, random, logger, copies } = options;
-  const common = { client, clock, random, logger, copies };
+  const { client, clock, random, logger, caches } = options;
+  const common = { client, clock, random, logger, caches };
   const informers = {
     pods: new Informer({ ...common, resource: r.pods }),
     nodes: new Informer({ ...common, resource: r.nodes }),

@@ -31,7 +31,7 @@ type QueueState = { in: 'active' } | { in: 'backoff'; untilMs: number } | { in: 
 
 export class PendingPods {
   readonly #clock: Clock;
-  readonly #entries = new Map<string, { pending: PendingPod; place: QueueState }>();
+  readonly #entries = new Map<string, { pending: PendingPod; state: QueueState }>();
   /** A binary heap; outdated entries are skipped when they reach the top. */
   readonly #heap: PendingPod[] = [];
   /** The filters that parked pods have failed. Most changes affect none of them and need no further work. */
@@ -53,11 +53,11 @@ export class PendingPods {
     const known = this.#entries.get(key);
     if (known && known.pending.pod.metadata.uid === pod.metadata.uid) {
       known.pending.pod = pod;
-      if (mayFit && known.place.in === 'parked') this.#release(key, known.place.retryAtMs);
+      if (mayFit && known.state.in === 'parked') this.#release(key, known.state.retryAtMs);
       return;
     }
     const pending = { key, pod, attempts: 0, order: this.#order++, failedBy: new Set<string>() };
-    this.#entries.set(key, { pending, place: { in: 'active' } });
+    this.#entries.set(key, { pending, state: { in: 'active' } });
     this.#push(pending);
   }
 
@@ -73,7 +73,7 @@ export class PendingPods {
       if (!pending) return undefined;
       this.#popHeap();
       const entry = this.#entries.get(pending.key);
-      if (entry?.pending !== pending || entry.place.in !== 'active') continue;
+      if (entry?.pending !== pending || entry.state.in !== 'active') continue;
       this.#entries.delete(pending.key);
       pending.attempts += 1;
       return pending;
@@ -87,7 +87,7 @@ export class PendingPods {
     this.#noteParked({ ...pending, failedBy });
     this.#entries.set(pending.key, {
       pending: { ...pending, failedBy },
-      place: { in: 'parked', sinceMs: nowMs, retryAtMs },
+      state: { in: 'parked', sinceMs: nowMs, retryAtMs },
     });
     this.#ripeAtMs = Math.min(this.#ripeAtMs, nowMs + parkedMsMax);
   }
@@ -95,7 +95,7 @@ export class PendingPods {
   /** Something other than the nodes failed: the pod is tried again after its back-off. */
   retry(pending: PendingPod): void {
     const untilMs = this.#clock.monotonicMs() + retryDelayMs(pending.attempts);
-    this.#entries.set(pending.key, { pending, place: { in: 'backoff', untilMs } });
+    this.#entries.set(pending.key, { pending, state: { in: 'backoff', untilMs } });
     this.#ripeAtMs = Math.min(this.#ripeAtMs, untilMs);
   }
 
@@ -112,9 +112,9 @@ export class PendingPods {
 
   #releaseWhere(helps: (failedBy: ReadonlySet<string>) => boolean): void {
     this.#parkedBy = new Set();
-    for (const [key, { pending, place }] of this.#entries) {
-      if (place.in !== 'parked') continue;
-      if (helps(pending.failedBy)) this.#release(key, place.retryAtMs);
+    for (const [key, { pending, state }] of this.#entries) {
+      if (state.in !== 'parked') continue;
+      if (helps(pending.failedBy)) this.#release(key, state.retryAtMs);
       else this.#noteParked(pending);
     }
   }
@@ -139,18 +139,18 @@ export class PendingPods {
     const entry = this.#entries.get(key);
     if (!entry) return;
     // Changes often come in bursts, such as devices freed one by one. The first must not give a long-idle pod the maximum backoff.
-    const { pending, place } = entry;
-    if (place.in === 'parked' && this.#clock.monotonicMs() - place.sinceMs >= backoffMsMax) pending.attempts = 1;
+    const { pending, state } = entry;
+    if (state.in === 'parked' && this.#clock.monotonicMs() - state.sinceMs >= backoffMsMax) pending.attempts = 1;
     if (notBeforeMs > this.#clock.monotonicMs()) {
-      entry.place = { in: 'backoff', untilMs: notBeforeMs };
+      entry.state = { in: 'backoff', untilMs: notBeforeMs };
       this.#ripeAtMs = Math.min(this.#ripeAtMs, notBeforeMs);
     } else {
       this.#activate(entry);
     }
   }
 
-  #activate(entry: { pending: PendingPod; place: QueueState }): void {
-    entry.place = { in: 'active' };
+  #activate(entry: { pending: PendingPod; state: QueueState }): void {
+    entry.state = { in: 'active' };
     this.#push(entry.pending);
   }
 
@@ -159,8 +159,8 @@ export class PendingPods {
     if (nowMs < this.#ripeAtMs) return;
     this.#ripeAtMs = Number.POSITIVE_INFINITY;
     for (const entry of this.#entries.values()) {
-      if (entry.place.in === 'active') continue;
-      const atMs = ripeAtMs(entry.place);
+      if (entry.state.in === 'active') continue;
+      const atMs = ripeAtMs(entry.state);
       if (atMs <= nowMs) this.#activate(entry);
       else this.#ripeAtMs = Math.min(this.#ripeAtMs, atMs);
     }

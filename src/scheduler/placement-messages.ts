@@ -8,7 +8,7 @@ interface Words {
   /** Follows the node count in the message. */
   why: string;
   /** Starts with a verb and follows "To fix it". Empty if there is no fix. */
-  cure: string;
+  fix: string;
 }
 
 type Plain = [one: string, many: string, cure: string];
@@ -84,12 +84,12 @@ const byCause: Record<PlainCause, Plain> = {
   ],
 };
 
-const claimWords: Record<ClaimState, { told: string; cure: (claim: string) => string }> = {
-  missing: { told: 'does not exist', cure: (claim) => `create ${claim}` },
-  'not made': { told: 'has not been created yet', cure: (claim) => `wait until ${claim} is created` },
-  'being deleted': { told: 'is being deleted', cure: (claim) => `recreate ${claim} once it is deleted` },
-  'without its volume': { told: 'has lost its volume', cure: (claim) => `recreate ${claim}` },
-  'in use by too many pods': { told: 'is in use by too many pods', cure: (claim) => `delete a pod that uses ${claim}` },
+const claimWords: Record<ClaimState, { text: string; fix: (claim: string) => string }> = {
+  missing: { text: 'does not exist', fix: (claim) => `create ${claim}` },
+  'not made': { text: 'has not been created yet', fix: (claim) => `wait until ${claim} is created` },
+  'being deleted': { text: 'is being deleted', fix: (claim) => `recreate ${claim} once it is deleted` },
+  'without its volume': { text: 'has lost its volume', fix: (claim) => `recreate ${claim}` },
+  'in use by too many pods': { text: 'is in use by too many pods', fix: (claim) => `delete a pod that uses ${claim}` },
 };
 
 export function placementMessage({ machines, refusals, preemption }: Unplaced): { why: string; cures: string[] } {
@@ -102,42 +102,42 @@ export function placementMessage({ machines, refusals, preemption }: Unplaced): 
       ? `; ${counted(preemption.victims, 'pod')} of lower priority ${preemption.victims === 1 ? 'is' : 'are'} being preempted`
       : '';
   const why = `${counted(machines, 'node')} checked: ${listed(reasons, 'and', 8)}${preempting}`;
-  return { why, cures: [...new Set(words.flatMap(({ cure }) => cure || []))] };
+  return { why, cures: [...new Set(words.flatMap(({ fix }) => fix || []))] };
 }
 
 function wordsOf({ filter, reason, cause, count, short, taint, holders, devices }: Refusal): Words {
   if (taint) {
     const text = taintText(taint);
-    return { why: `${count === 1 ? 'has' : 'have'} the taint ${text}`, cure: `tolerate the taint ${text}` };
+    return { why: `${count === 1 ? 'has' : 'have'} the taint ${text}`, fix: `tolerate the taint ${text}` };
   }
   if (short) return shortWords(short, count);
   if (devices) return deviceShortageMessage(devices, count);
   if (holders?.length) return holderMessage(holders, count);
   if (cause) return causeWords(cause, count);
   const only = byFilter[filter];
-  return only ? plainWords(only, count) : { why: `${count === 1 ? 'rejects' : 'reject'} it: ${reason}`, cure: '' };
+  return only ? plainWords(only, count) : { why: `${count === 1 ? 'rejects' : 'reject'} it: ${reason}`, fix: '' };
 }
 
-const plainWords = ([one, many, fix]: Plain, count: number): Words => ({ why: count === 1 ? one : many, cure: fix });
+const plainWords = ([one, many, fix]: Plain, count: number): Words => ({ why: count === 1 ? one : many, fix });
 
 function causeWords(cause: RefusalCause, count: number): Words {
   const waits = count === 1 ? 'waits' : 'wait';
   switch (cause.type) {
     case 'driver-missing': {
       const { driver } = cause;
-      return { why: `${count === 1 ? 'lacks' : 'lack'} the CSI driver ${driver}`, cure: `install ${driver} on a node` };
+      return { why: `${count === 1 ? 'lacks' : 'lack'} the CSI driver ${driver}`, fix: `install ${driver} on a node` };
     }
     case 'volume-lost': {
       const { volume, node, state } = cause;
       return {
         why: `cannot reach its volume ${volume}, on the disk of ${node}, which is ${state}`,
-        cure: `bring ${node} back online`,
+        fix: `bring ${node} back online`,
       };
     }
     case 'volume-moving':
       return {
         why: `${waits} for its volume ${cause.volume}, which is moving to ${cause.to}`,
-        cure: 'wait for the move to finish',
+        fix: 'wait for the move to finish',
       };
     case 'writer-silent':
     case 'copies-away':
@@ -146,19 +146,19 @@ function causeWords(cause: RefusalCause, count: number): Words {
     case 'device-claim': {
       const { name, is } = cause;
       const what = cause.type === 'claim' ? 'PVC' : 'ResourceClaim';
-      const { told, cure } = claimWords[is];
-      return { why: `${waits} for its ${what} ${name}, which ${told}`, cure: cure(`the ${what} ${name}`) };
+      const { text, fix } = claimWords[is];
+      return { why: `${waits} for its ${what} ${name}, which ${text}`, fix: fix(`the ${what} ${name}`) };
     }
     case 'device-class-missing':
       return {
         why: `${waits} for DeviceClass ${cause.name}, which does not exist`,
-        cure: `create DeviceClass ${cause.name}`,
+        fix: `create DeviceClass ${cause.name}`,
       };
     case 'device-tainted': {
       const { device, claim } = cause;
       return {
         why: `cannot use the device ${device} of its ResourceClaim ${claim}, whose taint evicts pods`,
-        cure: `remove the taint of ${device}, or tolerate it in the claim`,
+        fix: `remove the taint of ${device}, or tolerate it in the claim`,
       };
     }
     default:
@@ -173,26 +173,26 @@ function holderMessage(holders: NonNullable<Refusal['holders']>, count: number):
       case 'ingress':
         return {
           who: `port ${port} in use for Ingresses and Gateways`,
-          cure: 'disable the built-in ingress controller on that node (see docs/user/ingress.md)',
+          fix: 'disable the built-in ingress controller on that node (see docs/user/ingress.md)',
         };
       case 'program':
-        return { who: `port ${port} in use by a process on the host`, cure: `stop the process that listens on port ${port}` };
+        return { who: `port ${port} in use by a process on the host`, fix: `stop the process that listens on port ${port}` };
       default:
         return {
           who: `port ${port} in use by ${name ? `${what} ${name}` : `another ${what}`}`,
-          cure: `free port ${port} from ${name ? `${what} ${name}` : `another ${what}`}`,
+          fix: `free port ${port} from ${name ? `${what} ${name}` : `another ${what}`}`,
         };
     }
   });
-  const fixes = [...new Set(descriptions.map(({ cure }) => cure)), 'use another host port'];
-  return { why: `${count === 1 ? 'has' : 'have'} ${listed(descriptions.map(({ who }) => who))}`, cure: listed(fixes, 'or') };
+  const fixes = [...new Set(descriptions.map(({ fix }) => fix)), 'use another host port'];
+  return { why: `${count === 1 ? 'has' : 'have'} ${listed(descriptions.map(({ who }) => who))}`, fix: listed(fixes, 'or') };
 }
 
 function shortWords({ resource, wanted, free, most }: NonNullable<Refusal['short']>, count: number): Words {
   if (resource === 'pods') {
     return {
       why: count === 1 ? 'has reached its pod limit' : 'have reached their pod limit',
-      cure: 'move a pod off one of the full nodes, or add a node',
+      fix: 'move a pod off one of the full nodes, or add a node',
     };
   }
   const needs = amountText(resource, wanted);
@@ -201,13 +201,13 @@ function shortWords({ resource, wanted, free, most }: NonNullable<Refusal['short
     const largest = most === 0 ? 'none has any' : `the largest has ${amountText(resource, most)} allocatable`;
     return {
       why: `${lack} (it requests ${needs}, ${largest})`,
-      cure: `request less ${resource}, or add a larger node`,
+      fix: `request less ${resource}, or add a larger node`,
     };
   }
   const freest = free === 0 ? 'none is free' : `at most ${amountText(resource, free)} is free`;
   return {
     why: `${lack} (it requests ${needs}, ${freest})`,
-    cure: `free ${resource === 'cpu' ? needs : `${needs} of ${resource}`} on one node`,
+    fix: `free ${resource === 'cpu' ? needs : `${needs} of ${resource}`} on one node`,
   };
 }
 

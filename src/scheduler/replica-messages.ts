@@ -2,18 +2,18 @@
 import type { RefusalCause } from '../machinery/decisions.ts';
 import { listed } from '../machinery/words.ts';
 
-type CopyCause = Extract<RefusalCause, { type: 'writer-silent' | 'copies-away' }>;
+type ReplicaCause = Extract<RefusalCause, { type: 'writer-silent' | 'copies-away' }>;
 
-export function replicaMessage(cause: CopyCause, count: number): { why: string; cure: string } {
+export function replicaMessage(cause: ReplicaCause, count: number): { why: string; fix: string } {
   if (cause.type === 'writer-silent') {
-    const { volume, node, copies } = cause;
+    const { volume, node, copies: record } = cause;
     const waits = count === 1 ? 'waits' : 'wait';
     const why = `${waits} until ${node}, which is unreachable, is fenced from its volume ${volume}`;
-    return { why, cure: `wait a few seconds for failover to the replica on ${listed(copies, 'or')}` };
+    return { why, fix: `wait a few seconds for failover to the replica on ${listed(record, 'or')}` };
   }
   const { volume, claim, nodes, older } = cause;
   const why = `cannot use its volume ${volume}: only ${listed(nodes)} ${nodes.length === 1 ? 'has' : 'have'} an in-sync replica`;
   const back = `bring ${listed(nodes, 'or')} back online`;
   const loss = `, or use the out-of-sync replica on ${listed(older, 'or')} and lose the latest writes (kontiki volume accept-loss ${claim})`;
-  return { why, cure: older.length > 0 ? back + loss : back };
+  return { why, fix: older.length > 0 ? back + loss : back };
 }

@@ -68,9 +68,9 @@ function fitsSoon(needs: PodNeeds, node: NodeState, cluster: Snapshot, nowMs: nu
 /** The same storage, but each replicated volume is idle and in sync on all these nodes. */
 function withReplicasOn(nodes: readonly string[], storage: Storage): Storage {
   const everywhere = (volume: PersistentVolume | undefined): PersistentVolume | undefined => {
-    const copies = volume && replicaRecordOf(volume);
-    if (!copies) return volume;
-    const record = replicaRecordText({ ...copies, writer: undefined, current: nodes, behind: {} });
+    const replicaRecord = volume && replicaRecordOf(volume);
+    if (!replicaRecord) return volume;
+    const record = replicaRecordText({ ...replicaRecord, writer: undefined, current: nodes, behind: {} });
     return {
       ...volume,
       metadata: { ...volume.metadata, annotations: { ...volume.metadata.annotations, [replicaRecordAnnotation]: record } },

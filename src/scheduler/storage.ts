@@ -44,7 +44,7 @@ export interface Provision {
   volume?: PersistentVolume;
 }
 
-export type NodeRefusal = 'NoVolume' | 'NoRoom';
+export type NodeRefusal = 'NoVolume' | 'NoCapacity';
 
 /** The volumes that a PVC could get, independent of the node. */
 export interface Offer {
@@ -74,7 +74,7 @@ export function provisionsOn(node: Node, offers: readonly Offer[], storage: Stor
     else {
       const storageClass = storage.storageClass(storageClassOf(claim));
       if (!canProvision(storageClass, node) || !hasSource(claim, node, storage)) return 'NoVolume';
-      if (storage.hasRefused(claim, node.metadata.name) || !storage.hasCapacity(claim, storageClass, node)) return 'NoRoom';
+      if (storage.hasRefused(claim, node.metadata.name) || !storage.hasCapacity(claim, storageClass, node)) return 'NoCapacity';
     }
     provisions.push({ claim, ...(volume ? { volume } : {}) });
   }

@@ -10,9 +10,9 @@ export interface Explanation {
 
 /** A persistent network or disk problem. */
 export interface NodeProblem {
-  machines: readonly string[] | 'all';
+  nodes: readonly string[] | 'all';
   cause: string;
-  cure: string;
+  fix: string;
 }
 
 /** The impact of a node's failure. */

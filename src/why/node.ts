@@ -62,9 +62,9 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
     why.push(`its disk ${fullText(fullMs)}`);
     fixes.push('free up space (kontiki image prune, kontiki volume list), or enlarge the disk');
   }
-  for (const { cause, cure } of await sources.problemsOf(name)) {
+  for (const { cause, fix } of await sources.problemsOf(name)) {
     why.push(cause);
-    fixes.push(cure);
+    fixes.push(fix);
   }
   const most = node.status?.allocatable?.pods ?? '?';
   why.push(`${counted(running.length, 'pod')} (limit ${most})`);

@@ -114,7 +114,7 @@ export class Sources {
   /** A node's network and disk problems. Empty for callers who may not see the other nodes. */
   async problemsOf(node: string): Promise<NodeProblem[]> {
     const { nodeProblems, client, signal } = this.#options;
-    const own = (nodeProblems?.() ?? []).filter(({ machines }) => machines === 'all' || machines.includes(node));
+    const own = (nodeProblems?.() ?? []).filter(({ nodes }) => nodes === 'all' || nodes.includes(node));
     return own.length > 0 && (await may(client, { verb: 'list', resource: 'nodes' }, signal)) ? own : [];
   }
 

@@ -33,7 +33,7 @@ export function createNodeNetwork({ client, cni = usual, ...options }: NodeNetwo
   const { podNetwork } = cni;
   const common = {
     executor,
-    plugins: new Plugins({ executor, folders: cni.binDirs }),
+    plugins: new Plugins({ executor, dirs: cni.binDirs }),
     networks: new NetworkDir(cni.confDir),
     dataDir,
     logger,

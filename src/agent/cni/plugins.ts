@@ -24,7 +24,7 @@ export interface AttachmentParameters {
 export interface PluginsOptions {
   executor: Executor;
   /** Searched in this order. */
-  folders: readonly string[];
+  dirs: readonly string[];
   /** A plugin that takes longer is killed. Default: 60 s for ADD, 30 s otherwise. */
   timeoutMs?: number;
 }
@@ -70,11 +70,11 @@ export class Plugins {
 
   /** The plugin's binary; undefined if it is not installed. */
   find(type: string): Promise<string | undefined> {
-    return findPlugin(type, this.#options.folders);
+    return findPlugin(type, this.#options.dirs);
   }
 
   program(type: string): Promise<string> {
-    return pluginProgram(type, this.#options.folders);
+    return pluginProgram(type, this.#options.dirs);
   }
 
   /** Returns the plugin's output, if any. Rejects with AgentError 'Network' (its message and code) or the signal's reason. */
@@ -83,11 +83,11 @@ export class Plugins {
     config: PluginConfig,
     { attachment, signal = never }: { attachment?: AttachmentParameters; signal?: AbortSignal | undefined } = {},
   ): Promise<unknown> {
-    const { executor, folders, timeoutMs = command === 'ADD' ? addMs : otherMs } = this.#options;
+    const { executor, dirs, timeoutMs = command === 'ADD' ? addMs : otherMs } = this.#options;
     const program = await this.program(config.type);
     const env = {
       CNI_COMMAND: command,
-      CNI_PATH: folders.join(':'),
+      CNI_PATH: dirs.join(':'),
       ...(attachment && {
         CNI_CONTAINERID: attachment.containerId,
         CNI_NETNS: attachment.netnsFile,

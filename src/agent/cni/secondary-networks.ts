@@ -201,8 +201,8 @@ class SecondaryNetworks {
     if (ranges !== this.#routed)
       for (const attachments of this.#attachments.all().values()) await this.#routeToCluster(attachments);
     this.#routed = ranges;
-    for (const [uid, tell] of this.#unreported) {
-      await tell();
+    for (const [uid, report] of this.#unreported) {
+      await report();
       this.#unreported.delete(uid);
     }
   }

@@ -33,7 +33,7 @@ export interface AgentParts {
   network: NodeNetwork;
   /** Probes the pod network, which must be the built-in one. */
   probesNetwork?: boolean;
-  machine: HostInfo;
+  hostInfo: HostInfo;
   /** The disk that holds images. Default: that of the data directory. */
   disk?: () => Promise<DiskUsage>;
   /** The node's free resources. Default: measured. */

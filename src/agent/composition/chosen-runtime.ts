@@ -37,7 +37,7 @@ export interface RuntimeContext {
 }
 
 export interface Sharing {
-  machines: ImagePeerClient;
+  peerClient: ImagePeerClient;
   lent: ServedImages;
 }
 
@@ -86,8 +86,8 @@ async function openOwn(options: AgentOptions, executor: Executor, clock: Clock, 
   const { sharedImages, apiSocket } = options;
   const questions = { readTag: tagReader(apiSocket), readImageNodes: imageNodesReader(apiSocket) };
   const nodes = sharedImages && new ImagePeerClient({ ...sharedImages, ...questions, clock, random: systemRandom, logger });
-  const images = await createImageStore({ ...options, ...(nodes && { machines: nodes }), executor, clock, logger });
-  return { images, ...(nodes && { sharing: { machines: nodes, lent: images.lent } }) };
+  const images = await createImageStore({ ...options, ...(nodes && { peerClient: nodes }), executor, clock, logger });
+  return { images, ...(nodes && { sharing: { peerClient: nodes, lent: images.lent } }) };
 }
 
 async function open({ options, executor, clock, logger }: RuntimeContext, endpoint: string): Promise<ChosenRuntime> {

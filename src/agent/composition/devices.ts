@@ -18,7 +18,7 @@ export function composeDevices(basis: AgentContext, { containers, warnNode }: No
   const devices = new DeviceManager({
     claims,
     configured: options.devices ?? [],
-    cdi: { cdiEdits: (devices) => containers.runtime.cdiEdits(devices), folders: options.cdiDirs ?? cdiDirs },
+    cdi: { cdiEdits: (devices) => containers.runtime.cdiEdits(devices), dirs: options.cdiDirs ?? cdiDirs },
     kubelet: kubeletDir.root,
     dataDir,
     onHost: (path) => kubeletDir.onHost(path),

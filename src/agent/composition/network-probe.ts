@@ -14,12 +14,12 @@ export type ProbeParts = ReturnType<typeof composeProbe>;
 /** The probe runs only if there is a `service`. Connections of pods are tested in any case. */
 export function composeProbe(
   { options: { nodeName, nodeIp }, executor, aligned, logger }: AgentContext,
-  { keeper, warn }: NodeParts,
+  { statusUpdater, warn }: NodeParts,
   { manager }: PodParts,
   service: ProbeService | undefined,
 ) {
-  const common = { nodeName, nodes: keeper.nodes, executor };
-  const onChange = () => keeper.refresh();
+  const common = { nodeName, nodes: statusUpdater.nodes, executor };
+  const onChange = () => statusUpdater.refresh();
   const probe = service && new NetworkProbe({ ...common, nodeIp, service, onChange, warn, clock: aligned, logger });
   const namespaceOf = ({ namespace, name }: { namespace: string; name: string }) => {
     const worker = findPod(manager, { namespace, pod: name });

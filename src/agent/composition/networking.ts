@@ -18,7 +18,7 @@ import { composeServices } from './services.ts';
 
 export type NetworkingParts = ReturnType<typeof composeNetworking>;
 
-export function composeNetworking(basis: AgentContext, { keeper, node, warn }: NodeParts) {
+export function composeNetworking(basis: AgentContext, { statusUpdater, node, warn }: NodeParts) {
   const { options, client, events, executor, network, clock, aligned, random, logger, signal } = basis;
   const { nodeName, dataDir, leaseSocket } = options;
   const { services, slices, objects, hostPorts, proxy, policies, retry } = composeServices(basis, node);
@@ -29,7 +29,7 @@ export function composeNetworking(basis: AgentContext, { keeper, node, warn }: N
     nodeName,
     services,
     slices,
-    nodes: keeper.nodes,
+    nodes: statusUpdater.nodes,
     logger,
     retry,
     leased: leaseSocket === undefined,
@@ -39,7 +39,7 @@ export function composeNetworking(basis: AgentContext, { keeper, node, warn }: N
     nodeName,
     nodeIp: options.nodeIp,
     services,
-    nodes: keeper.nodes,
+    nodes: statusUpdater.nodes,
     executor,
     events,
     leased: leaseSocket === undefined,
@@ -90,7 +90,7 @@ export function composeNetworking(basis: AgentContext, { keeper, node, warn }: N
     resolvConf: options.resolvConf,
     dataDir,
     socket: join(dirname(options.agentSocket), 'ingress.sock'),
-    place: () => ({ nodeName, zone: node().metadata.labels?.[zoneLabel] }),
+    topology: () => ({ nodeName, zone: node().metadata.labels?.[zoneLabel] }),
     labels: () => node().metadata.labels,
     setDatagrams: (frontends) => proxy.setExtraFrontends(frontends),
     setNames: (names) => localNames.setRouted(names),
@@ -112,17 +112,17 @@ export function composeNetworking(basis: AgentContext, { keeper, node, warn }: N
     sysctls: () => announcer.sysctls(),
     restore: () => announcer.repair(),
   });
-  const refreshFirewall = keepFirewallOpen(basis, keeper.nodes);
+  const refreshFirewall = keepFirewallOpen(basis, statusUpdater.nodes);
   kernel.subscribe({ name: 'the rules in the host firewall', on: ['firewall'], restore: refreshFirewall });
   let reportedProblem: string | undefined;
   network.onPaths?.((problem) => {
-    keeper.refresh();
+    statusUpdater.refresh();
     refreshFirewall();
     if (problem && problem !== reportedProblem) warn('WireGuardUnavailable', problem);
     reportedProblem = problem;
   });
 
-  for (const part of [proxy, ingress]) keeper.onLabels(() => part.labelsChanged());
+  for (const part of [proxy, ingress]) statusUpdater.onLabels(() => part.labelsChanged());
 
   /** Resolves once this node routes Service traffic by the EndpointSlices as of this revision. */
   const endpointsSynced = async (revision: number, signal: AbortSignal) => {

@@ -12,7 +12,7 @@ import type { ContainerParts } from './containers.ts';
 export type NodeParts = ReturnType<typeof composeNode>;
 
 export function composeNode(basis: AgentContext, containers: ContainerParts) {
-  const { options, machine, images, events, clock, logger, signal } = basis;
+  const { options, hostInfo, images, events, clock, logger, signal } = basis;
   const statusUpdater = new NodeStatusUpdater({ ...basis, containers, kubeletVersion });
   /** Objects from a list lack their kind, which events need. */
   const nodeForEvents = (): Node => ({ apiVersion: 'v1', kind: 'Node', metadata: statusUpdater.node.metadata });
@@ -36,10 +36,10 @@ export function composeNode(basis: AgentContext, containers: ContainerParts) {
     });
   return {
     containers,
-    keeper: statusUpdater,
+    statusUpdater,
     node: () => statusUpdater.node,
     /** The node resources that pods have reserved. */
-    ledger: new Ledger(allocatableOf(machine, options.systemReserved)),
+    ledger: new Ledger(allocatableOf(hostInfo, options.systemReserved)),
     imageCollector,
     warn,
     warnNode,

@@ -34,14 +34,14 @@ export type PodParts = Awaited<ReturnType<typeof composePods>>;
 
 export async function composePods(
   basis: AgentContext,
-  { containers, keeper, node, ledger, warnNode }: NodeParts,
+  { containers, statusUpdater, node, ledger, warnNode }: NodeParts,
   { services, slices, objects, hostPorts, policies, dns, ports, awaitEndpointSync }: NetworkingParts,
   { kubeletDir, devices, claims }: DeviceParts,
   { localDisk, mirrors, driverVolumes }: VolumeParts,
   { leaseGate, leaseGuard }: LeaseParts,
   system: typeof linuxPods,
 ) {
-  const { options, machine, events, executor, cgroups, images, clock, random, logger } = basis;
+  const { options, hostInfo, events, executor, cgroups, images, clock, random, logger } = basis;
   const { dataDir } = options;
   const diskMeter = new DiskMeter({ executor, logger });
   const meter = new PodMeter({ cgroups, images, disk: diskMeter });
@@ -55,9 +55,9 @@ export async function composePods(
     node,
     clock,
     logger,
-    onChange: () => keeper.refresh(),
+    onChange: () => statusUpdater.refresh(),
   });
-  const switchOff = new GracefulShutdown(basis, keeper);
+  const switchOff = new GracefulShutdown(basis, statusUpdater);
   const exits = new ExitWatch(clock);
   /** The id of the service account signing key, as the daemon reported it. */
   const signing: { key?: string } = {};
@@ -66,7 +66,7 @@ export async function composePods(
     system.withSystemParts({
       ...basis,
       tokenKey: () => signing.key,
-      networkReady: (signal) => abortable(keeper.networkStarted, signal),
+      networkReady: (signal) => abortable(statusUpdater.networkStarted, signal),
       servicesRead: (signal) => services.synced(signal),
       runtime: containers.runtime,
       sandboxes: containers.sandboxes,
@@ -82,13 +82,13 @@ export async function composePods(
       portHolderOf: (pod) => ports.holderOf(pod),
       policies,
       cpuManager,
-      userRanges: new UserRanges({ place: dataDir }),
+      userRanges: new UserRanges({ seed: dataDir }),
       userNamespaces: new UserNamespaceCheck(executor, dataDir),
-      nodeKnown: (signal) => abortable(keeper.known, signal),
+      nodeKnown: (signal) => abortable(statusUpdater.known, signal),
       departed: (pod, signal) =>
         drainEndpoints(pod, { slices: () => slices.list(pod.metadata.namespace), awaitEndpointSync, clock }, signal),
       node,
-      scalars: () => scalarsOf(node(), machine, devices.amounts()),
+      scalars: () => scalarsOf(node(), hostInfo, devices.amounts()),
       devices,
       pressure: () => pressure.conditions,
       meter,
@@ -106,7 +106,7 @@ export async function composePods(
   images.setUsers(() => manager.imageUsers());
   const watchExits = () => {
     const onLost = (error: unknown) => warnNode('ExitWatchLost', exitWatchLost(error));
-    containers.watchExits(exits, onLost, () => keeper.refresh());
+    containers.watchExits(exits, onLost, () => statusUpdater.refresh());
   };
   return { cpuManager, diskMeter, pressure, switchOff, exits, watchExits, signing, manager };
 }

@@ -16,24 +16,24 @@ import { type VolumeParts, volumeSourcesOf } from './volumes.ts';
 
 export function composeServing(
   basis: AgentContext,
-  { containers, keeper, ledger, warnNode }: NodeParts,
+  { containers, statusUpdater, ledger, warnNode }: NodeParts,
   { dns, ingress, led }: NetworkingParts,
   { localDisk, localVolumes, mirrors, drivers, driverVolumes }: VolumeParts,
   { manager, diskMeter }: PodParts,
   { testConnection }: ProbeParts,
 ) {
-  const { options, client, executor, cgroups, images, machine, clock, logger } = basis;
+  const { options, client, executor, cgroups, images, hostInfo, clock, logger } = basis;
   const { nodeName, dataDir } = options;
   const stats = new UsageStats({
     nodeName,
     dataDir,
     pods: () => manager.all(),
     cgroups,
-    machine,
+    hostInfo,
     images,
     disk: diskMeter,
     driverVolumes,
-    volumeSpace: localDisk.room,
+    volumeSpace: localDisk.space,
     clock,
     logger,
   });
@@ -64,13 +64,13 @@ export function composeServing(
     dns,
     configuration: () => kubeletConfiguration(options, dns.servers),
     summary: async () => ({
-      capacity: machine.capacity,
+      capacity: hostInfo.capacity,
       allocatable: ledger.allocatable,
       reserved: ledger.reserved(),
-      usage: await machine.usage(),
+      usage: await hostInfo.usage(),
     }),
     onImagesChanged: () => {
-      keeper.refresh();
+      statusUpdater.refresh();
       for (const worker of manager.all()) worker.runs().waits.onImagesAdded();
     },
     led,
@@ -92,7 +92,7 @@ export function composeServing(
       logger,
       answer: (request, response) => void server.answer(request, response),
       warn: (message) => warnNode('KubeletPortUnavailable', message),
-      onChange: () => keeper.refresh(),
+      onChange: () => statusUpdater.refresh(),
     });
-  return { stats, history, server, imageDoor: imageListener, kubeletPort };
+  return { stats, history, server, imageListener, kubeletPort };
 }

@@ -17,7 +17,7 @@ import { publishDrivers } from '../volumes/csi/node-drivers.ts';
 import { LocalDisk } from '../volumes/local/local-disk.ts';
 import { LocalVolumes } from '../volumes/local/local-volumes.ts';
 import { savedByProcess } from '../volumes/local/scheduled-backups.ts';
-import { copiesDir, volumesDir } from '../volumes/local/stored-volumes.ts';
+import { replicasDir, volumesDir } from '../volumes/local/stored-volumes.ts';
 import { removeTemporary } from '../volumes/local/temporary-dirs.ts';
 import type { AgentContext } from './agent-parts.ts';
 import type { DeviceParts } from './devices.ts';
@@ -27,7 +27,7 @@ export type VolumeParts = ReturnType<typeof composeVolumes>;
 
 export function composeVolumes(
   basis: AgentContext,
-  { keeper, node, warnNode }: NodeParts,
+  { statusUpdater, node, warnNode }: NodeParts,
   { kubeletDir, devices, claimDrivers }: DeviceParts,
 ) {
   const { options, client, executor, clock, logger, signal } = basis;
@@ -44,7 +44,7 @@ export function composeVolumes(
     registerDevices: (...plugin) => devices.plugins.registerFromDir(...plugin),
     registerClaims: (driver, socket, services) => claimDrivers.register(driver, socket, services),
     async publish(found, signal) {
-      await abortable(keeper.known, signal);
+      await abortable(statusUpdater.known, signal);
       await publishDrivers({ client, node }, found, signal);
     },
   });
@@ -65,13 +65,13 @@ export function volumeStorage(
   const imageGarbageShare = 1 - (options.imageGarbage?.highPercent ?? 100) / 100;
   const process = new MirrorProcess({
     keepFree,
-    machine: nodeName,
+    nodeName,
     address: options.nodeIp,
     port: mirrorPort,
     streamsSocket: options.streamsSocket,
     dataDir,
     volumes: dir,
-    copies: join(dataDir, copiesDir),
+    replicasDir: join(dataDir, replicasDir),
     launcher,
     files: linuxFiles,
     clock,

@@ -22,7 +22,7 @@ export interface ConfiguredDevice {
 /** The node's CDI devices. */
 export interface CdiSource extends Pick<PodRuntime, 'cdiEdits'> {
   /** CDI spec directories. */
-  folders: readonly string[];
+  dirs: readonly string[];
 }
 
 export interface ConfiguredDevicesOptions {
@@ -59,7 +59,7 @@ export class ConfiguredDevices implements DeviceSource {
     }
     const paths = [...new Set(this.#known.values())].flatMap((known) => [
       ...known.paths.map(({ hostPath }) => hostPath),
-      ...(known.cdiDevices.length > 0 ? options.cdi.folders.map((dir) => join(dir, 'any')) : []),
+      ...(known.cdiDevices.length > 0 ? options.cdi.dirs.map((dir) => join(dir, 'any')) : []),
     ]);
     this.#watch = new PathWatch(paths, options.clock, () => this.#scan());
   }

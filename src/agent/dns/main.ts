@@ -55,7 +55,7 @@ async function main(options: DnsOptions): Promise<void> {
 
   const metrics = new DnsMetrics();
   const outside = new Upstreams(options);
-  await outside.look();
+  await outside.reload();
   const resolver = new Resolver({
     metrics,
     zone,
@@ -110,10 +110,10 @@ class Upstreams {
   /** The configured servers with the longest matching suffix, otherwise the host's, but never this process itself. */
   async serversFor(name: string): Promise<readonly string[]> {
     const fitting = this.#configured.find(({ domain }) => name === domain || name.endsWith(`.${domain}`));
-    return fitting ? fitting.servers : (await this.look()).servers;
+    return fitting ? fitting.servers : (await this.reload()).servers;
   }
 
-  async look() {
+  async reload() {
     if (this.#known && clock.monotonicMs() <= this.#known.untilMs) return this.#known;
     const { addresses, resolvConf } = this.#options;
     const { text } = await hostResolver(resolvConf);

@@ -84,7 +84,7 @@ const memoryEveryCalls = 5;
 function usageReader(dataDir: string): () => Promise<HostUsage> {
   let previous: CpuTicks = { busy: 0, total: 0 };
   let cpuMilli = 0;
-  const processors = cpus().length;
+  const cpuCount = cpus().length;
   let memory: Promise<systeminformation.Systeminformation.MemData> | undefined;
   let calls = 0;
   return async () => {
@@ -95,7 +95,7 @@ function usageReader(dataDir: string): () => Promise<HostUsage> {
     // Two calls within one tick (10 ms) cannot be compared, so the earlier result stays.
     if (current.total > previous.total) {
       const share = (current.busy - previous.busy) / (current.total - previous.total);
-      cpuMilli = Math.max(0, Math.round(share * processors * 1_000));
+      cpuMilli = Math.max(0, Math.round(share * cpuCount * 1_000));
       previous = current;
     }
     return {

@@ -54,7 +54,7 @@ export interface ImageSearchOptions {
   addedAtMs: (id: string) => number;
   isImported: (id: string) => boolean;
   /** Unset: images are not shared. */
-  machines?: ImagePeerClient;
+  peerClient?: ImagePeerClient;
   clock: Clock;
 }
 
@@ -72,7 +72,7 @@ export class ImageSearch {
 
   /** AgentError 'ImagePull'. */
   async find(wanted: SearchedImage, signal: AbortSignal): Promise<Found> {
-    const { machines, present } = this.#options;
+    const { peerClient, present } = this.#options;
     const { reference, registry, credentials } = wanted;
     const name = formatReference(reference);
     const own = present(name);
@@ -94,9 +94,9 @@ export class ImageSearch {
       return { ...(await describe(registry, reference, signal)), marks };
     } catch (error) {
       signal.throwIfAborted();
-      if (!machines) throw error;
+      if (!peerClient) throw error;
       // Prefer what the registry last told other nodes. An older image is better than none, unless the pod needs the newer one.
-      const knownDigest = isUnavailable(error) && pointsTo === undefined ? await machines.meaningOf(name, signal) : undefined;
+      const knownDigest = isUnavailable(error) && pointsTo === undefined ? await peerClient.meaningOf(name, signal) : undefined;
       const found =
         (knownDigest && (await this.#withoutRegistry({ ...wanted, pointsTo: knownDigest }, true, signal))) ??
         (await this.#withoutRegistry({ ...wanted, pointsTo }, isUnavailable(error), signal));
@@ -120,7 +120,7 @@ export class ImageSearch {
     );
     const [best] = isProven ? offers : trustedOffers(offers);
     if (!own) return best && taken(best, wanted);
-    const isNewer = best?.machine.speaksForCluster && best.config.id !== own.id && best.addedAtMs > addedAtMs(own.id);
+    const isNewer = best?.peer.speaksForCluster && best.config.id !== own.id && best.addedAtMs > addedAtMs(own.id);
     return isNewer ? taken(best, wanted) : { present: own };
   }
 
@@ -128,13 +128,13 @@ export class ImageSearch {
     const [, digest] = name.split('@');
     const secrets = secretsMarkOf(wanted.credentials);
     const isLastHope = waitMs === lastResortMs;
-    return (await this.#options.machines?.offers({ name, digest, secrets, isLastHope }, waitMs, signal)) ?? [];
+    return (await this.#options.peerClient?.offers({ name, digest, secrets, isLastHope }, waitMs, signal)) ?? [];
   }
 
   /** Resolves the name at the registry. A timeout counts as unavailable. */
   async #digest({ reference, registry }: SearchedImage, signal: AbortSignal): Promise<string | undefined> {
-    const { machines, clock } = this.#options;
-    if (!machines) return registry.digest(tagOrDigestOf(reference), signal);
+    const { peerClient, clock } = this.#options;
+    if (!peerClient) return registry.digest(tagOrDigestOf(reference), signal);
     const late = new AbortController();
     const why = `${reference.domain} did not respond within ${registryTimeoutMs / 1_000} s`;
     const timer = clock.setTimer(registryTimeoutMs, () => late.abort(new AgentError('ImagePull', why, { isAway: true })));
@@ -149,10 +149,10 @@ export class ImageSearch {
 /** The registry did not refuse: it is unreachable or rate-limiting. */
 const isUnavailable = (error: unknown): boolean => isAgentError(error, 'ImagePull') && error.fields.isAway === true;
 
-function taken({ config, known, access, machine }: Offer, { credentials }: SearchedImage): FoundImage {
+function taken({ config, known, access, peer }: Offer, { credentials }: SearchedImage): FoundImage {
   const secrets = secretsMarkOf(credentials);
   const marks = access === 'everybody' ? [anonymousMark] : access === 'proven' && secrets !== undefined ? [secrets] : undefined;
-  return { config, by: machine, ...(known && { known }), ...(marks && { marks }) };
+  return { config, by: peer, ...(known && { known }), ...(marks && { marks }) };
 }
 
 export function tagOrDigestOf({ tag = 'latest', digest = tag }: Reference): string {

@@ -45,7 +45,7 @@ export interface ImageStoreOptions {
   /** The path of a registries.yaml, which need not exist. */
   registriesFile?: string;
   /** Other nodes to pull from, if any. */
-  machines?: ImagePeerClient;
+  peerClient?: ImagePeerClient;
   logger: Logger;
   clock: Clock;
 }

@@ -26,7 +26,7 @@ export interface PullsOptions {
   keeping: ImageRetention;
   admission: Admission;
   /** Unset: images are not shared. */
-  machines?: ImagePeerClient;
+  peerClient?: ImagePeerClient;
   insecureRegistries: readonly string[];
   registryMirrors?: RegistryMirrors;
   registriesFile?: string;
@@ -41,7 +41,7 @@ const queueTimeoutMs = { first: 2_000, last: 60_000 };
 
 /** The sources of a pull in progress. */
 interface Origin {
-  machines: Set<string>;
+  nodes: Set<string>;
   fromRegistry: boolean;
 }
 
@@ -57,7 +57,7 @@ export class Pulls {
   constructor(options: PullsOptions) {
     this.#options = options;
     this.#registries = new RegistriesFile(options.registriesFile);
-    const { records, marks, machines, clock } = options;
+    const { records, marks, peerClient, clock } = options;
     this.#search = new ImageSearch({
       present: (name) => {
         const id = records.resolve(name);
@@ -66,7 +66,7 @@ export class Pulls {
       isOpenTo: (id, asking) => marks.isOpenTo(id, asking),
       addedAtMs: (id) => marks.times(id).addedAtMs,
       isImported: (id) => openTo(id, { records, marks }) === 'imported',
-      ...(machines && { machines }),
+      ...(peerClient && { peerClient }),
       clock,
     });
   }
@@ -135,7 +135,7 @@ export class Pulls {
     if ('present' in found) {
       const { present } = found;
       if (found.marks) await marks.pulledBy(present.id, found.marks, false);
-      return { ...admission.imageOf(present), ...(away !== undefined && { origin: { machines: [], away } }) };
+      return { ...admission.imageOf(present), ...(away !== undefined && { origin: { nodes: [], away } }) };
     }
 
     const { config, known } = found;
@@ -143,7 +143,7 @@ export class Pulls {
     if (found.marks) await marks.pulledBy(config.id, found.marks, records.get(config.id) === undefined);
     const references = reference.tag === undefined || reference.digest !== undefined ? [] : [name];
     const proven = known && { name: `${repositoryName(reference)}@${known.digest}`, documents: known.documents };
-    const origin: Origin = { machines: new Set(found.by && [found.by.nodeName]), fromRegistry: found.by === undefined };
+    const origin: Origin = { nodes: new Set(found.by && [found.by.nodeName]), fromRegistry: found.by === undefined };
     const progress = (from: 'machines' | 'registry', bytes: number) => {
       receivedImageBytes(from, bytes);
       this.#received.set(name, (this.#received.get(name) ?? 0) + bytes);
@@ -152,11 +152,11 @@ export class Pulls {
       const fetch = this.#layerSource(name, registry, found, origin, progress, signal);
       const image = await admission.admit(config, { references, ...(proven && { proven }) }, signal, fetch);
       const tookMs = Math.round(clock.monotonicMs() - startMs);
-      const nodes = [...origin.machines].sort();
+      const nodes = [...origin.nodes].sort();
       const receivedBytes = this.#received.get(name) ?? 0;
       logger.info({ reference: name, image: image.id, receivedBytes, machines: nodes, tookMs }, 'pulled an image');
       if (nodes.length === 0) return image;
-      return { ...image, origin: { machines: nodes, fromRegistry: origin.fromRegistry, ...(away !== undefined && { away }) } };
+      return { ...image, origin: { nodes, fromRegistry: origin.fromRegistry, ...(away !== undefined && { away }) } };
     } finally {
       this.#received.delete(name);
     }
@@ -171,11 +171,11 @@ export class Pulls {
     progress: (from: 'machines' | 'registry', bytes: number) => void,
     signal: AbortSignal,
   ): (layer: number, signal: AbortSignal) => Promise<PackedLayer> {
-    const { layers, machines, logger } = this.#options;
+    const { layers, peerClient, logger } = this.#options;
     const isLast = away !== undefined || !known;
     const missing = diffIds.filter((diffId) => !layers.has(diffId));
     const waitMs = isLast ? queueTimeoutMs.first : peerTimeoutMs;
-    const sources = missing.length === 0 ? undefined : machines?.layers(missing, by ? [by] : [], waitMs, signal);
+    const sources = missing.length === 0 ? undefined : peerClient?.layers(missing, by ? [by] : [], waitMs, signal);
     // Callers that need a layer get the same error.
     sources?.catch(() => undefined);
     return (at, fetchSignal) =>
@@ -189,7 +189,7 @@ export class Pulls {
           };
           const sent = await (await sources)?.download(diffIds[at]!, file, waiting, fetchSignal);
           if (sent) {
-            for (const node of sent.machines) origin.machines.add(node);
+            for (const node of sent.nodes) origin.nodes.add(node);
             return { file, offsetBytes: 0, lengthBytes: sent.sizeBytes, release };
           }
           const layer = known?.manifest.layers[at];

@@ -35,7 +35,7 @@ export interface Image {
 export interface PulledImage extends Image {
   origin?: {
     /** The nodes that sent parts of it. */
-    machines: readonly string[];
+    nodes: readonly string[];
     /** The rest came from the registry. */
     fromRegistry?: boolean;
     /** Why the registry could not resolve the name. */

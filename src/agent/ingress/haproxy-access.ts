@@ -21,7 +21,7 @@ export function loginLines({ users, realm, header, namesConsumer }: Login, dir: 
   ];
 }
 
-export function keyLines({ list, names, places, hides, exceptOptions }: KeyDemand, dir: string): string[] {
+export function keyLines({ list, names, locations, hides, exceptOptions }: KeyDemand, dir: string): string[] {
   const owner = `var(txn.shown_key),map_str(${dir}/${keysFile(list)})`;
   const captureKey = (name: string, location: 'header' | 'query') => {
     const sample = location === 'header' ? `req.fhdr(${name})` : `urlp(${name})`;
@@ -34,7 +34,7 @@ export function keyLines({ list, names, places, hides, exceptOptions }: KeyDeman
     `http-request set-query %[var(txn.rest)] if { urlp(${name}) -m found }`,
   ];
   return [
-    ...names.flatMap((name) => places.map((location) => captureKey(name, location))),
+    ...names.flatMap((name) => locations.map((location) => captureKey(name, location))),
     `http-request return status 401 content-type text/plain string "A valid API key is required." hdr WWW-Authenticate Key if !{ ${owner} -m found }${exceptOptions ? ' !METH_OPTIONS' : ''}`,
     ...clearLines,
     `http-request set-header X-Consumer-Username %[${owner}] if { ${owner} -m found }`,

@@ -5,17 +5,17 @@ import { keyLines, loginLines } from './haproxy-access.ts';
 import { corsLines } from './haproxy-cors.ts';
 import { errorPageLines } from './haproxy-error-pages.ts';
 import { bodyLines, compressionLines, limitLines, pathLines, redirectLines } from './haproxy-requests.ts';
-import { authoritiesFile, certificateFile, type HaproxySettings, nameRule, systemAuthoritiesFile } from './haproxy-settings.ts';
+import { caFileOf, certificateFile, type HaproxySettings, nameRule, systemCaFile } from './haproxy-settings.ts';
 import { signInLines } from './haproxy-sign-in.ts';
 import { root } from './haproxy-streams.ts';
 import { format, inChunks, pattern, word } from './haproxy-text.ts';
 
 /** The options appended to each server line. */
 export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, dir: string): string {
-  const authorities = `${dir}/${trust?.caCertificates ? authoritiesFile(trust.caCertificates) : systemAuthoritiesFile}`;
+  const caCertificates = `${dir}/${trust?.caCertificates ? caFileOf(trust.caCertificates) : systemCaFile}`;
   const identity = trust?.identity ? ` crt ${dir}/${certificateFile(trust.identity)}` : '';
   const check = trust
-    ? `ssl verify required ca-file ${authorities} sni str(${trust.host}) verifyhost ${trust.host}${identity}`
+    ? `ssl verify required ca-file ${caCertificates} sni str(${trust.host}) verifyhost ${trust.host}${identity}`
     : 'ssl verify none';
   if (protocol === 'h2c') return 'proto h2';
   if (protocol === 'h2') return `${check} alpn h2`;

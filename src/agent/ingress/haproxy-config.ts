@@ -9,14 +9,7 @@ import { backendText, mirrorFrontend, optionsOf, plainLines } from './haproxy-ba
 import { errorPagesFile, errorPagesText } from './haproxy-error-pages.ts';
 import { frontendsText } from './haproxy-frontends.ts';
 import { tooLargeFile, tooLargeText } from './haproxy-requests.ts';
-import {
-  authoritiesFile,
-  certificateFile,
-  type HaproxySettings,
-  listFile,
-  listText,
-  systemAuthoritiesFile,
-} from './haproxy-settings.ts';
+import { caFileOf, certificateFile, type HaproxySettings, listFile, listText, systemCaFile } from './haproxy-settings.ts';
 import {
   externalSubrequestBackends,
   localSubrequestText,
@@ -77,10 +70,10 @@ export function haproxyState(
     [hashesFile, hashesText(userLists)],
     ...(signIns ? [[signInsFile, signIns] as const] : []),
     ...(errorPages ? [[errorPagesFile, errorPages] as const] : []),
-    ...(backends.some(trustsSystem) ? [[systemAuthoritiesFile, settings.systemCaFile()] as const] : []),
+    ...(backends.some(trustsSystem) ? [[systemCaFile, settings.systemCaFile()] as const] : []),
     ...(hasLimits ? [[tooLargeFile, tooLargeText] as const] : []),
     ...userLists.flatMap(ownerFiles),
-    ...trusted.map((text) => [authoritiesFile(text), text] as const),
+    ...trusted.map((text) => [caFileOf(text), text] as const),
     ...routing.ports.flatMap(({ port, tls }) => (tls ? [[listFile(port), listText(certificates, port, dir)] as const] : [])),
   ]);
   const scripts = [

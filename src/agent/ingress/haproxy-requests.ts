@@ -52,12 +52,12 @@ export function redirectLines(all: readonly MovedAddress[]): string[] {
   ];
 }
 
-export function pathLines({ match, to, tells }: PathChange): string[] {
+export function pathLines({ match, to, forwardsPrefix }: PathChange): string[] {
   const change = [
     `http-request set-var(txn.changed) ${replaced('path', match, to)}`,
     'http-request set-path %[var(txn.changed)]',
   ];
-  if (!tells) return change;
+  if (!forwardsPrefix) return change;
   const inner = match.replace(/\/\?$/, '').replace(/^\^/, '');
   return [
     `http-request set-var(txn.gone) ${replaced('path', `^(${inner}).*$`, '\\1')}`,

@@ -29,7 +29,7 @@ export interface HaproxySettings {
 
 export const defaultCertificateFile = 'default.pem';
 /** The CAs that the host trusts. haproxy's own `@system-ca` is the directory of the distribution that built it, which others lack. */
-export const systemAuthoritiesFile = 'system-authorities.pem';
+export const systemCaFile = 'system-authorities.pem';
 export const certificateFile = (name: string) => `${name}.pem`;
 export const listFile = (port: number) => `certificates-${port}.txt`;
 export const isCertificateList = (file: string) => /^certificates-\d+\.txt$/.test(file);
@@ -50,11 +50,11 @@ export const listText = (certificates: readonly RoutedCertificate[], at: number,
     .join('');
 
 /** The file with CAs that sign pod or client certificates. */
-export const authoritiesFile = (authorities: string) =>
-  `authorities-${createHash('sha256').update(authorities).digest('hex').slice(0, 12)}.pem`;
+export const caFileOf = (caCertificates: string) =>
+  `authorities-${createHash('sha256').update(caCertificates).digest('hex').slice(0, 12)}.pem`;
 
 /** Requires client certificates. */
-export const checkText = (clients: string, dir: string) => `ca-file ${dir}/${authoritiesFile(clients)} verify required`;
+export const checkText = (clients: string, dir: string) => `ca-file ${dir}/${caFileOf(clients)} verify required`;
 
 /** The TLS bind options of a port. The first certificate is the default for hosts without their own. */
 export function tlsOptions(certificates: readonly RoutedCertificate[], at: number, dir: string): string {

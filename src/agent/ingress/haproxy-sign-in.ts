@@ -4,7 +4,7 @@ import { unreachableRanges } from '../../lib/unreachable-addresses.ts';
 import { backendName } from '../../routing/backend-name.ts';
 import type { AuthServer, RequestPart, RoutedBackend, SignIn, Template } from '../../routing/model.ts';
 import { luaText } from './haproxy-lua.ts';
-import { type HaproxySettings, systemAuthoritiesFile } from './haproxy-settings.ts';
+import { type HaproxySettings, systemCaFile } from './haproxy-settings.ts';
 import { root } from './haproxy-streams.ts';
 import { bounded, format, word } from './haproxy-text.ts';
 
@@ -92,7 +92,7 @@ export function externalSubrequestBackends(
 function linesOf({ host = '', tls }: AuthServer, { name, port }: { name: string; port: number }, dir: string): string[] {
   const sni = isIP(name) > 0 ? '' : ` sni str(${name})`;
   const check = {
-    checked: `ssl verify required ca-file ${dir}/${systemAuthoritiesFile}${sni} verifyhost ${name}`,
+    checked: `ssl verify required ca-file ${dir}/${systemCaFile}${sni} verifyhost ${name}`,
     unchecked: `ssl verify none${sni}`,
   };
   return [
@@ -170,9 +170,9 @@ export function signInsText(backends: readonly RoutedBackend[]): string {
     settingsName(signIn),
     {
       server: subrequestServerName(signIn.server),
-      told: namesIn(signIn.told),
+      responseHeaders: namesIn(signIn.responseHeaders),
       ...(signIn.shown ? { shown: namesIn([...signIn.shown]) } : {}),
-      ...(signIn.toldPattern ? { toldPattern: bounded(signIn.toldPattern) } : {}),
+      ...(signIn.responseHeadersPattern ? { responseHeadersPattern: bounded(signIn.responseHeadersPattern) } : {}),
       ...(signIn.cookies ? { cookies: typeof signIn.cookies === 'string' || setOf(signIn.cookies) } : {}),
       ...(signIn.speaks ? { speaks: true, ...signIn.speaks } : {}),
     },

@@ -49,7 +49,7 @@ export interface IngressServerOptions {
   /** The slices, with the index `sliceIndex`. */
   slices: Informer<EndpointSlice>;
   objects: Objects;
-  place: () => NodeTopology;
+  topology: () => NodeTopology;
   /** This node's labels, by which classes select nodes. */
   labels: () => Record<string, string> | undefined;
   /** The host's resolv.conf. Default: /etc/resolv.conf. */
@@ -353,11 +353,11 @@ export class IngressServer {
     { namespace, service: name, port }: Pick<RoutedBackend, 'namespace' | 'service' | 'port'>,
     wanted: 'TCP' | 'UDP',
   ): ServiceBackend[][] {
-    const { slices, place } = this.#options;
+    const { slices, topology } = this.#options;
     const spec = this.#service(namespace, name)?.spec;
     const isWanted = ({ protocol = 'TCP' }) => protocol === wanted;
     const found = spec?.ports?.find((one) => isWanted(one) && (one.name === port || one.port === port));
     if (!found || spec?.type === 'ExternalName') return [];
-    return backendsOf(found, slices.byIndex(sliceIndex, `${namespace}/${name}`), place());
+    return backendsOf(found, slices.byIndex(sliceIndex, `${namespace}/${name}`), topology());
   }
 }

@@ -21,7 +21,7 @@ export interface ResyncRate {
 }
 
 export interface Comparison {
-  copy: VolumeReplica;
+  replica: VolumeReplica;
   link: ReplicaLink;
   locks: RangeLocks;
   regions: readonly number[];
@@ -35,8 +35,8 @@ const piecesAtOnce = 4;
 
 /** Concurrent writes must be sent to the replica too. Rejects when the connection closes. */
 export async function resync(comparison: Comparison): Promise<void> {
-  const { copy, regions, progress, pace } = comparison;
-  const pieces = piecesOf(regions, copy.regions.bytes, copy.size);
+  const { replica, regions, progress, pace } = comparison;
+  const pieces = piecesOf(regions, replica.regions.bytes, replica.size);
   progress.all = regions.length * piecesOfRegion;
   const sinceMs = pace.clock.monotonicMs();
   let bytes = 0;
@@ -52,12 +52,12 @@ export async function resync(comparison: Comparison): Promise<void> {
   await Promise.all(Array.from({ length: piecesAtOnce }, work));
 }
 
-async function comparePiece({ copy, link, locks }: Comparison, at: number, length: number): Promise<void> {
+async function comparePiece({ replica, link, locks }: Comparison, at: number, length: number): Promise<void> {
   await locks.run(at, length, async () => {
     const asked = link.ask((id) => ({ type: 'digest', id, at, length }));
     // The local read may fail first.
     asked.catch(() => undefined);
-    const data = await copy.read(at, length);
+    const data = await replica.read(at, length);
     const digest = hash('sha256', data, 'buffer');
     const answer = await asked;
     if (answer.type === 'digest' && digest.equals(answer.digest)) return;
@@ -67,8 +67,8 @@ async function comparePiece({ copy, link, locks }: Comparison, at: number, lengt
 }
 
 /** Empty for an unreadable range, which therefore differs from any readable one. */
-export function digestOf(copy: VolumeReplica, at: number, length: number): Promise<Buffer> {
-  return copy.read(at, length).then(
+export function digestOf(replica: VolumeReplica, at: number, length: number): Promise<Buffer> {
+  return replica.read(at, length).then(
     (data) => hash('sha256', data, 'buffer'),
     () => Buffer.alloc(0),
   );
@@ -90,21 +90,21 @@ export interface ScrubbedSlice {
 
 /** Compares all regions that were ever written, read-only. Rejects when a connection closes. */
 export async function scrub(
-  { copy, links, locks }: { copy: VolumeReplica; links: ReadonlyMap<string, ReplicaLink>; locks: RangeLocks },
+  { replica, links, locks }: { replica: VolumeReplica; links: ReadonlyMap<string, ReplicaLink>; locks: RangeLocks },
   { from, bytes, bytesPerSecond }: ScrubSlice,
   { clock, signal }: Pick<ResyncRate, 'clock' | 'signal'>,
 ): Promise<ScrubbedSlice> {
   const differing = Object.fromEntries([...links.keys()].map((node) => [node, 0]));
   for (const link of links.values()) link.send({ type: 'drop-cache' });
-  await copy.dropCache();
-  const written = [...copy.regions.marks.keys()].filter((region) => copy.regions.marks[region] !== 0);
+  await replica.dropCache();
+  const written = [...replica.regions.marks.keys()].filter((region) => replica.regions.marks[region] !== 0);
   let done = 0;
-  for (const { at, length } of piecesOf(written, copy.regions.bytes, copy.size)) {
+  for (const { at, length } of piecesOf(written, replica.regions.bytes, replica.size)) {
     if (at < from) continue;
     if (done >= bytes) return { next: at, differing };
     const pause = delay(clock, (length / bytesPerSecond) * 1_000, signal);
     const compared = locks.run(at, length, async () => {
-      const own = digestOf(copy, at, length);
+      const own = digestOf(replica, at, length);
       const compare = async ([node, link]: [string, ReplicaLink]) => {
         const answer = await link.ask((id) => ({ type: 'digest', id, at, length }));
         if (answer.type !== 'digest' || answer.digest.length === 0 || !(await own).equals(answer.digest))

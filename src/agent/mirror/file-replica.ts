@@ -76,7 +76,7 @@ export class FileReplica implements StoredReplica {
     for (const ending of ['.json', '.marks']) await disk.remove(join(dir, name + ending));
   }
 
-  async isInPlace(): Promise<boolean> {
+  async isAtItsPath(): Promise<boolean> {
     const size = this.#size;
     const [opened, inode] = await Promise.all([this.#file.stat(), this.#disk.inodeOf(this.#path)]);
     // Later writes may extend it to its size again.

@@ -16,37 +16,37 @@ export interface Disk {
 const checkIntervalBytes = 8 << 20;
 
 export class FollowerReplica implements VolumeReplica {
-  readonly #copy: StoredReplica;
+  readonly #replica: StoredReplica;
   readonly #disk: Disk;
   #unseen = 0;
   /** The replica's disk usage at the last check. */
   #taken: number | undefined;
 
-  constructor(copy: StoredReplica, disk: Disk) {
-    this.#copy = copy;
+  constructor(replica: StoredReplica, disk: Disk) {
+    this.#replica = replica;
     this.#disk = disk;
   }
 
   get size() {
-    return this.#copy.size;
+    return this.#replica.size;
   }
 
   get regions() {
-    return this.#copy.regions;
+    return this.#replica.regions;
   }
 
   read(at: number, length: number): Promise<Uint8Array> {
-    return this.#copy.read(at, length);
+    return this.#replica.read(at, length);
   }
 
   /** Rejects with ENOSPC when the replica has grown into the reserve. */
   async write(at: number, data: Uint8Array): Promise<void> {
-    this.#taken ??= (await this.#copy.facts()).taken;
-    await this.#copy.write(at, data);
+    this.#taken ??= (await this.#replica.facts()).taken;
+    await this.#replica.write(at, data);
     this.#unseen += data.length;
     if (this.#unseen < checkIntervalBytes) return;
     this.#unseen = 0;
-    const { taken } = await this.#copy.facts();
+    const { taken } = await this.#replica.facts();
     const hasGrown = taken > this.#taken;
     this.#taken = taken;
     if (!hasGrown) return;
@@ -57,32 +57,32 @@ export class FollowerReplica implements VolumeReplica {
   }
 
   zero(at: number, length: number): Promise<void> {
-    return this.#copy.zero(at, length);
+    return this.#replica.zero(at, length);
   }
 
   /** Rejects with ENOSPC when the allocation could use the reserve. */
   async allocate(at: number, length: number): Promise<void> {
     await this.#checkFreeSpace(length);
-    await this.#copy.allocate(at, length);
+    await this.#replica.allocate(at, length);
   }
 
   resize(size: number): Promise<void> {
-    return this.#copy.resize(size);
+    return this.#replica.resize(size);
   }
 
   async sync(): Promise<void> {
-    await this.#copy.sync().catch((error) => {
+    await this.#replica.sync().catch((error) => {
       this.#disk.isUnfit(error);
       throw error;
     });
   }
 
   dropCache(): Promise<void> {
-    return this.#copy.dropCache();
+    return this.#replica.dropCache();
   }
 
   async #checkFreeSpace(bytes: number): Promise<void> {
-    if ((await this.#copy.free()) - bytes >= this.#disk.keepFree) return;
+    if ((await this.#replica.free()) - bytes >= this.#disk.keepFree) return;
     throw Object.assign(new Error('the disk has no free space for volume replicas'), { code: 'ENOSPC' });
   }
 }

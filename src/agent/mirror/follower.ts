@@ -21,7 +21,7 @@ const givenUp = 'EGIVENUP';
 const hereMs = 500;
 
 export class Follower {
-  readonly #copy: VolumeReplica;
+  readonly #replica: VolumeReplica;
   readonly #clock: Clock;
   readonly #serial = new KeyedMutex();
   #channel: WriterChannel | undefined;
@@ -30,8 +30,8 @@ export class Follower {
   /** The disk has lost writes of this connection. Later messages may be queued already, and would mark the replica complete. */
   #hasLostWrites = false;
 
-  constructor(copy: VolumeReplica, clock: Clock) {
-    this.#copy = copy;
+  constructor(replica: VolumeReplica, clock: Clock) {
+    this.#replica = replica;
     this.#clock = clock;
   }
 
@@ -42,7 +42,7 @@ export class Follower {
       const first = await messages.next();
       if (first.done || first.value.type !== 'hello') return;
       const hello = first.value;
-      if (hello.term < this.#copy.regions.state.term) return channel.send(failure(0, staleTerm));
+      if (hello.term < this.#replica.regions.state.term) return channel.send(failure(0, staleTerm));
       // The same writer may have lost its connection silently.
       this.#channel?.close();
       this.#channel = channel;
@@ -57,10 +57,10 @@ export class Follower {
   async end(term: number): Promise<void> {
     this.#channel?.close();
     await this.#serial.run('writer', async () => {
-      const { regions } = this.#copy;
+      const { regions } = this.#replica;
       if (regions.state.term < term) await regions.setState({ term });
       // What the next writer reads must survive a node crash.
-      await this.#copy.sync();
+      await this.#replica.sync();
     });
   }
 
@@ -105,7 +105,7 @@ export class Follower {
   }
 
   async #flush(history: History | undefined): Promise<void> {
-    await this.#copy.sync().catch((error) => {
+    await this.#replica.sync().catch((error) => {
       this.#hasLostWrites = true;
       throw error;
     });
@@ -113,12 +113,12 @@ export class Follower {
     // A checkpoint that the writer had to repeat may finish after later ones.
     if (!history || checkpointOf(history) < this.#checkpoint) return;
     this.#checkpoint = checkpointOf(history);
-    await this.#copy.regions.setState({ history, partial: undefined });
+    await this.#replica.regions.setState({ history, partial: undefined });
   }
 
   /** Why this writer is rejected, if it is. */
   #refusal({ term, line, state: writer }: Hello): string | undefined {
-    const own = this.#copy.regions.state;
+    const own = this.#replica.regions.state;
     if (term < own.term) return staleTerm;
     if (isUsable(own) && own.line < line) return givenUp;
     return writer && !covers(writer, own) ? newerData : undefined;
@@ -126,7 +126,7 @@ export class Follower {
 
   async #greet(channel: WriterChannel, hello: Hello): Promise<boolean> {
     const { term, line, mark, size, state: writer } = hello;
-    const { regions } = this.#copy;
+    const { regions } = this.#replica;
     const own = regions.state;
     const refusal = this.#refusal(hello);
     if (refusal) {
@@ -144,24 +144,24 @@ export class Follower {
       partial: (writer && (own.partial || hello.isBehind || isOutdated)) || undefined,
     };
     if (Object.entries(next).some(([field, value]) => value !== own[field as keyof typeof next])) await regions.setState(next);
-    if (size > this.#copy.size) await this.#copy.resize(size);
+    if (size > this.#replica.size) await this.#replica.resize(size);
     channel.send({ type: 'welcome', state: regions.state, mark: regions.mark, marks: regions.marks.slice() });
     regions.raise(mark);
     return true;
   }
 
   async #apply(channel: WriterChannel, message: Exclude<ToReplica, { type: 'flush' }>): Promise<void> {
-    const copy = this.#copy;
+    const replica = this.#replica;
     switch (message.type) {
       case 'write':
-        await copy.regions.note(message.at, message.data.length);
-        return copy.write(message.at, message.data);
+        await replica.regions.note(message.at, message.data.length);
+        return replica.write(message.at, message.data);
       case 'zero':
-        await copy.regions.note(message.at, message.length);
-        return copy.zero(message.at, message.length);
+        await replica.regions.note(message.at, message.length);
+        return replica.zero(message.at, message.length);
       case 'allocate':
       case 'resize': {
-        const work = message.type === 'resize' ? copy.resize(message.size) : copy.allocate(message.at, message.length);
+        const work = message.type === 'resize' ? replica.resize(message.size) : replica.allocate(message.at, message.length);
         const answer = await work.then(
           () => ({ type: 'done', id: message.id }) as const,
           // The disk may be full. The volume continues with the space that it has.
@@ -170,15 +170,15 @@ export class Follower {
         return channel.send(answer);
       }
       case 'digest': {
-        const digest = await digestOf(copy, message.at, message.length);
+        const digest = await digestOf(replica, message.at, message.length);
         return channel.send({ type: 'digest', id: message.id, digest });
       }
       case 'drop-cache':
-        return copy.dropCache();
+        return replica.dropCache();
       case 'mark':
-        return copy.regions.raise(message.mark);
+        return replica.regions.raise(message.mark);
       case 'common':
-        return copy.regions.setState({ common: message.mark });
+        return replica.regions.setState({ common: message.mark });
       case 'hello':
         throw new Error('duplicate handshake from the writer');
     }

@@ -7,7 +7,7 @@ import type { ReplicaLink } from './replica-link.ts';
 import type { WriterReplica } from './writer-replica.ts';
 
 export interface MarksOptions {
-  copy: WriterReplica;
+  replica: WriterReplica;
   links: ReadonlyMap<string, ReplicaLink>;
   locks: RangeLocks;
   flushes: Flushes;
@@ -24,12 +24,12 @@ export class Marks {
     this.#options = options;
     this.#begunMs = options.clock.monotonicMs();
     // The last writer may have started a mark that this disk has not recorded, and would miss changes with an earlier one.
-    options.copy.regions.raise(options.copy.regions.mark + 1);
+    options.replica.regions.raise(options.replica.regions.mark + 1);
   }
 
   /** Whether the volume has changed in a mark that is older than this. */
   isOlderThan(ms: number): boolean {
-    return this.#options.copy.regions.hasChanges && this.#options.clock.monotonicMs() - this.#begunMs > ms;
+    return this.#options.replica.regions.hasChanges && this.#options.clock.monotonicMs() - this.#begunMs > ms;
   }
 
   /** Records that all in-sync replicas are identical up to now. Joins a mark that is already being started. */
@@ -47,16 +47,16 @@ export class Marks {
   }
 
   async #begin(): Promise<void> {
-    const { copy, links, locks, flushes, checkpoints, clock } = this.#options;
-    const mark = copy.regions.mark + 1;
+    const { replica, links, locks, flushes, checkpoints, clock } = this.#options;
+    const mark = replica.regions.mark + 1;
     this.#begunMs = clock.monotonicMs();
-    copy.regions.raise(mark);
+    replica.regions.raise(mark);
     for (const link of links.values()) link.send({ type: 'mark', mark });
     await locks.settled();
     const order = flushes.order + 1;
     // A writer that covers this history has everything before the mark, even if its disk was rolled back to an image.
     await checkpoints.seal();
-    await copy.setState({ common: mark });
+    await replica.setState({ common: mark });
     for (const link of links.values()) if (link.isWhole && link.flushed >= order) link.send({ type: 'common', mark });
   }
 }

@@ -16,7 +16,7 @@ import { replicationSocketIn } from './process-calls.ts';
 import type { Answer, Launcher, ReplicaProcess } from './replica-host.ts';
 
 export interface MirrorProcessOptions {
-  machine: string;
+  nodeName: string;
   /** The IP address at which other nodes reach this one. */
   address: string;
   port: number;
@@ -26,7 +26,7 @@ export interface MirrorProcessOptions {
   dataDir: string;
   /** The directory of the volumes' mount points, and that of their replicas. */
   volumes: string;
-  copies: string;
+  replicasDir: string;
   launcher: Launcher;
   files: Pick<Files, 'exists' | 'list' | 'read' | 'write'>;
   /** How many bytes of a disk with this capacity must stay free. */
@@ -37,7 +37,7 @@ export interface MirrorProcessOptions {
 }
 
 const answerTimeoutSeconds = 30;
-const [endLookMs, endLooksMax] = [20, 250];
+const [exitPollMs, exitPollsMax] = [20, 250];
 
 /** The replication port, unless it is taken. */
 export const mirrorPort = 10_260;
@@ -47,7 +47,7 @@ const bytesPerSecond = 100 << 20;
 export class MirrorProcess implements ReplicaProcess {
   readonly #options: MirrorProcessOptions;
   readonly #process: Launcher;
-  readonly #copies: string;
+  readonly #replicasDir: string;
   onEnd: (() => void) | undefined;
   #answers: AgentCalls | undefined;
   #connected: Promise<ThreadRpc> | undefined;
@@ -57,19 +57,19 @@ export class MirrorProcess implements ReplicaProcess {
   constructor(options: MirrorProcessOptions) {
     this.#options = options;
     this.#process = options.launcher;
-    this.#copies = options.copies;
+    this.#replicasDir = options.replicasDir;
   }
 
-  get hasCopies(): boolean {
+  get hasReplicas(): boolean {
     const { files } = this.#options;
-    return this.#connected !== undefined || (files.exists(this.#copies) && files.list(this.#copies).length > 0);
+    return this.#connected !== undefined || (files.exists(this.#replicasDir) && files.list(this.#replicasDir).length > 0);
   }
 
   get dir(): string {
-    return this.#copies;
+    return this.#replicasDir;
   }
 
-  get places(): string {
+  get mountsDir(): string {
     return this.#options.volumes;
   }
 
@@ -138,22 +138,22 @@ export class MirrorProcess implements ReplicaProcess {
   /** Two processes would write to the same replicas. */
   async #end(): Promise<void> {
     await this.#process.signal('SIGTERM');
-    for (let left = endLooksMax; await this.#process.isAlive(); left--) {
+    for (let left = exitPollsMax; await this.#process.isAlive(); left--) {
       if (left === 0) throw new AgentError('CommandFailed', 'timed out waiting for the previous replication process to exit');
-      await delay(this.#options.clock, endLookMs);
+      await delay(this.#options.clock, exitPollMs);
     }
   }
 
   async #start(): Promise<void> {
-    const { machine, address, port, volumes, keepFree, streamsSocket, dataDir } = this.#options;
+    const { nodeName, address, port, volumes, keepFree, streamsSocket, dataDir } = this.#options;
     const capacity = await this.#process.diskBytes();
     const options: ProcessOptions = {
       version,
-      machine,
+      machine: nodeName,
       address,
       port,
       volumes,
-      copies: this.#copies,
+      copies: this.#replicasDir,
       socket: this.#socketPath,
       peerLink: streamsSocket === undefined ? undefined : { streamsSocket, socket: replicationSocketIn(dataDir) },
       secret: this.#secret(),

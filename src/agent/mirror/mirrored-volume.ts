@@ -19,9 +19,9 @@ import type { StoredReplica } from './volume-replica.ts';
 import { Writer } from './writer.ts';
 
 export interface MirroredVolumeOptions {
-  machine: string;
+  nodeName: string;
   file: string;
-  copy: StoredReplica;
+  replica: StoredReplica;
   /** The bytes that must stay free on the replica's disk. */
   keepFree: number;
   mountPoint: MountPoint;
@@ -39,26 +39,29 @@ const idleUnmountMs = 1_000;
 const keepMs = 10_000;
 
 export class MirroredVolume {
-  readonly copy: StoredReplica;
+  readonly replica: StoredReplica;
   readonly #options: MirroredVolumeOptions;
   readonly #serial = new KeyedMutex();
   readonly #follower: Follower;
-  #served: { writer: Writer; place: MountedFile; isFenced?: boolean } | undefined;
+  #served: { writer: Writer; mounted: MountedFile; isFenced?: boolean } | undefined;
   #keptUntilMs = 0;
 
   constructor(options: MirroredVolumeOptions) {
     this.#options = options;
-    this.copy = options.copy;
-    const { copy, keepFree, clock } = options;
-    this.#follower = new Follower(new FollowerReplica(copy, { keepFree, isUnfit: (why) => void this.#dropReplica(why) }), clock);
+    this.replica = options.replica;
+    const { replica, keepFree, clock } = options;
+    this.#follower = new Follower(
+      new FollowerReplica(replica, { keepFree, isUnfit: (why) => void this.#dropReplica(why) }),
+      clock,
+    );
   }
 
   get served(): ServedVolume | undefined {
     const writer = this.#served?.writer;
     if (!writer) return undefined;
-    const { copies, progress, isStopped, hasFailed } = writer;
+    const { record, progress, isStopped, hasFailed } = writer;
     const isDeposed = isStopped && !hasFailed && !this.#served?.isFenced;
-    return { file: this.#options.file, copies, progress, isStopped, hasFailed, isDeposed };
+    return { file: this.#options.file, copies: record, progress, isStopped, hasFailed, isDeposed };
   }
 
   /** Whether this node is the writer. If so, the volume stays mounted for some seconds. */
@@ -70,26 +73,26 @@ export class MirroredVolume {
   }
 
   /** Mounts the volume for a term that this node has begun. AgentError 'Volume' when its replica does not match the record. */
-  serve(copies: ReplicaRecord): Promise<void> {
+  serve(record: ReplicaRecord): Promise<void> {
     return this.#serial.run('place', async () => {
-      const { file, random, copy, machine, connect } = this.#options;
-      const { line } = copy.regions.state;
-      if (this.#served?.writer.copies.term === copies.term) return;
+      const { file, random, replica, nodeName, connect } = this.#options;
+      const { line } = replica.regions.state;
+      if (this.#served?.writer.record.term === record.term) return;
       if (this.#served) throw new AgentError('Volume', `the previous writer term of ${file} is still active on this node`);
-      if (line > copies.line || !isUsable(copy.regions.state))
-        throw new AgentError('Volume', `the replica of ${file} is missing from the disk of ${machine}`);
+      if (line > record.line || !isUsable(replica.regions.state))
+        throw new AgentError('Volume', `the replica of ${file} is missing from the disk of ${nodeName}`);
       // An operator chose to continue from this replica after the latest writes were lost.
-      if (line < copies.line) await copy.regions.setState({ line: copies.line });
-      await this.#follower.end(copies.term);
+      if (line < record.line) await replica.regions.setState({ line: record.line });
+      await this.#follower.end(record.term);
       const writer = new Writer({
         ...this.#options,
-        copies,
+        record,
         timeline: randomBytes(random, 8).toString('hex'),
-        connect: (other, signal) => connect(other, copies.term, signal),
+        connect: (other, signal) => connect(other, record.term, signal),
       });
       try {
-        const mounted = await this.#options.mountPoint.mount(servedBy(writer, copy));
-        this.#served = { writer, place: mounted };
+        const mounted = await this.#options.mountPoint.mount(servedBy(writer, replica));
+        this.#served = { writer, mounted };
         this.#keptUntilMs = this.#options.clock.monotonicMs() + keepMs;
         mounted.onIdle = () => void this.#unmountWhenIdle(mounted);
         // It may never be opened: the term may have begun only for the other replicas.
@@ -101,8 +104,8 @@ export class MirroredVolume {
     });
   }
 
-  follow(copies: ReplicaRecord): void {
-    this.#served?.writer.follow(copies);
+  follow(record: ReplicaRecord): void {
+    this.#served?.writer.follow(record);
   }
 
   /** Fences the volume: all further local I/O fails. */
@@ -115,7 +118,7 @@ export class MirroredVolume {
   /** The file was deleted or truncated while served. Without another replica, the open deleted file is the only data left. */
   onFileLost(): void {
     const writer = this.#served?.writer;
-    if (writer && (writer.copies.current.length > 1 || !isUsable(this.copy.regions.state)))
+    if (writer && (writer.record.current.length > 1 || !isUsable(this.replica.regions.state)))
       writer.fail(new Error("the replica's file was deleted or truncated"));
   }
 
@@ -136,10 +139,10 @@ export class MirroredVolume {
   rest(): Promise<boolean> {
     return this.#serial.run('place', async () => {
       if (!this.#served) return true;
-      const { writer, place } = this.#served;
-      if (place.users > 0) return false;
+      const { writer, mounted } = this.#served;
+      if (mounted.users > 0) return false;
       try {
-        await place.remove();
+        await mounted.remove();
       } catch (error) {
         if (errorCode(error) === 'EBUSY') return false;
         throw error;
@@ -158,14 +161,14 @@ export class MirroredVolume {
   async close(): Promise<void> {
     if (!(await this.rest())) throw new AgentError('Volume', `${this.#options.file} is in use`);
     await this.#follower.end(0);
-    await this.copy.close();
+    await this.replica.close();
   }
 
   /** Drops this replica. The leader schedules a replacement, and the agent removes this one. */
   async #dropReplica(error: Error): Promise<void> {
-    const { change, machine, file, logger } = this.#options;
+    const { change, nodeName, file, logger } = this.#options;
     logger.warn({ file, error }, "dropping this node's replica of a volume");
-    await change({ type: 'drop', machine }).catch((error) => logger.warn({ file, error }, 'failed to drop a replica'));
+    await change({ type: 'drop', machine: nodeName }).catch((error) => logger.warn({ file, error }, 'failed to drop a replica'));
   }
 
   /** Polls: even a stat keeps the mount busy, and no event signals its end. */
@@ -174,7 +177,7 @@ export class MirroredVolume {
     try {
       for (;;) {
         await delay(clock, Math.max(idleUnmountMs, this.#keptUntilMs - clock.monotonicMs()));
-        if (mounted.users > 0 || this.#served?.place !== mounted) return;
+        if (mounted.users > 0 || this.#served?.mounted !== mounted) return;
         const isKept = this.#served.writer.isFilling || clock.monotonicMs() < this.#keptUntilMs;
         if (!isKept && (await this.rest())) return;
       }
@@ -184,9 +187,9 @@ export class MirroredVolume {
   }
 }
 
-function servedBy(writer: Writer, copy: StoredReplica): ServedFile {
+function servedBy(writer: Writer, replica: StoredReplica): ServedFile {
   return {
-    attributes: async () => ({ size: copy.size, ...(await copy.facts()) }),
+    attributes: async () => ({ size: replica.size, ...(await replica.facts()) }),
     read: (at, length) => writer.read(at, length),
     write: (at, data) => writer.write(at, data),
     zero: (at, length) => writer.zero(at, length),

@@ -153,11 +153,11 @@ export class Mirrors {
     return volume && this.#serial.run(fileOf(volume), () => this.#has(fileOf(volume), replicaRecordOf(volume)!));
   }
 
-  async #has(file: string, copies: ReplicaRecord): Promise<boolean> {
+  async #has(file: string, record: ReplicaRecord): Promise<boolean> {
     if (await this.#replicas.hasPlainFile(file)) return true;
     const state = await this.#replicas.stateOf(file);
-    if (!state) return copies.equal === true && copies.current.length === 1 && this.#replicas.hasData(file);
-    return isAsRecorded(state, copies) && !isReplaced(state, copies);
+    if (!state) return record.equal === true && record.current.length === 1 && this.#replicas.hasData(file);
+    return isAsRecorded(state, record) && !isReplaced(state, record);
   }
 
   /**
@@ -172,7 +172,7 @@ export class Mirrors {
   /** Fails the pod's volumes, so that it does not block on unreachable replicas and can be stopped. */
   async fail(pod: Pod): Promise<void> {
     const { process } = this.#options;
-    if (process.hasCopies) for (const volume of this.#usedBy(pod)) await process.call('fail', fileOf(volume));
+    if (process.hasReplicas) for (const volume of this.#usedBy(pod)) await process.call('fail', fileOf(volume));
   }
 
   /** The endpoint at which this term's writer reaches the local replica. The API has verified that the caller is the writer. */
@@ -213,7 +213,7 @@ export class Mirrors {
     const { process, files, clock, signal } = this.#options;
     for (let left = openTriesMax; left > 0; left--) {
       await startTerm(this.#start, volume);
-      const file = await files.openMounted(join(process.places, fileOf(volume)));
+      const file = await files.openMounted(join(process.mountsDir, fileOf(volume)));
       if (file) return file;
       await delay(clock, openRetryMs, signal);
     }
@@ -222,30 +222,30 @@ export class Mirrors {
 
   async #reconcile(volume: PersistentVolume): Promise<void> {
     const { process, nodeName } = this.#options;
-    const copies = replicaRecordOf(volume);
-    if (!localVolumeOf(volume) || (!copies && !process.hasCopies)) return;
+    const record = replicaRecordOf(volume);
+    if (!localVolumeOf(volume) || (!record && !process.hasReplicas)) return;
     const file = fileOf(volume);
-    if (copies && process.hasCopies) {
-      await process.call('follow', { file, copies });
-      await this.#checkWriter(volume, copies);
+    if (record && process.hasReplicas) {
+      await process.call('follow', { file, copies: record });
+      await this.#checkWriter(volume, record);
     }
     // A restored PersistentVolume may predate the volume's replication.
-    if (!copies || !replicaNodesOf(copies).includes(nodeName)) {
-      const isShared = !copies && this.#mirrored(localVolumeOf(volume)!.handle) !== undefined;
+    if (!record || !replicaNodesOf(record).includes(nodeName)) {
+      const isShared = !record && this.#mirrored(localVolumeOf(volume)!.handle) !== undefined;
       if (!isShared && (await this.#replicas.hasFiles(file))) await this.#serial.run(file, () => this.#replicas.release(volume));
       return;
     }
-    if (copies.writer === nodeName) return this.#serial.run(file, () => this.#endIfNotServed(volume, copies));
-    if (!copies.current.includes(nodeName) || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
-    await this.#serial.run(file, () => this.#checkReplica(volume, copies));
-    if (copies.writer === undefined && copies.current[0] === nodeName && (await this.#needsTerm(copies))) {
+    if (record.writer === nodeName) return this.#serial.run(file, () => this.#endIfNotServed(volume, record));
+    if (!record.current.includes(nodeName) || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
+    await this.#serial.run(file, () => this.#checkReplica(volume, record));
+    if (record.writer === undefined && record.current[0] === nodeName && (await this.#needsTerm(record))) {
       await this.#serial.run(file, () => startTerm(this.#start, volume));
     }
   }
 
   async #served(file: string): Promise<ServedVolume | undefined> {
     const { process } = this.#options;
-    return process.hasCopies ? (await process.call('served', undefined)).find((each) => each.file === file) : undefined;
+    return process.hasReplicas ? (await process.call('served', undefined)).find((each) => each.file === file) : undefined;
   }
 
   /** Pods must not stay on a volume whose writer has stopped. Those of a fenced node are stopped and restarted by their worker. */
@@ -257,7 +257,7 @@ export class Mirrors {
     const { term, step } = served.copies;
     if (!served.isStopped) {
       // Either the informer lags, or the cluster was restored under a running writer.
-      const isUpToDate = (copies: ReplicaRecord) => copies.step > step || sameJson(copies, served.copies);
+      const isUpToDate = (record: ReplicaRecord) => record.step > step || sameJson(record, served.copies);
       if (isUpToDate(known) || isUpToDate(await this.#records.read(name))) return;
       await process.call('fail', served.file);
     } else if (!served.hasFailed && !served.isDeposed) return;
@@ -279,8 +279,8 @@ export class Mirrors {
     const { name } = volume.metadata;
     if (known.current.length === 1 || (await this.#has(fileOf(volume), known))) return;
     // The replica may have been resynchronized since the informer's record.
-    const copies = await this.#records.read(name);
-    if (await this.#has(fileOf(volume), copies)) return;
+    const record = await this.#records.read(name);
+    if (await this.#has(fileOf(volume), record)) return;
     await this.#records.change(name, { type: 'lose', machine: nodeName, at: new Date(clock.wallMs()).toISOString() });
   }
 
@@ -293,7 +293,7 @@ export class Mirrors {
 
   async #report(): Promise<void> {
     const { process } = this.#options;
-    if (!process.hasCopies) return;
+    if (!process.hasReplicas) return;
     for (const { file, progress, unreachable = {}, isStopped } of await process.served()) {
       const volume = this.#volumeOf(file);
       const textOf = (value: object) => (Object.keys(value).length > 0 ? JSON.stringify(value) : null);

@@ -8,11 +8,11 @@ export type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCal
 /** The replication process. */
 export interface ReplicaProcess {
   /** Whether this node has had any replica. Without one no process runs. */
-  readonly hasCopies: boolean;
+  readonly hasReplicas: boolean;
   /** The directory of the replicas. */
   readonly dir: string;
   /** The directory of the mount points of the volumes that this node writes. */
-  readonly places: string;
+  readonly mountsDir: string;
   /** Called when the process has exited. Pods may have been using its volumes. */
   onEnd: (() => void) | undefined;
   answer(answers: AgentCalls): void;

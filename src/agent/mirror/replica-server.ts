@@ -89,25 +89,25 @@ export class ReplicaServer implements ProcessCalls {
 
   async look(file: string): Promise<ReplicaState | undefined> {
     await this.#checkFile(file);
-    return (await this.#volume(file))?.copy.regions.state;
+    return (await this.#volume(file))?.replica.regions.state;
   }
 
   async adopt({ file, line, term = 0 }: { file: string; line: number; term?: number }): Promise<void> {
     await this.#volume(file, { term, line, common: 1 });
   }
 
-  async serve({ file, copies }: { file: string; copies: ReplicaRecord }): Promise<void> {
+  async serve({ file, copies: record }: { file: string; copies: ReplicaRecord }): Promise<void> {
     const volume = await this.#volume(file);
     if (!volume) throw new Error(`this node has no replica of ${file}`);
-    await volume.serve(copies);
+    await volume.serve(record);
   }
 
   async keep(file: string): Promise<boolean> {
     return (await (await this.#open.get(file))?.keep()) ?? false;
   }
 
-  async follow({ file, copies }: { file: string; copies: ReplicaRecord }): Promise<void> {
-    (await this.#open.get(file))?.follow(copies);
+  async follow({ file, copies: record }: { file: string; copies: ReplicaRecord }): Promise<void> {
+    (await this.#open.get(file))?.follow(record);
     // The agent must not wait for a hung or failing disk: it has to replace that volume's pods.
     this.#checkFile(file).catch((error) => this.#logger.warn({ file, error }, "failed to check a replica's file"));
   }
@@ -143,7 +143,7 @@ export class ReplicaServer implements ProcessCalls {
   #checkFile(file: string): Promise<void> {
     return this.#serial.run(file, async () => {
       const volume = await this.#open.get(file);
-      if (!volume || (await volume.copy.isInPlace())) return;
+      if (!volume || (await volume.replica.isAtItsPath())) return;
       if (volume.served) volume.onFileLost();
       else await this.#close(file);
     });
@@ -181,17 +181,17 @@ export class ReplicaServer implements ProcessCalls {
   }
 
   async #openVolume(file: string, state?: ReplicaState): Promise<MirroredVolume | undefined> {
-    const { machine, copies, volumes, bytesPerSecond, keepFree } = this.#options;
+    const { machine: nodeName, copies: record, volumes, bytesPerSecond, keepFree } = this.#options;
     const { disk, prepare, mountPoint, openChannel, clock, random } = this.#host;
     const { signal } = this.#running;
-    await prepare?.(join(copies, file), this.#logger);
-    const copy = await FileReplica.open(disk, copies, file, state);
+    await prepare?.(join(record, file), this.#logger);
+    const replica = await FileReplica.open(disk, record, file, state);
     return (
-      copy &&
+      replica &&
       new MirroredVolume({
-        machine,
+        nodeName,
         file,
-        copy,
+        replica,
         mountPoint: mountPoint(join(volumes, file), this.#logger.child({ file })),
         random,
         bytesPerSecond,

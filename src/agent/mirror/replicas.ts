@@ -36,7 +36,7 @@ export class Replicas {
   /** Undefined when this node has no replica, or only a file without metadata. */
   async stateOf(file: string): Promise<ReplicaState | undefined> {
     const { process } = this.#options;
-    const state = process.hasCopies ? ((await process.call('look', file)) ?? undefined) : undefined;
+    const state = process.hasReplicas ? ((await process.call('look', file)) ?? undefined) : undefined;
     // A process of release 0.2.0 returns the file as it is, with a history that it does not advance.
     return state && 'historyTerm' in state ? { term: state.term, line: state.line, common: state.common } : state;
   }
@@ -50,7 +50,7 @@ export class Replicas {
   async hasPlainFile(file: string): Promise<boolean> {
     const { process, files } = this.#options;
     // Every request to the mount of a dead process fails.
-    return ((await files.sizeOf(join(process.places, file)).catch(() => undefined)) ?? 0) > 0;
+    return ((await files.sizeOf(join(process.mountsDir, file)).catch(() => undefined)) ?? 0) > 0;
   }
 
   /** Whether anything of a replica is on the disk. It starts no process. */
@@ -62,7 +62,7 @@ export class Replicas {
   /** See Mirrors.remove. */
   async remove(file: string, dispose: (path: string) => Promise<void>): Promise<boolean> {
     const { process } = this.#options;
-    if (!process.hasCopies) return true;
+    if (!process.hasReplicas) return true;
     if (!(await process.call('rest', file))) return false;
     await dispose(join(process.dir, file));
     await process.call('forget', file);
@@ -74,7 +74,7 @@ export class Replicas {
     const { process, files, nodeName, warn, clock, logger } = this.#options;
     const file = fileOf(volume);
     const time = new Date(clock.wallMs()).toISOString().replaceAll(/\D/g, '');
-    const target = join(process.places, file.replace(/\.[^.]+$/, `-orphan-${time}$&`));
+    const target = join(process.mountsDir, file.replace(/\.[^.]+$/, `-orphan-${time}$&`));
     await this.remove(file, async (path) => {
       if (!(await this.hasData(file))) return;
       await files.move(path, target);
@@ -103,15 +103,15 @@ export class Replicas {
     if (!own && !(await this.hasData(file))) return;
     // A volume that is gone leaves its file where `kontiki volume list` shows it.
     const volume = await ifFound(records.latest(name));
-    const copies = volume && replicaRecordOf(volume);
-    if (!volume || volume.metadata.deletionTimestamp || (copies && replicaNodesOf(copies).includes(nodeName))) return;
+    const record = volume && replicaRecordOf(volume);
+    if (!volume || volume.metadata.deletionTimestamp || (record && replicaNodesOf(record).includes(nodeName))) return;
     const unnamed = "is not among the volume's recorded replicas, and may have data that the others lack";
-    if (!own || !copies) return this.orphan(volume, unnamed);
+    if (!own || !record) return this.orphan(volume, unnamed);
     if (differingReplicas(volume).includes(nodeName))
       return this.orphan(volume, 'differs from the others, and may be the intact one');
-    const survey = await records.survey(name, copies.current);
-    for (const node of copies.current) if ((await records.readiness(node)) === undefined) survey.set(node, undefined);
-    const next = planUnlisted(own, copies, survey);
+    const survey = await records.survey(name, record.current);
+    for (const node of record.current) if ((await records.readiness(node)) === undefined) survey.set(node, undefined);
+    const next = planUnlisted(own, record, survey);
     if (next.step === 'orphan') return this.orphan(volume, unnamed);
     if (next.step === 'delete') {
       await this.remove(file, (path) => files.remove(path, { reason: { type: 'superseded', by: next.supersededBy }, logger }));

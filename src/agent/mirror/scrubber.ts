@@ -70,8 +70,8 @@ export class Scrubber {
     const { nodeName, volumes, clock } = this.#options;
     for (const [name, untilMs] of this.#pausedUntilMs) if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(name);
     const due = volumes().filter((volume) => {
-      const copies = replicaRecordOf(volume);
-      if (!copies || copies.current.length < 2 || isOnHold(copies) || localVolumeOf(volume)?.node !== nodeName) return false;
+      const record = replicaRecordOf(volume);
+      if (!record || record.current.length < 2 || isOnHold(record) || localVolumeOf(volume)?.node !== nodeName) return false;
       const isLeaving = volume.metadata.deletionTimestamp !== undefined || replicaMoveOf(volume) !== undefined;
       return !isLeaving && !this.#pausedUntilMs.has(volume.metadata.name) && isScrubDue(volume, clock.wallMs());
     });
@@ -80,8 +80,8 @@ export class Scrubber {
 
   async #scrubSlice(volume: PersistentVolume): Promise<void> {
     const { nodeName, scrub, annotate, warn, clock } = this.#options;
-    const copies = replicaRecordOf(volume)!;
-    const before = resumable(volume, copies, nodeName);
+    const record = replicaRecordOf(volume)!;
+    const before = resumable(volume, record, nodeName);
     const slice = await scrub(volume, { from: before?.offset ?? 0, bytes: sliceBytes, bytesPerSecond });
     const differing = Object.fromEntries(
       Object.entries(slice.differing).map(([node, bytes]) => [node, bytes + (before?.differing[node] ?? 0)]),
@@ -89,7 +89,7 @@ export class Scrubber {
     const at = new Date(clock.wallMs()).toISOString();
     const now: Scrub = {
       request: requestOf(volume),
-      line: copies.line,
+      line: record.line,
       writer: nodeName,
       differing,
       offset: slice.next ?? 0,

@@ -28,25 +28,25 @@ export function obstacleOf({ conflict, current, writer }: ReplicaRecord, self: s
   return writer !== undefined && writer !== self ? { type: 'in-use', writer } : undefined;
 }
 
-export function planStart(copies: ReplicaRecord, self: string, survey: Survey, at: string): StartStep {
-  const obstacle = obstacleOf(copies, self);
+export function planStart(record: ReplicaRecord, self: string, survey: Survey, at: string): StartStep {
+  const obstacle = obstacleOf(record, self);
   if (obstacle) return { step: 'wait', obstacle };
   const own = survey.get(self);
-  if (copies.current.length > 1 && copies.writer !== self && !isAsRecorded(own, copies)) {
+  if (record.current.length > 1 && record.writer !== self && !isAsRecorded(own, record)) {
     return { step: 'correct', change: { type: 'lose', machine: self, at } };
   }
-  const unheard = copies.unverified?.filter((node) => !survey.has(node)) ?? [];
+  const unheard = record.unverified?.filter((node) => !survey.has(node)) ?? [];
   if (unheard.length > 0) return { step: 'wait', obstacle: { type: 'unverified', nodes: unheard } };
   // An older replica replaces a lost one only when an operator accepts the data loss.
-  if (!isUsable(own) && !copies.unverified) return { step: 'wait', obstacle: { type: 'lost' } };
+  if (!isUsable(own) && !record.unverified) return { step: 'wait', obstacle: { type: 'lost' } };
 
-  const candidates = candidatesOf(copies, self, survey);
+  const candidates = candidatesOf(record, self, survey);
   const newest = candidates.find(({ state }) => candidates.every((other) => covers(state, other.state)));
   if (!newest && candidates.length > 0) {
     return { step: 'correct', change: { type: 'diverge', machine: self, conflict: conflictOf(candidates) } };
   }
-  const line = newest?.state.line ?? copies.line;
-  if (newest?.node !== self || copies.unverified || line > copies.line) {
+  const line = newest?.state.line ?? record.line;
+  if (newest?.node !== self || record.unverified || line > record.line) {
     return { step: 'correct', change: { type: 'reconcile', machine: self, newest: newest?.node ?? self, line, at } };
   }
   const after = Math.max(...[...survey.values()].map((state) => state?.term ?? 0));
@@ -68,14 +68,14 @@ interface Candidate {
 }
 
 /** The replicas that may have the newest data: this node's first, then the most advanced. */
-function candidatesOf(copies: ReplicaRecord, self: string, survey: Survey): Candidate[] {
+function candidatesOf(record: ReplicaRecord, self: string, survey: Survey): Candidate[] {
   const ownCommon = survey.get(self)?.common ?? 0;
   const found = [...survey].flatMap(([node, state]) => {
     // A restored record may hold a decision that was undone since, by another restore.
-    if (!state || !isUsable(state) || (!copies.unverified && isAbandoned(node, state, copies))) return [];
+    if (!state || !isUsable(state) || (!record.unverified && isAbandoned(node, state, record))) return [];
     // Without a history, only the record shows that a replica is incomplete, unless the replica is ahead of the record.
-    const isBeyondRecord = state.term > copies.term || state.common > ownCommon + 1;
-    return !state.history && copies.behind[node]?.mixed && !isBeyondRecord ? [] : [{ node, state }];
+    const isBeyondRecord = state.term > record.term || state.common > ownCommon + 1;
+    return !state.history && record.behind[node]?.mixed && !isBeyondRecord ? [] : [{ node, state }];
   });
   return found.sort(
     (a, b) => Number(b.node === self) - Number(a.node === self) || checkpointOf(b.state.history) - checkpointOf(a.state.history),
@@ -99,9 +99,9 @@ export type UnnamedStep = { step: 'delete'; supersededBy: string } | { step: 'or
  * it, so it is deleted only when an in-sync replica provably has all its data. `survey`: of the in-sync nodes, taken after `own`
  * was read.
  */
-export function planUnlisted(own: ReplicaState, copies: ReplicaRecord, survey: Survey): UnnamedStep {
-  if (isUsable(own) && (own.term > copies.term || own.line !== copies.line)) return { step: 'orphan' };
-  const supersededBy = copies.current.find((node) => isUsable(survey.get(node)) && covers(survey.get(node)!, own));
+export function planUnlisted(own: ReplicaState, record: ReplicaRecord, survey: Survey): UnnamedStep {
+  if (isUsable(own) && (own.term > record.term || own.line !== record.line)) return { step: 'orphan' };
+  const supersededBy = record.current.find((node) => isUsable(survey.get(node)) && covers(survey.get(node)!, own));
   if (supersededBy !== undefined) return { step: 'delete', supersededBy };
-  return isUsable(own) && copies.current.every((node) => survey.has(node)) ? { step: 'orphan' } : { step: 'wait' };
+  return isUsable(own) && record.current.every((node) => survey.has(node)) ? { step: 'orphan' } : { step: 'wait' };
 }

@@ -49,8 +49,8 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
     // Serving it would make it the volume, in place of the file that is being imported.
     if (next.step === 'begin' && isReplaced(survey.get(nodeName)!, before)) throw refusal({ type: 'lost' }, volume, nodeName);
     // The plan holds only for the record that it was made for.
-    const copies = changedReplicaRecord(before, next.change);
-    if (!copies || !(await records.replace(name, before, copies)) || next.step === 'correct') continue;
+    const record = changedReplicaRecord(before, next.change);
+    if (!record || !(await records.replace(name, before, record)) || next.step === 'correct') continue;
     if (before.equal && survey.get(nodeName)!.term < before.term) {
       warn(
         volume,
@@ -58,7 +58,7 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
         `The only replica, on ${nodeName}, is outdated: its disk was restored to an earlier state. Later writes are lost`,
       );
     }
-    return process.call('serve', { file, copies });
+    return process.call('serve', { file, copies: record });
   }
   throw new AgentError('Volume', "too many conflicts while updating the volume's replica record");
 }
@@ -67,25 +67,25 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
 async function adoptNewFile(
   { nodeName, process, replicas, takeFile }: TermStartOptions,
   volume: PersistentVolume,
-  copies: ReplicaRecord,
+  record: ReplicaRecord,
 ) {
   // A restore takes `equal` from the record, also while the file still waits for its first term.
-  if (copies.current[0] !== nodeName || (!copies.equal && copies.current.length > 1)) return;
+  if (record.current[0] !== nodeName || (!record.equal && record.current.length > 1)) return;
   const file = fileOf(volume);
   const state = await replicas.stateOf(file);
-  if (state && state.line >= copies.line) return;
+  if (state && state.line >= record.line) return;
   if (await replicas.hasPlainFile(file)) {
     await replicas.orphan(volume, 'was replaced by an imported file');
     if (!(await takeFile(localVolumeOf(volume)!.handle)))
       throw new AgentError('Volume', 'pods that started before the volume was replicated are still using it');
-  } else if (state || !copies.equal || copies.current.length > 1 || !(await replicas.hasData(file))) return;
+  } else if (state || !record.equal || record.current.length > 1 || !(await replicas.hasData(file))) return;
   // Also reached when the node failed between the two steps, or the only replica has lost its state after a clean end.
-  await process.call('adopt', { file, line: copies.line, term: copies.term });
+  await process.call('adopt', { file, line: record.line, term: record.term });
 }
 
 /** An operator has replaced the volume's content with a file on this node: see `importedReplica`. */
-export const isReplaced = (state: ReplicaState, copies: ReplicaRecord): boolean =>
-  copies.equal === true && state.line < copies.line;
+export const isReplaced = (state: ReplicaState, record: ReplicaRecord): boolean =>
+  record.equal === true && state.line < record.line;
 
 function refusal(obstacle: Obstacle, { spec }: PersistentVolume, self: string): AgentError {
   const why = `run kontiki why pvc/${spec?.claimRef?.name} for the fix`;

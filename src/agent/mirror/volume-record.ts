@@ -43,9 +43,9 @@ export class VolumeRecords {
   }
 
   async read(name: string): Promise<ReplicaRecord> {
-    const copies = replicaRecordOf(await this.latest(name));
-    if (!copies) throw new AgentError('Volume', `volume ${name} is not replicated`);
-    return copies;
+    const record = replicaRecordOf(await this.latest(name));
+    if (!record) throw new AgentError('Volume', `volume ${name} is not replicated`);
+    return record;
   }
 
   /** See changeRecord. Rejects when the volume is gone. */

@@ -25,6 +25,6 @@ export interface StoredReplica extends VolumeReplica {
   /** The free bytes of its disk. */
   free(): Promise<number>;
   /** Whether the open file is still the one in the directory, and not shorter than it was. A shorter one is marked as lost. */
-  isInPlace(): Promise<boolean>;
+  isAtItsPath(): Promise<boolean>;
   close(): Promise<void>;
 }

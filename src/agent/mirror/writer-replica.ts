@@ -20,7 +20,7 @@ export interface DiskWatch {
 }
 
 export class WriterReplica implements VolumeReplica {
-  readonly #copy: VolumeReplica;
+  readonly #replica: VolumeReplica;
   readonly #watch: DiskWatch;
   /** The requests in flight, oldest first. */
   readonly #pending = new Set<{ sinceTick: number }>();
@@ -28,17 +28,17 @@ export class WriterReplica implements VolumeReplica {
   #tick = 0;
   #timer: Timer | undefined;
 
-  constructor(copy: VolumeReplica, watch: DiskWatch) {
-    this.#copy = copy;
+  constructor(replica: VolumeReplica, watch: DiskWatch) {
+    this.#replica = replica;
     this.#watch = watch;
   }
 
   get size(): number {
-    return this.#copy.size;
+    return this.#replica.size;
   }
 
   get regions(): Regions {
-    return this.#copy.regions;
+    return this.#replica.regions;
   }
 
   /** How long the oldest request has been in flight. */
@@ -59,32 +59,32 @@ export class WriterReplica implements VolumeReplica {
 
   /** Readable ranges are useful even if others fail. */
   read(at: number, length: number): Promise<Uint8Array> {
-    return this.#try(this.#copy.read(at, length), () => false);
+    return this.#try(this.#replica.read(at, length), () => false);
   }
 
   write(at: number, data: Uint8Array): Promise<void> {
-    return this.#try(this.#copy.write(at, data));
+    return this.#try(this.#replica.write(at, data));
   }
 
   zero(at: number, length: number): Promise<void> {
-    return this.#try(this.#copy.zero(at, length));
+    return this.#try(this.#replica.zero(at, length));
   }
 
   allocate(at: number, length: number): Promise<void> {
-    return this.#try(this.#copy.allocate(at, length));
+    return this.#try(this.#replica.allocate(at, length));
   }
 
   resize(size: number): Promise<void> {
-    return this.#try(this.#copy.resize(size));
+    return this.#try(this.#replica.resize(size));
   }
 
   sync(): Promise<void> {
     // Any sync error means that writes were lost.
-    return this.#try(this.#copy.sync(), () => true);
+    return this.#try(this.#replica.sync(), () => true);
   }
 
   dropCache(): Promise<void> {
-    return this.#copy.dropCache();
+    return this.#replica.dropCache();
   }
 
   async #try<T>(work: Promise<T>, isFatal = isDiskError): Promise<T> {

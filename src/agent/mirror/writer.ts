@@ -26,10 +26,10 @@ import type { VolumeReplica } from './volume-replica.ts';
 import { diskTimeoutSeconds, WriterReplica } from './writer-replica.ts';
 
 export interface WriterOptions {
-  machine: string;
-  copy: VolumeReplica;
+  nodeName: string;
+  replica: VolumeReplica;
   /** The record at the start of this node's term. */
-  copies: ReplicaRecord;
+  record: ReplicaRecord;
   /** A random id for the timeline of this term. */
   timeline: string;
   /**
@@ -66,7 +66,7 @@ export class TermOver extends Error {
 export class Writer {
   readonly #options: WriterOptions;
   readonly #term: number;
-  readonly #copy: WriterReplica;
+  readonly #replica: WriterReplica;
   readonly #locks = new RangeLocks();
   readonly #changes = new KeyedMutex();
   readonly #links = new Map<string, ReplicaLink>();
@@ -81,7 +81,7 @@ export class Writer {
   readonly #marks: Marks;
   readonly #stopping = new AbortController();
   readonly #startedMs: number;
-  #copies: ReplicaRecord;
+  #record: ReplicaRecord;
   /** Counts changes. Starts at 1 for those of earlier terms, which may not be on disk. */
   #made = 1;
   /** The number of changes that all required replicas have persisted. */
@@ -91,29 +91,29 @@ export class Writer {
 
   constructor(options: WriterOptions) {
     this.#options = options;
-    this.#copies = options.copies;
-    this.#term = options.copies.term;
-    const { clock, copy, timeline } = options;
+    this.#record = options.record;
+    this.#term = options.record.term;
+    const { clock, replica, timeline } = options;
     const { signal } = this.#stopping;
     // Each file system request adds a listener.
     setMaxListeners(0, signal);
-    this.#copy = new WriterReplica(copy, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
+    this.#replica = new WriterReplica(replica, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
     this.#checkpoints = new Checkpoints({
-      history: branch(copy.regions.state, timeline, clock.wallMs()),
+      history: branch(replica.regions.state, timeline, clock.wallMs()),
       store: (history) => this.#flushAll(history),
       members: () => this.#needed().sort().join(),
       clock,
       signal,
     });
-    const parts = { copy: this.#copy, links: this.#links, locks: this.#locks, flushes: this.#flushes };
+    const parts = { replica: this.#replica, links: this.#links, locks: this.#locks, flushes: this.#flushes };
     this.#marks = new Marks({ ...parts, checkpoints: this.#checkpoints, clock });
     this.#startedMs = options.clock.monotonicMs();
     this.#scheduleCheck();
     this.#replicateToAll();
   }
 
-  get copies(): ReplicaRecord {
-    return this.#copies;
+  get record(): ReplicaRecord {
+    return this.#record;
   }
 
   /** This node may no longer write. */
@@ -128,7 +128,7 @@ export class Writer {
 
   /** Whether a resync is in progress. */
   get isFilling(): boolean {
-    return [...this.#links.keys()].some((node) => this.#copies.behind[node] !== undefined);
+    return [...this.#links.keys()].some((node) => this.#record.behind[node] !== undefined);
   }
 
   /** The resync progress, by node. */
@@ -137,12 +137,12 @@ export class Writer {
   }
 
   /** Applies a newer record, from any source. */
-  follow(copies: ReplicaRecord): void {
-    if (copies.step <= this.#copies.step) return;
-    const left = this.#copies.current.filter((node) => !copies.current.includes(node));
-    this.#copies = copies;
+  follow(record: ReplicaRecord): void {
+    if (record.step <= this.#record.step) return;
+    const left = this.#record.current.filter((node) => !record.current.includes(node));
+    this.#record = record;
     this.#scheduleCheck();
-    if (copies.term !== this.#term || copies.writer !== this.#options.machine) this.stop();
+    if (record.term !== this.#term || record.writer !== this.#options.nodeName) this.stop();
     if (this.isStopped) return;
     // A replica that has left the in-sync set learns of it from the next hello.
     for (const [node, link] of this.#links) if (!this.#isCopy(node) || left.includes(node)) link.close();
@@ -154,34 +154,34 @@ export class Writer {
     // Another node may have begun to change this replica.
     this.#stopping.signal.throwIfAborted();
     try {
-      return await this.#untilStopped(this.#copy.read(at, length));
+      return await this.#untilStopped(this.#replica.read(at, length));
     } catch (error) {
       // Fail over if another replica exists. Otherwise what is still readable is the only data left.
-      if (this.#copies.current.length > 1) this.fail(error);
+      if (this.#record.current.length > 1) this.fail(error);
       throw error;
     }
   }
 
   write(at: number, data: Uint8Array): Promise<void> {
-    return this.#modify({ type: 'write', at, data }, at, data.length, (copy) => copy.write(at, data));
+    return this.#modify({ type: 'write', at, data }, at, data.length, (replica) => replica.write(at, data));
   }
 
   zero(at: number, length: number): Promise<void> {
-    return this.#modify({ type: 'zero', at, length }, at, length, (copy) => copy.zero(at, length));
+    return this.#modify({ type: 'zero', at, length }, at, length, (replica) => replica.zero(at, length));
   }
 
   /** Rejects when the local disk is full. */
   async allocate(at: number, length: number): Promise<void> {
     await this.#onAll(
       (id) => ({ type: 'allocate', id, at, length }),
-      (copy) => copy.allocate(at, length),
+      (replica) => replica.allocate(at, length),
     );
   }
 
   async resize(size: number): Promise<void> {
     await this.#onAll(
       (id) => ({ type: 'resize', id, size }),
-      (copy) => copy.resize(size),
+      (replica) => replica.resize(size),
     );
   }
 
@@ -200,7 +200,10 @@ export class Writer {
     const needed = this.#needed();
     const links = new Map([...this.#links].filter(([node, link]) => link.isWhole && needed.includes(node)));
     if (links.size === 0 || links.size < needed.length) throw new LinkEnded();
-    return scrub({ copy: this.#copy, links, locks: this.#locks }, slice, { ...this.#options, signal: this.#stopping.signal });
+    return scrub({ replica: this.#replica, links, locks: this.#locks }, slice, {
+      ...this.#options,
+      signal: this.#stopping.signal,
+    });
   }
 
   /** `history` is stored on each replica after its data. */
@@ -209,7 +212,7 @@ export class Writer {
     const made = this.#made;
     const answered = this.#flushes.request(history);
     this.#scheduleCheck();
-    const own = this.#copy.sync().then(() => (history && !this.isStopped ? this.#copy.setState({ history }) : undefined));
+    const own = this.#replica.sync().then(() => (history && !this.isStopped ? this.#replica.setState({ history }) : undefined));
     await this.#untilStopped(Promise.all([own, answered]));
     // The disk may have lost earlier writes meanwhile.
     this.#stopping.signal.throwIfAborted();
@@ -223,7 +226,7 @@ export class Writer {
 
   /** Fails over only to a responsive replica. Otherwise a slow disk is better than none. */
   #onHang(): void {
-    const links = this.#copies.current.flatMap((node) => this.#links.get(node) ?? []);
+    const links = this.#record.current.flatMap((node) => this.#links.get(node) ?? []);
     if (links.some((link) => link.isOpen && link.owedMs < holdMs))
       this.fail(new Error(`the disk has not responded for ${diskTimeoutSeconds} s`));
   }
@@ -240,7 +243,7 @@ export class Writer {
     // The agent retries a lost request.
     void this.#options
       .change({ type: 'fail', term: this.#term })
-      .then((copies) => this.follow(copies))
+      .then((record) => this.follow(record))
       .catch(() => undefined);
   }
 
@@ -270,15 +273,20 @@ export class Writer {
     return this.#locks.settled();
   }
 
-  async #modify(message: ToReplica, at: number, length: number, change: (copy: VolumeReplica) => Promise<void>): Promise<void> {
-    const copy = this.#copy;
+  async #modify(
+    message: ToReplica,
+    at: number,
+    length: number,
+    change: (replica: VolumeReplica) => Promise<void>,
+  ): Promise<void> {
+    const replica = this.#replica;
     const modified = this.#locks.run(at, length, async () => {
-      await copy.note(at, length);
+      await replica.note(at, length);
       this.#stopping.signal.throwIfAborted();
       const links = [...this.#links.values()];
       for (const link of links) link.send(message);
       try {
-        await change(copy);
+        await change(replica);
       } catch (error) {
         this.#stopping.signal.throwIfAborted();
         await this.#revert(at, length, links);
@@ -297,7 +305,7 @@ export class Writer {
   async #revert(at: number, length: number, links: readonly ReplicaLink[]): Promise<void> {
     try {
       for (let from = at; from < at + length; from += pieceBytes) {
-        const data = await this.#copy.read(from, Math.min(pieceBytes, at + length - from));
+        const data = await this.#replica.read(from, Math.min(pieceBytes, at + length - from));
         for (const link of links) link.send({ type: 'write', at: from, data });
         await Promise.all(links.map((link) => link.drained()));
       }
@@ -306,7 +314,7 @@ export class Writer {
     }
   }
 
-  async #onAll(message: (id: number) => ToReplica, change: (copy: VolumeReplica) => Promise<void>): Promise<void> {
+  async #onAll(message: (id: number) => ToReplica, change: (replica: VolumeReplica) => Promise<void>): Promise<void> {
     const needed = this.#needed();
     const asked = [...this.#links].map(async ([node, link]) => {
       try {
@@ -316,24 +324,24 @@ export class Writer {
         if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(node)) throw error;
       }
     });
-    await this.#untilStopped(Promise.all([change(this.#copy), ...asked]).finally(() => this.#made++));
+    await this.#untilStopped(Promise.all([change(this.#replica), ...asked]).finally(() => this.#made++));
   }
 
   /** The nodes without which nothing is acknowledged. */
   #needed(): string[] {
-    return [...this.#copies.current.filter((node) => node !== this.#options.machine), ...this.#joining];
+    return [...this.#record.current.filter((node) => node !== this.#options.nodeName), ...this.#joining];
   }
 
   #isCopy(node: string): boolean {
-    return this.#copies.current.includes(node) || this.#copies.behind[node] !== undefined;
+    return this.#record.current.includes(node) || this.#record.behind[node] !== undefined;
   }
 
   #change(change: ReplicaRecordChange): Promise<ReplicaRecord> {
     return this.#changes.run('record', async () => {
       this.#stopping.signal.throwIfAborted();
-      const copies = await this.#options.change(change);
-      this.follow(copies);
-      return this.#copies;
+      const record = await this.#options.change(change);
+      this.follow(record);
+      return this.#record;
     });
   }
 
@@ -355,16 +363,16 @@ export class Writer {
   }
 
   #checkReplicas(): void {
-    const { clock, logger, machine: self } = this.#options;
+    const { clock, logger, nodeName: self } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const link of this.#links.values()) if (link.silentMs > holdMs || link.owedMs > slowMs) link.close();
-    const late = this.#copies.current.filter((node) => {
+    const late = this.#record.current.filter((node) => {
       if (node === self) return false;
       if (this.#links.get(node)?.isWhole) this.#wholeMs.set(node, nowMs);
       return nowMs - (this.#wholeMs.get(node) ?? this.#startedMs) > holdMs;
     });
     // While this disk hangs, nothing is acknowledged anyway, and the volume may soon need the others.
-    const isHanging = this.#copy.busySeconds > 1 && this.#copy.busySeconds <= diskTimeoutSeconds + 1;
+    const isHanging = this.#replica.busySeconds > 1 && this.#replica.busySeconds <= diskTimeoutSeconds + 1;
     if (late.length > 0 && !isHanging)
       void this.#markOutOfSync(late).catch((error) => logger.debug({ error }, 'failed to remove a replica from the in-sync set'));
     // The next check tries again.
@@ -373,7 +381,7 @@ export class Writer {
 
   async #markOutOfSync(nodes: readonly string[]): Promise<void> {
     await this.#changes.run('strike', async () => {
-      const late = nodes.filter((node) => this.#copies.current.includes(node) && !this.#links.get(node)?.isWhole);
+      const late = nodes.filter((node) => this.#record.current.includes(node) && !this.#links.get(node)?.isWhole);
       if (late.length === 0) return;
       // A replica under resync has received new writes while it lacks older ones.
       const mixed = late.filter((node) => this.#links.get(node)?.isOpen);
@@ -387,8 +395,8 @@ export class Writer {
   }
 
   #replicateToAll(): void {
-    for (const node of [...this.#copies.current, ...Object.keys(this.#copies.behind)]) {
-      if (node === this.#options.machine || this.#replicating.has(node)) continue;
+    for (const node of [...this.#record.current, ...Object.keys(this.#record.behind)]) {
+      if (node === this.#options.nodeName || this.#replicating.has(node)) continue;
       this.#replicating.add(node);
       void this.#reconnectLoop(node).finally(() => this.#replicating.delete(node));
     }
@@ -415,33 +423,33 @@ export class Writer {
   /** Connects to a replica, resyncs it and replicates to it until the connection closes. Returns whether it got all data. */
   async #replicate(node: string): Promise<boolean> {
     const { clock, connect, bytesPerSecond } = this.#options;
-    const copy = this.#copy;
+    const replica = this.#replica;
     const { signal } = this.#stopping;
     const link = new ReplicaLink(await connect(node, signal), clock);
     try {
       // Serialized with strikes, so that it also reflects one in flight.
-      const behind = await this.#changes.run('strike', async () => this.#copies.behind[node]);
+      const behind = await this.#changes.run('strike', async () => this.#record.behind[node]);
       if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, machine: node });
       signal.throwIfAborted();
       this.#links.set(node, link);
       this.#scheduleCheck();
-      const { regions, size } = copy;
-      const { line } = this.#copies;
+      const { regions, size } = replica;
+      const { line } = this.#record;
       const state = { ...regions.state, history: this.#checkpoints.history };
-      const isBehind = !this.#copies.current.includes(node);
+      const isBehind = !this.#record.current.includes(node);
       const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size, state, isBehind });
       regions.raise(welcome.mark);
       // Its disk was wiped, or rolled back to an image.
-      if (!isUsable(welcome.state) && !this.#copies.behind[node]) await this.#markOutOfSync([node]);
+      if (!isUsable(welcome.state) && !this.#record.behind[node]) await this.#markOutOfSync([node]);
       const progress = { done: 0, all: 0 };
       this.#progress.set(node, progress);
-      const isPaced = () => !this.#copies.current.includes(node);
+      const isPaced = () => !this.#record.current.includes(node);
       const pace = { bytesPerSecond, isPaced, clock, signal };
-      await resync({ copy, link, locks: this.#locks, regions: dirtyRegions(regions, welcome), progress, pace });
+      await resync({ replica, link, locks: this.#locks, regions: dirtyRegions(regions, welcome), progress, pace });
       link.isWhole = true;
       this.#progress.delete(node);
       this.#flushes.sendTo(link);
-      if (this.#copies.behind[node]) await this.#join(node, link);
+      if (this.#record.behind[node]) await this.#join(node, link);
       else await this.#marks.begin();
       await link.ended;
       return true;

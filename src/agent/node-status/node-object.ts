@@ -20,7 +20,7 @@ export interface NodeFacts {
   options: AgentOptions;
   /** Default: the address in the options. */
   nodeIps?: readonly string[];
-  machine: Pick<
+  hostInfo: Pick<
     HostInfo,
     | 'capacity'
     | 'hugePages'
@@ -117,8 +117,8 @@ const declaredFeatures = [
 ];
 
 export function nodeStatus(facts: NodeFacts): NodeStatus {
-  const { options, machine } = facts;
-  const pages = Object.entries(machine.hugePages).map(([name, bytes]) => [name, formatBytes(bytes)]);
+  const { options, hostInfo } = facts;
+  const pages = Object.entries(hostInfo.hugePages).map(([name, bytes]) => [name, formatBytes(bytes)]);
   const scalars = { ...Object.fromEntries(pages), ...extendedOf(facts.capacity) };
   const devices = (field: 'capacity' | 'allocatable') =>
     Object.fromEntries([...facts.devices].map(([resource, amounts]) => [resource, String(amounts[field])]));
@@ -128,8 +128,8 @@ export function nodeStatus(facts: NodeFacts): NodeStatus {
       ...(options.nodeExternalIp ? [{ type: 'ExternalIP', address: options.nodeExternalIp }] : []),
       { type: 'Hostname', address: options.nodeName },
     ],
-    capacity: { ...quantities(machine.capacity), ...scalars, ...devices('capacity') },
-    allocatable: { ...quantities(allocatableOf(machine, options.systemReserved)), ...scalars, ...devices('allocatable') },
+    capacity: { ...quantities(hostInfo.capacity), ...scalars, ...devices('capacity') },
+    allocatable: { ...quantities(allocatableOf(hostInfo, options.systemReserved)), ...scalars, ...devices('allocatable') },
     conditions: conditions(facts),
     daemonEndpoints: { kubeletEndpoint: { Port: facts.kubeletPort } },
     images: facts.images
@@ -144,20 +144,20 @@ export function nodeStatus(facts: NodeFacts): NodeStatus {
   };
 }
 
-function nodeInfo({ machine, runtimeVersion, kubeletVersion }: NodeFacts) {
+function nodeInfo({ hostInfo, runtimeVersion, kubeletVersion }: NodeFacts) {
   return {
-    architecture: machine.architecture,
-    bootID: machine.bootId,
+    architecture: hostInfo.architecture,
+    bootID: hostInfo.bootId,
     containerRuntimeVersion: runtimeVersion,
-    kernelVersion: machine.kernelVersion,
+    kernelVersion: hostInfo.kernelVersion,
     // Deprecated in Kubernetes 1.33, and never known here.
     kubeProxyVersion: '',
     kubeletVersion,
-    machineID: machine.machineId,
+    machineID: hostInfo.machineId,
     operatingSystem: 'linux',
-    osImage: machine.osImage,
-    runningInUserNamespace: machine.inUserNamespace,
-    systemUUID: machine.systemUuid,
+    osImage: hostInfo.osImage,
+    runningInUserNamespace: hostInfo.inUserNamespace,
+    systemUUID: hostInfo.systemUuid,
   };
 }
 

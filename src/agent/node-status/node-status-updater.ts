@@ -44,7 +44,7 @@ import {
 export interface NodeStatusUpdaterOptions {
   client: Client;
   options: AgentOptions;
-  machine: HostInfo;
+  hostInfo: HostInfo;
   images: ImageStore;
   network: PodNetwork;
   clock: Clock;
@@ -217,11 +217,11 @@ export class NodeStatusUpdater {
   }
 
   #wantedNode(): Node {
-    const { options, machine } = this.#options;
+    const { options, hostInfo } = this.#options;
     return {
       apiVersion: 'v1',
       kind: 'Node',
-      metadata: { name: options.nodeName, labels: nodeLabels(options, machine.architecture) },
+      metadata: { name: options.nodeName, labels: nodeLabels(options, hostInfo.architecture) },
       spec: {},
     };
   }
@@ -300,14 +300,14 @@ export class NodeStatusUpdater {
   }
 
   async #status(node: Node, { pressure, probed, kubeletPort, devices }: NodeFacts, problem: unknown) {
-    const { options, machine, images, clock, containers, kubeletVersion } = this.#options;
+    const { options, hostInfo, images, clock, containers, kubeletVersion } = this.#options;
     const present = await images.list();
     const notReady = problem === undefined ? undefined : { reason: 'KubeletNotReady', message: errorMessage(problem) };
     const verdict = probed()?.verdict;
     return nodeStatus({
       options,
       nodeIps: nodeIpsOf(options, node),
-      machine,
+      hostInfo,
       runtimeVersion: containers.version(),
       kubeletVersion,
       images: present,

@@ -313,7 +313,7 @@ export class PodSetup {
     const claimed = (pod.spec?.volumes ?? []).filter((volume) => claimNameOf(pod, volume) !== undefined);
     for (const { name } of claimed) await unmountBelow(join(paths.volumes, name));
     await localDisk.devices.release();
-    await localDisk.room.release();
+    await localDisk.space.release();
   }
 
   /** Removes everything except the logs. The pod must be fully stopped. */

@@ -26,7 +26,7 @@ export interface PodDirectories {
 
 interface LeftoverParts extends ReleaseParts, PodDirectories {
   driverVolumes: Pick<DriverVolumes, 'release'>;
-  localDisk: Pick<LocalDisk, 'devices' | 'room'>;
+  localDisk: Pick<LocalDisk, 'devices' | 'space'>;
   cgroups: Pick<Cgroups, 'removePod'>;
   claims: Pick<ClaimedDevices, 'release'>;
   /** Undefined on a node without a lease. */
@@ -111,4 +111,4 @@ async function releaseLeftover(parts: LeftoverParts, podUid: string, dataDir: st
 }
 
 /** A volume that fails to release must not block this pod: the agent retries. */
-const releaseIdleVolumes = ({ localDisk }: LeftoverParts) => localDisk.room.release().catch(() => undefined);
+const releaseIdleVolumes = ({ localDisk }: LeftoverParts) => localDisk.space.release().catch(() => undefined);

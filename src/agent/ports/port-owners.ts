@@ -155,10 +155,10 @@ export class PortOwners {
   /** Reports changes on the Node. */
   async report(): Promise<void> {
     const { client, node } = this.#options;
-    const { name, annotations: told, uid } = node().metadata;
+    const { name, annotations: reported, uid } = node().metadata;
     if (!uid) return;
     const now = this.#annotations();
-    const changed = [takenPortsAnnotation, servedPortsAnnotation].filter((one) => (now[one] ?? '') !== (told?.[one] ?? ''));
+    const changed = [takenPortsAnnotation, servedPortsAnnotation].filter((one) => (now[one] ?? '') !== (reported?.[one] ?? ''));
     if (changed.length === 0) return;
     const annotations = Object.fromEntries(changed.map((one) => [one, now[one] || null]));
     await client.patch(nodes, name, 'strategic', { metadata: { annotations } }, { subresource: 'status' });

@@ -36,14 +36,14 @@ const sandboxImage = 'kontiki/sandbox';
 
 export function containerMetrics(input: ContainerMetricsInput): string {
   const { sample, hostFiles } = input;
-  const { machine, groups } = sample;
+  const { host, groups } = sample;
   const rows: Rows = { usage: [], startedAtMs: [], faults: [], interfaces: [], io: [], files: [] };
   const root = labelsText({ id: '/' });
-  addUsage(rows, root, machine.usage, machine.bootedAtMs, input);
-  addInterfaces(rows, root, machine.interfaces);
+  addUsage(rows, root, host.usage, host.bootedAtMs, input);
+  addInterfaces(rows, root, host.interfaces);
   if (hostFiles) rows.files.push([`${root},${labelsText({ device: hostFiles.device })}`, hostFiles]);
   for (const usage of Object.values(groups)) {
-    if (usage) addUsage(rows, labelsText({ id: usage.details.path }), usage, machine.bootedAtMs, input);
+    if (usage) addUsage(rows, labelsText({ id: usage.details.path }), usage, host.bootedAtMs, input);
   }
   for (const pod of sample.pods) addPod(rows, pod, input);
   const seen = rows.startedAtMs.map(([labels]) => [labels, sample.wallMs / 1_000] as const);
@@ -60,14 +60,14 @@ export function containerMetrics(input: ContainerMetricsInput): string {
   ].join('');
 }
 
-function addPod(rows: Rows, { place, usage, containers, interfaces }: PodSample, input: ContainerMetricsInput): void {
+function addPod(rows: Rows, { statsPod, usage, containers, interfaces }: PodSample, input: ContainerMetricsInput): void {
   if (!usage) return;
-  const { name: pod, namespace = '' } = place.pod().metadata;
+  const { name: pod, namespace = '' } = statsPod.pod().metadata;
   const { path } = usage.details;
   const labelsOf = (container: string, id: string, image: string, name: string) =>
     labelsText({ container, id, image, name, namespace, pod });
-  addUsage(rows, labelsOf('', path, '', ''), usage, Date.parse(place.record.startTime), input);
-  addInterfaces(rows, labelsOf('', path, sandboxImage, place.uid), interfaces ?? []);
+  addUsage(rows, labelsOf('', path, '', ''), usage, Date.parse(statsPod.record.startTime), input);
+  addInterfaces(rows, labelsOf('', path, sandboxImage, statsPod.uid), interfaces ?? []);
   for (const { name, id, image, startedAtMs, usage } of containers) {
     if (!usage) continue;
     const labels = labelsOf(name, usage.details.path, image, id);

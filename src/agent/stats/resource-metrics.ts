@@ -10,9 +10,9 @@ const cpuSeconds = ({ cpuNanos }: CgroupUsage) => cpuNanos / 1e9;
 const workingSet = ({ memory }: CgroupUsage) => memory.workingSetBytes;
 const swap = ({ swapBytes }: CgroupUsage) => swapBytes;
 
-export function resourceMetrics({ wallMs, machine, pods }: Sample): string {
-  const podRows = pods.map(({ place, usage, containers }) => {
-    const { name: pod, namespace = '' } = place.pod().metadata;
+export function resourceMetrics({ wallMs, host, pods }: Sample): string {
+  const podRows = pods.map(({ statsPod, usage, containers }) => {
+    const { name: pod, namespace = '' } = statsPod.pod().metadata;
     return { labels: labelsText({ namespace, pod }), usage, containers, pod, namespace };
   });
   const containers = podRows.flatMap(({ containers, pod, namespace }) =>
@@ -28,9 +28,9 @@ export function resourceMetrics({ wallMs, machine, pods }: Sample): string {
     [metrics.container_memory_working_set_bytes, known(containers, workingSet)],
     [metrics.container_start_time_seconds, started],
     [metrics.container_swap_usage_bytes, known(containers, swap)],
-    [metrics.node_cpu_usage_seconds_total, [['', cpuSeconds(machine.usage)]]],
-    [metrics.node_memory_working_set_bytes, [['', workingSet(machine.usage)]]],
-    [metrics.node_swap_usage_bytes, [['', swap(machine.usage) ?? 0]]],
+    [metrics.node_cpu_usage_seconds_total, [['', cpuSeconds(host.usage)]]],
+    [metrics.node_memory_working_set_bytes, [['', workingSet(host.usage)]]],
+    [metrics.node_swap_usage_bytes, [['', swap(host.usage) ?? 0]]],
     [metrics.pod_cpu_usage_seconds_total, known(podRows, cpuSeconds)],
     [metrics.pod_memory_working_set_bytes, known(podRows, workingSet)],
     [metrics.pod_swap_usage_bytes, known(podRows, swap)],

@@ -27,7 +27,7 @@ export interface ContainerSample {
 }
 
 export interface PodSample {
-  place: StatsPod;
+  statsPod: StatsPod;
   usage: CgroupReading | undefined;
   containers: ContainerSample[];
   /** Undefined when the pod uses the host network or is not running. */
@@ -37,7 +37,7 @@ export interface PodSample {
 export interface Sample {
   wallMs: number;
   monotonicMs: number;
-  machine: HostSample;
+  host: HostSample;
   groups: Record<'pods' | 'monitor', CgroupReading | undefined>;
   pods: PodSample[];
 }
@@ -59,15 +59,15 @@ export async function samplePod(statsPod: StatsPod, cgroups: UsageCgroups): Prom
   const containers = running.map(({ name, run: { id, image, startedAtMs } }, index) => {
     return { name, id, image, startedAtMs, usage: usages[index] };
   });
-  return { place: statsPod, usage, containers, interfaces };
+  return { statsPod, usage, containers, interfaces };
 }
 
 /** The CPU time of everything in a sample, by unique keys. */
-function clocksOf({ machine, groups, pods }: Sample): Map<string, number> {
-  const clocks = new Map([['machine', machine.usage.cpuNanos]]);
+function clocksOf({ host, groups, pods }: Sample): Map<string, number> {
+  const clocks = new Map([['machine', host.usage.cpuNanos]]);
   for (const [name, usage] of Object.entries(groups)) if (usage) clocks.set(name, usage.cpuNanos);
-  for (const { place, usage, containers } of pods) {
-    if (usage) clocks.set(place.uid, usage.cpuNanos);
+  for (const { statsPod, usage, containers } of pods) {
+    if (usage) clocks.set(statsPod.uid, usage.cpuNanos);
     for (const { id, usage } of containers) if (usage) clocks.set(id, usage.cpuNanos);
   }
   return clocks;

@@ -49,15 +49,15 @@ export function summaryOf(input: SummaryInput): Summary {
 }
 
 function nodeStats({ nodeName, sample, rates, disk }: SummaryInput): NodeStats {
-  const { machine, groups } = sample;
+  const { host, groups } = sample;
   const time = timestamp(sample.wallMs);
-  const cpu = cpuStats('machine', machine.usage, time, rates, machine.bootedAtMs);
-  const { availableBytes: _limited, ...memory } = memoryStats(machine.usage, time);
+  const cpu = cpuStats('machine', host.usage, time, rates, host.bootedAtMs);
+  const { availableBytes: _limited, ...memory } = memoryStats(host.usage, time);
   const names = { pods: 'pods', runtime: 'monitor' } as const;
   const systemContainers = Object.entries(names).flatMap(([name, group]): ContainerStats[] => {
     const usage = groups[group];
-    const startTime = timestamp(machine.bootedAtMs);
-    const used = usage && usageStats(group, usage, time, rates, machine.bootedAtMs);
+    const startTime = timestamp(host.bootedAtMs);
+    const used = usage && usageStats(group, usage, time, rates, host.bootedAtMs);
     return used ? [{ name, startTime, ...used }] : [];
   });
   const { imageFs } = disk ?? {};
@@ -65,13 +65,13 @@ function nodeStats({ nodeName, sample, rates, disk }: SummaryInput): NodeStats {
   return {
     nodeName,
     systemContainers,
-    startTime: timestamp(machine.bootedAtMs),
+    startTime: timestamp(host.bootedAtMs),
     cpu,
-    memory: { ...memory, availableBytes: Math.max(0, machine.memoryBytes - memory.workingSetBytes) },
-    ...(machine.swapBytes > 0 ? { swap: swapStats(machine.usage.swapBytes ?? 0, time, machine.swapBytes) } : {}),
+    memory: { ...memory, availableBytes: Math.max(0, host.memoryBytes - memory.workingSetBytes) },
+    ...(host.swapBytes > 0 ? { swap: swapStats(host.usage.swapBytes ?? 0, time, host.swapBytes) } : {}),
     ...(disk
       ? {
-          network: networkStats(machine.interfaces, machine.defaultInterface, time),
+          network: networkStats(host.interfaces, host.defaultInterface, time),
           ...(disk.nodeFs ? { fs: usedOf(disk.nodeFs, time) } : {}),
           ...(imageFs
             ? {
@@ -83,24 +83,24 @@ function nodeStats({ nodeName, sample, rates, disk }: SummaryInput): NodeStats {
             : {}),
         }
       : {}),
-    ...(machine.pids ? { rlimit: { time, maxpid: machine.pids.max, curproc: machine.pids.used } } : {}),
+    ...(host.pids ? { rlimit: { time, maxpid: host.pids.max, curproc: host.pids.used } } : {}),
   };
 }
 
-function podStats({ place, usage, containers, interfaces }: PodSample, input: SummaryInput): PodStats {
+function podStats({ statsPod, usage, containers, interfaces }: PodSample, input: SummaryInput): PodStats {
   const { sample, rates, disk } = input;
-  const { metadata } = place.pod();
+  const { metadata } = statsPod.pod();
   const time = timestamp(sample.wallMs);
-  const { startTime } = place.record;
-  const volume = disk && volumeStats(place, disk, time);
+  const { startTime } = statsPod.record;
+  const volume = disk && volumeStats(statsPod, disk, time);
   return {
-    podRef: { name: metadata.name, namespace: metadata.namespace ?? '', uid: place.uid },
+    podRef: { name: metadata.name, namespace: metadata.namespace ?? '', uid: statsPod.uid },
     startTime,
-    containers: containers.map((container) => containerStats(place, container, input)),
-    ...(usage ? usageStats(place.uid, usage, time, rates, Date.parse(startTime)) : {}),
+    containers: containers.map((container) => containerStats(statsPod, container, input)),
+    ...(usage ? usageStats(statsPod.uid, usage, time, rates, Date.parse(startTime)) : {}),
     ...(disk && interfaces ? { network: networkStats(interfaces, interfaces[0]?.name, time) } : {}),
     ...(volume?.length ? { volume } : {}),
-    ...(disk ? { 'ephemeral-storage': ephemeralStorage(place, containers, input, time) } : {}),
+    ...(disk ? { 'ephemeral-storage': ephemeralStorage(statsPod, containers, input, time) } : {}),
     ...(usage ? { process_stats: { process_count: usage.processes } } : {}),
   };
 }

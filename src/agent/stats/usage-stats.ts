@@ -26,7 +26,7 @@ export interface UsageStatsOptions {
   dataDir: string;
   pods: () => readonly StatsPod[];
   cgroups: Pick<Cgroups, 'podUsage' | 'containerUsage' | 'groupUsage'>;
-  machine: Parameters<typeof hostMetrics>[0];
+  hostInfo: Parameters<typeof hostMetrics>[0];
   images: Pick<ImageStore, 'writableLayer' | 'uses'>;
   disk: Pick<DiskMeter, 'measure'>;
   driverVolumes: DriverUsage;
@@ -94,7 +94,7 @@ export class UsageStats {
 
   /** Container usage as cAdvisor metrics. Rejects when the agent stops. */
   async containerMetrics(): Promise<string> {
-    const { dataDir, images, machine } = this.#options;
+    const { dataDir, images, hostInfo } = this.#options;
     const sample = await this.#recentSample();
     const devices = deviceNames(readKernelFile('/proc/partitions') ?? '');
     const held = async (dir: string) => {
@@ -110,7 +110,7 @@ export class UsageStats {
       if (layers && count) containerFiles.set(id, { ...layers, usedBytes: count.usedBytes });
     }
     const cpuinfo = readKernelFile('/proc/cpuinfo') ?? '';
-    return containerMetrics({ sample, devices, hostFiles, containerFiles }) + hostMetrics(machine, cpuinfo);
+    return containerMetrics({ sample, devices, hostFiles, containerFiles }) + hostMetrics(hostInfo, cpuinfo);
   }
 
   /** The kubelet's metrics for itself, its pods and PVC volumes. */
@@ -173,7 +173,7 @@ export class UsageStats {
     const { cgroups, clock } = this.#options;
     const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()];
     const [host, all, monitor] = await Promise.all([readHostSample(), cgroups.groupUsage('pods'), cgroups.groupUsage('monitor')]);
-    const sample: Sample = { wallMs, monotonicMs, machine: host, groups: { pods: all, monitor }, pods: [] };
+    const sample: Sample = { wallMs, monotonicMs, host, groups: { pods: all, monitor }, pods: [] };
     for (const statsPod of this.#running()) {
       if (this.#turns.over()) await this.#turns.next();
       this.#stop.signal.throwIfAborted();
@@ -191,10 +191,10 @@ export class UsageStats {
     const { images } = this.#options;
     const all: string[] = [];
     const inMemory: string[] = [];
-    for (const { place, containers } of pods) {
-      for (const { name, id } of containers) all.push(images.writableLayer(id), logDir(place, name));
-      for (const volume of measuredVolumes(place.pod())) {
-        const dir = volumeDir(place, volume.name);
+    for (const { statsPod, containers } of pods) {
+      for (const { name, id } of containers) all.push(images.writableLayer(id), logDir(statsPod, name));
+      for (const volume of measuredVolumes(statsPod.pod())) {
+        const dir = volumeDir(statsPod, volume.name);
         all.push(dir);
         if (volume.emptyDir?.medium === 'Memory' || (!volume.emptyDir && !volume.configMap)) inMemory.push(dir);
       }
@@ -215,7 +215,7 @@ export class UsageStats {
       fileSystemOf(join(dataDir, 'images')),
       waits ? this.#disk.counts(all) : this.#disk.latest(all),
       claimUsages(
-        sample.pods.map(({ place }) => place),
+        sample.pods.map(({ statsPod }) => statsPod),
         this.#options.driverVolumes,
         this.#options.volumeSpace,
       ),

@@ -53,8 +53,8 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
     return sendJson({});
   }
   if (route === 'GET way' && sources.mirrors) {
-    const { key, ...place } = await sources.mirrors.way(name, Number(asked.names[2]));
-    return sendJson({ ...place, key: Buffer.from(key).toString('hex') });
+    const { key, ...endpoint } = await sources.mirrors.way(name, Number(asked.names[2]));
+    return sendJson({ ...endpoint, key: Buffer.from(key).toString('hex') });
   }
   if (route === 'GET replica' && sources.mirrors) {
     const answer = JSON.stringify({ state: await sources.mirrors.stateOf(name) });

@@ -49,14 +49,14 @@ export class FrameWriter {
       this.#known.push({ subject, last: usageFieldNames.map(() => 0), wanted: true });
     }
     const placed = entries
-      .map(({ subject, values }) => ({ place: this.#indexes.get(keyOf(subject)) ?? 0, values }))
-      .sort((a, b) => a.place - b.place);
+      .map(({ subject, values }) => ({ index: this.#indexes.get(keyOf(subject)) ?? 0, values }))
+      .sort((a, b) => a.index - b.index);
     pushNumber(out, placed.length);
     let before = 0;
-    for (const { place, values } of placed) {
-      pushNumber(out, place - before);
-      before = place;
-      this.#pushValues(out, this.#known[place]!.last, values);
+    for (const { index, values } of placed) {
+      pushNumber(out, index - before);
+      before = index;
+      this.#pushValues(out, this.#known[index]!.last, values);
     }
     const body = Buffer.from(out);
     const head = Buffer.alloc(headBytes);

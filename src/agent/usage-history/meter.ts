@@ -11,10 +11,10 @@ export function usageMeter(stats: Pick<UsageStats, 'since'>, cgroups: Pick<Cgrou
   return async () => {
     const { sample, summary } = await stats.since(before);
     before = sample;
-    const pods = sample.pods.flatMap(({ place, usage }) => {
+    const pods = sample.pods.flatMap(({ statsPod, usage }) => {
       if (!usage) return [];
       const dir = cgroups.dirOf(usage.details.path);
-      return [[place.uid, pressureAt((what) => `${dir}/${what}.pressure`)] as const];
+      return [[statsPod.uid, pressureAt((what) => `${dir}/${what}.pressure`)] as const];
     });
     const pressures = new Map([['', pressureAt((what) => `/proc/pressure/${what}`)], ...pods]);
     return { atMs: sample.wallMs, summary, pressures };

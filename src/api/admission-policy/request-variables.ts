@@ -60,7 +60,7 @@ function requestValue({ request, version }: RequestFacts): Record<string, unknow
     kind: ownKind(object ?? oldObject) ?? kind.kind,
   });
   const resourceIn = (at: KindVersion) => ({ group: groupOf(kind, at), version: at.name, resource: kind.plural });
-  const { warnings: _, ...told } = options as Record<string, unknown>;
+  const { warnings: _, ...reported } = options as Record<string, unknown>;
   return {
     kind: kindIn(version),
     resource: resourceIn(version),
@@ -74,7 +74,7 @@ function requestValue({ request, version }: RequestFacts): Record<string, unknow
     operation,
     userInfo: userInfoOf(user.inAdmission ?? user),
     dryRun,
-    options: told,
+    options: reported,
   };
 }
 

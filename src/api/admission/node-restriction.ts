@@ -99,8 +99,8 @@ function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions
 }
 
 /** Whether this node may write to another node's replica in this term. */
-function writesTo(copies: ReplicaRecord | undefined, node: string | undefined, term: number, other: string): boolean {
-  return copies !== undefined && copies.writer === node && copies.term === term && replicaNodesOf(copies).includes(other);
+function writesTo(record: ReplicaRecord | undefined, node: string | undefined, term: number, other: string): boolean {
+  return record !== undefined && record.writer === node && record.term === term && replicaNodesOf(record).includes(other);
 }
 
 /** A node may not change its own taints, or labels reserved for administrators. */

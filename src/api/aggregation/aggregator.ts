@@ -81,8 +81,8 @@ export class Aggregator {
   async read({ group, path }: { group: string; path: string }, user: User): Promise<unknown> {
     const service = this.#services.remotes().find(({ spec }) => spec.group === group);
     if (!service) return undefined;
-    const [place = '', search] = path.split('?');
-    const whole = `/apis/${group}/${service.spec.version}${place}`;
+    const [fieldPath = '', search] = path.split('?');
+    const whole = `/apis/${group}/${service.spec.version}${fieldPath}`;
     const forwarding = this.forwarding(whole, search === undefined ? '' : `?${search}`, user);
     if (!forwarding) return undefined;
     const signal = AbortSignal.timeout(readTimeoutMs);

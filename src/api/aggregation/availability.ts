@@ -67,7 +67,7 @@ export async function availabilityOf(service: RemoteService, asking: Asking): Pr
   const endpoints = destinationsOfService(asking.store, service.spec.service).slice(0, probedMax);
   const answers = endpoints.map((endpoint) => {
     const key = `${server.key}@${JSON.stringify(endpoint)}`;
-    return answerOf(service, { ...server, key, place: () => endpoint }, asking);
+    return answerOf(service, { ...server, key, destination: () => endpoint }, asking);
   });
   const found = await Promise.all(answers);
   return found.find(({ status }) => status === 'True') ?? (found[0] as Availability);

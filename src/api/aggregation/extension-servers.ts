@@ -32,7 +32,7 @@ export function extensionServer({ spec }: RemoteService, { store, random, frontP
   return {
     // Extension servers check certificate expiry on each request, so a renewed certificate needs new connections.
     key: `extension:${serverName}:${service.port}:${insecure}:${caBundle}:${frontProxy?.cert}`,
-    place: () => destinationOfService({ store, random }, service),
+    destination: () => destinationOfService({ store, random }, service),
     tls: {
       serverName,
       insecure,

@@ -65,7 +65,7 @@ export class AgentSummaries {
   }
 
   async #ask(nodeName: string): Promise<Summary | undefined> {
-    const server = { key: `usage:${nodeName}`, place: () => ({ type: 'agent' as const, nodeName }) };
+    const server = { key: `usage:${nodeName}`, destination: () => ({ type: 'agent' as const, nodeName }) };
     const asked = {
       method: 'GET',
       path: '/stats/summary?only_cpu_and_memory=true',

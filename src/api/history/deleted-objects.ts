@@ -94,9 +94,9 @@ function resources(table: KindTable): Map<string, ResolvedKind> {
 
 /** Undefined for other records of the store. */
 function namedBy(key: string, resourceOf: ReadonlyMap<string, ResolvedKind>): NamedObject | undefined {
-  const [, root, group, resource, ...place] = key.split('/');
+  const [, root, group, resource, ...path] = key.split('/');
   const resolved = root === 'registry' ? resourceOf.get(`${group}/${resource}`) : undefined;
-  const [name, namespace] = place.toReversed();
+  const [name, namespace] = path.toReversed();
   if (!resolved || name === undefined || resolved.kind.namespaced !== (namespace !== undefined)) return undefined;
   const { kind } = resolved;
   return { resolved, namespace, name, title: `${kind.plural}${kind.group ? `.${kind.group}` : ''}/${name}` };

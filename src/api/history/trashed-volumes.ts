@@ -140,11 +140,11 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
   const local = last && localVolumeOf(last);
   const { namespace, name: holder } = last?.spec?.claimRef ?? {};
   if (!local || namespace !== claim.metadata.namespace || holder !== claim.metadata.name) return undefined;
-  const copies = replicaRecordOf(last);
-  if (last.spec?.persistentVolumeReclaimPolicy !== 'Delete' || (copies && isOnHold(copies))) return { state: 'left-behind' };
+  const record = replicaRecordOf(last);
+  if (last.spec?.persistentVolumeReclaimPolicy !== 'Delete' || (record && isOnHold(record))) return { state: 'left-behind' };
   // A restore that was rolled back early left the file under its earlier handle.
   const handles = [local.handle, ...(isProvisioned(last) ? [] : [last.metadata.annotations?.[fromTrash]])];
-  const nodes = (copies?.current ?? [local.node]).filter((node) => present.get(nodePrefix + node));
+  const nodes = (record?.current ?? [local.node]).filter((node) => present.get(nodePrefix + node));
   const unreachable: string[] = [];
   for (const node of nodes) {
     const trash = await readTrash(node);
@@ -170,14 +170,14 @@ async function lastVersion(source: HistorySource, name: string): Promise<Persist
  */
 function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, node: string, trashed: string): PersistentVolume {
   const { name, labels, annotations: former = {} } = last.metadata;
-  const copies = replicaRecordOf(last);
+  const record = replicaRecordOf(last);
   const isKept = (key: string) => key === backupSeries || (!key.startsWith('kontiki.io/') && key !== boundByController);
   const annotations = {
     ...Object.fromEntries(Object.entries(former).filter(([key]) => isKept(key))),
     [fromTrash]: trashed,
     // An agent that was rolled back to a release without the trash would make an empty volume otherwise.
     [awaitsBackup]: 'true',
-    ...(copies && { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, copies.wanted)) }),
+    ...(record && { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, record.wanted)) }),
   };
   const [had, wants] = [last.spec?.capacity?.storage ?? '0', claim.spec?.resources?.requests?.storage ?? '0'];
   const { namespace, name: claimName } = claim.metadata;

@@ -34,12 +34,12 @@ export function beginAudit(
   const { method, path, query } = line;
   const route = parseResourcePath(path, table);
   const verb = route && verbOf(method, route, { watch: isTrue(query.get('watch')) });
-  const { 'audit-id': wished, 'x-forwarded-for': forwarded } = request.headers;
+  const { 'audit-id': requested, 'x-forwarded-for': forwarded } = request.headers;
   const userAgent = textOfHeader(request.headers['user-agent'] ?? '');
   const forwarders = String(forwarded ?? '').split(',');
   const address = connectionOf(request)?.remoteAddress;
   const begun = audit.begin({
-    id: typeof wished === 'string' && /^[-0-9A-Za-z]{1,64}$/.test(wished) ? wished : randomUUID(),
+    id: typeof requested === 'string' && /^[-0-9A-Za-z]{1,64}$/.test(requested) ? requested : randomUUID(),
     requestURI: request.url ?? '/',
     path,
     sourceIPs: [...forwarders.map((one) => one.trim()), address ?? ''].filter((one) => one !== '').slice(-forwardersMax),

@@ -185,7 +185,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
       finish();
     },
     onWatching: options.onWatching,
-    room: () => (exchange.pendingBytes > aheadBytesMax ? exchange.drained?.() : undefined),
+    whenWritable: () => (exchange.pendingBytes > aheadBytesMax ? exchange.drained?.() : undefined),
   });
   signal.addEventListener('abort', finish, { once: true });
   if (signal.aborted) finish();

@@ -86,8 +86,8 @@ function pathAtAgent({ context }: Registry, { user, name }: NamedTarget, method:
 }
 
 function serverOf(destination: Destination, { scheme, name }: Wanted, key: string, again: () => Destination): Server {
-  if (destination.type === 'agent' || scheme === 'http') return { key, place: again };
-  return { key, place: again, tls: { insecure: true, serverName: name } };
+  if (destination.type === 'agent' || scheme === 'http') return { key, destination: again };
+  return { key, destination: again, tls: { insecure: true, serverName: name } };
 }
 
 function forwardedBy(path: string): OutgoingHttpHeaders {

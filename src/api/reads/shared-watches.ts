@@ -6,7 +6,7 @@ import type { StoreEvent, StoreReader, Watch, WatchListener } from '../../store/
 
 export interface SharedWatchListener extends WatchListener {
   /** Whether the event is visible in the view. All listeners of a view return the same. */
-  tells(event: StoreEvent): boolean;
+  accepts(event: StoreEvent): boolean;
 }
 
 interface Group {
@@ -59,7 +59,7 @@ export class SharedWatches {
 /** `events` belong to one transaction. */
 function deliver(events: readonly StoreEvent[], listeners: Group['listeners']): void {
   const [first] = listeners.keys();
-  const visible = first && listeners.size > 1 ? events.filter((event) => first.tells(event)) : events;
+  const visible = first && listeners.size > 1 ? events.filter((event) => first.accepts(event)) : events;
   const revision = visible[0]?.revision;
   if (revision === undefined) return;
   for (const [listener, known] of listeners) if (known < revision) listener.onEvents(visible);

@@ -64,7 +64,7 @@ export interface WatchSink {
   /** No error means a timeout. No call follows. */
   onEnd(error: StatusError | undefined): void;
   /** Resolves when the reader has caught up, so that initial objects need not be buffered. Default: no backpressure. */
-  room?(): Promise<void> | undefined;
+  whenWritable?(): Promise<void> | undefined;
   /** Called when the initial events, if any, are sent. */
   onWatching?: (() => void) | undefined;
   /** Sinks with the same view name filter notices identically. Undefined: this sink shares no view. */
@@ -182,7 +182,7 @@ class WatchSession {
         const notice = this.#noticeOf(event);
         return notice !== undefined && view.shows(notice);
       };
-      return alikeWatches.watch(view.name, this.#prefix, after, { ...listener, tells: isVisible });
+      return alikeWatches.watch(view.name, this.#prefix, after, { ...listener, accepts: isVisible });
     }
     if (!podsByNode || node === undefined || this.#onlyKey !== undefined) return store.watch(this.#prefix, after, listener);
     return podsByNode.watch(store, node, this.#prefix, after, listener);
@@ -242,7 +242,7 @@ class WatchSession {
 
   async #sendRest(records: readonly StoreRecord[], from: number, done: () => void): Promise<void> {
     for (let sent = from; sent < records.length; ) {
-      await this.#sink.room?.();
+      await this.#sink.whenWritable?.();
       await this.#context.turns.next(this.#lane);
       sent = this.#sendSome(records, sent);
     }

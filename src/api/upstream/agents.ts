@@ -17,7 +17,7 @@ export interface AgentQuery {
 /** Returns the agent's JSON response. Rejects with StatusError. */
 export async function askAgent(upstreams: Upstreams, asked: AgentQuery): Promise<unknown> {
   const { nodeName, path, body, timeoutMs } = asked;
-  const server = { key: `agent:${nodeName}`, place: () => ({ type: 'agent', nodeName }) as const };
+  const server = { key: `agent:${nodeName}`, destination: () => ({ type: 'agent', nodeName }) as const };
   const request = {
     method: body ? 'POST' : 'GET',
     path,

@@ -43,7 +43,7 @@ export interface Server {
   /** Requests with the same key share connections, so servers that differ in any way need different keys. */
   key: string;
   /** Called for each new connection. Throws StatusError when there is no destination. */
-  place(): Destination;
+  destination(): Destination;
   /** Default: plain HTTP. */
   tls?: TlsTrust;
 }
@@ -128,7 +128,7 @@ export class Upstreams {
   }
 
   async #connect(server: Server): Promise<Duplex> {
-    const socket = await dial(server.place(), this.#options);
+    const socket = await dial(server.destination(), this.#options);
     return server.tls ? secured(socket, server.tls, this.#options.clock) : socket;
   }
 }

@@ -81,7 +81,7 @@ export class HookClient {
       const serverName = `${name}.${namespace}.svc`;
       const server = {
         key: `service:${serverName}:${port}:${caBundle}`,
-        place: () => destinationOfService(this.#options, { namespace, name, port }),
+        destination: () => destinationOfService(this.#options, { namespace, name, port }),
         tls: trust(serverName),
       };
       return { server, url: new URL(path || '/', `https://${serverName}:${port}`) };
@@ -90,7 +90,7 @@ export class HookClient {
     const host = url.hostname.replace(/^\[|\]$/g, '');
     const port = Number(url.port || httpsPort);
     const destination = () => ({ type: 'address' as const, host, port });
-    return { server: { key: `url:${host}:${port}:${caBundle}`, place: destination, tls: trust(host) }, url };
+    return { server: { key: `url:${host}:${port}:${caBundle}`, destination, tls: trust(host) }, url };
   }
 }
 

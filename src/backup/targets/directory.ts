@@ -58,7 +58,7 @@ export class DirectoryTarget implements BackupTarget {
     return found.flat().sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async folders(dir: string): Promise<string[]> {
+  async dirs(dir: string): Promise<string[]> {
     await this.#inspect();
     const entries = await readdir(this.#path(dir), { withFileTypes: true }).catch(ifMissing(undefined));
     return (entries ?? [])

@@ -45,7 +45,7 @@ export class S3Target implements BackupTarget {
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async folders(dir: string): Promise<string[]> {
+  async dirs(dir: string): Promise<string[]> {
     const prefix = this.#dir(dir);
     const found: string[] = [];
     for await (const page of this.#pages(prefix)) {

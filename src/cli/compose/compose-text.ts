@@ -6,4 +6,4 @@ export const manifestsText = ({ objects }: Pick<Converted, 'objects'>): string =
   objects.map((object) => stringify(object, { aliasDuplicateObjects: false, compat: 'yaml-1.1', lineWidth: 0 })).join('---\n');
 
 export const notesText = ({ notes }: Pick<Converted, 'notes'>): string =>
-  notes.map(({ place: { file, line }, of, text }) => `${file}:${line}: ${of}: ${text}\n`).join('');
+  notes.map(({ location: { file, line }, of, text }) => `${file}:${line}: ${of}: ${text}\n`).join('');

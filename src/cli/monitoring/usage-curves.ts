@@ -22,17 +22,17 @@ export function curve(
 ): string {
   const parts: number[][] = Array.from({ length: width }, () => []);
   for (const [index, value] of values.entries()) {
-    const place = Math.floor((((at[index] ?? 0) - from) / (to - from)) * width);
-    if (value !== null && place >= 0) parts[Math.min(place, width - 1)]?.push(value);
+    const column = Math.floor((((at[index] ?? 0) - from) / (to - from)) * width);
+    if (value !== null && column >= 0) parts[Math.min(column, width - 1)]?.push(value);
   }
   // With fewer points than characters, a point extends to the next, but at most twice their usual distance.
   const step = width / Math.max(1, Math.min(width, at.length));
   const highest = top ?? Math.max(...values.map((value) => value ?? 0));
-  let last: { place: number; value: number } | undefined;
+  let last: { column: number; value: number } | undefined;
   return parts
-    .map((part, place) => {
-      if (part.length > 0) last = { place, value: Math.max(...part) };
-      if (!last || place - last.place > 2 * step) return ' ';
+    .map((part, column) => {
+      if (part.length > 0) last = { column, value: Math.max(...part) };
+      if (!last || column - last.column > 2 * step) return ' ';
       const level = highest > 0 ? Math.ceil((last.value / highest) * marks[set].length) - 1 : 0;
       return marks[set][Math.max(0, Math.min(level, marks[set].length - 1))];
     })

@@ -61,9 +61,9 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
   requireUnlocked(pathsOf(config.dataDir));
   const { clearNode, resetNode, volumesOf } = await loadReset();
   if (!keepData) stdout.write(resetText(config, volumesOf(config), deleteVolumes === true));
-  if (!keepData && !deleteVolumes && existsSync(config.placeFile)) {
+  if (!keepData && !deleteVolumes && existsSync(config.backupTargetFile)) {
     stdout.write(
-      `${config.placeFile} is kept: it records the backup target for kontiki backup restore latest; --delete-volumes deletes it.\n`,
+      `${config.backupTargetFile} is kept: it records the backup target for kontiki backup restore latest; --delete-volumes deletes it.\n`,
     );
   }
   if (!(await confirmed(yes, 'Continue?', stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');

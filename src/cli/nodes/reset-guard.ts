@@ -54,8 +54,8 @@ export function judgeReset(
     refuse(lastReplicaText(node, last), `Move the replicas first, while the daemon is running: kontiki volume evacuate ${node}`);
   if (!deletes) return '';
   const needed = volumes.filter((volume) => {
-    const copies = replicaRecordOf(volume);
-    return copies && !volume.metadata.deletionTimestamp && !isInSyncOn(copies, others);
+    const record = replicaRecordOf(volume);
+    return record && !volume.metadata.deletionTimestamp && !isInSyncOn(record, others);
   });
   if (needed.length > 0) {
     const why = `no other Ready node has an in-sync replica of ${listed(needed.map(claimKeyOf), 'and', namedMax)}`;

@@ -21,7 +21,7 @@ export interface SnapshotSource {
 export async function openBackupTarget(
   named: string | undefined,
   config: NodeConfig,
-): Promise<{ to: string; place: BackupTarget }> {
+): Promise<{ to: string; target: BackupTarget }> {
   const backup = knownBackup(linuxFiles, config);
   const to = (named ?? backup.to)?.replace(/(?<=.)\/+$/, '');
   if (to === undefined) {
@@ -29,12 +29,12 @@ export async function openBackupTarget(
     throw new CliError('Usage', `no backup target is configured on this node (backup.to): ${fix}`);
   }
   if (isBucket(to)) trustSystemCas();
-  return { to, place: await openTarget(targetAt(to, backup), systemClock) };
+  return { to, target: await openTarget(targetAt(to, backup), systemClock) };
 }
 
 export async function backupsAt(named: string | undefined, config: NodeConfig) {
-  const { to, place } = await openBackupTarget(named, config);
-  const stored = (await place.list('')).filter(({ name }) => name.endsWith('.snapshot'));
+  const { to, target } = await openBackupTarget(named, config);
+  const stored = (await target.list('')).filter(({ name }) => name.endsWith('.snapshot'));
   return { to, stored };
 }
 
@@ -63,6 +63,6 @@ async function latestAt(asked: string | undefined, config: NodeConfig): Promise<
 
 async function one(named: string, name: string, config: NodeConfig): Promise<SnapshotSource> {
   if (!isBucket(named)) return { name: join(named, name) };
-  const { to, place } = await openBackupTarget(named, config);
-  return { name: `${to}/${name}`, read: () => place.read(name) };
+  const { to, target } = await openBackupTarget(named, config);
+  return { name: `${to}/${name}`, read: () => target.read(name) };
 }

@@ -85,8 +85,8 @@ async function waitForReplicas(node: string, { client, clock, timeoutMs, say }: 
 }
 
 function hasReplicaOn(node: string, volume: PersistentVolume): boolean {
-  const copies = replicaRecordOf(volume);
-  return copies !== undefined && replicaNodesOf(copies).includes(node) && !volume.metadata.deletionTimestamp;
+  const record = replicaRecordOf(volume);
+  return record !== undefined && replicaNodesOf(record).includes(node) && !volume.metadata.deletionTimestamp;
 }
 
 /** The next poll repeats a request that met a conflict. */

@@ -73,14 +73,14 @@ async function result(
 }
 
 function recordOf(volume: PersistentVolume, claim: string): ReplicaRecord {
-  const copies = replicaRecordOf(volume);
-  if (copies) return copies;
+  const record = replicaRecordOf(volume);
+  if (record) return record;
   throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
 }
 
 function checkComparable(volume: PersistentVolume, claim: string): void {
-  const copies = recordOf(volume, claim);
-  if (copies.current.length > 1 && !isOnHold(copies)) return;
+  const record = recordOf(volume, claim);
+  if (record.current.length > 1 && !isOnHold(record)) return;
   throw new CliError('CommandFailed', `the volume of ${claim} has fewer than two in-sync replicas: see kontiki why pvc/${claim}`);
 }
 
@@ -90,8 +90,8 @@ export async function resolve(
 ): Promise<void> {
   await withApi(options, async (api) => {
     const volume = await volumeOf(api, claim);
-    const copies = recordOf(volume, claim);
-    const choices = choicesOf(volume, copies);
+    const record = recordOf(volume, claim);
+    const choices = choicesOf(volume, record);
     if (choices.length === 0) {
       throw new CliError(
         'CommandFailed',
@@ -102,7 +102,7 @@ export async function resolve(
     if (!readyNodes((await api.client.list(nodes)).items).includes(keep)) {
       throw new CliError('CommandFailed', `${keep} is not Ready: bring it back, or keep another replica`);
     }
-    const others = replicaNodesOf(copies).filter((node) => node !== keep);
+    const others = replicaNodesOf(record).filter((node) => node !== keep);
     stdout.write(`The volume of ${claim} will continue from the replica on ${keep}. Pods that use it are replaced.
 It will lack data that only ${listed(others, 'or')} has. Those replicas are kept as orphans until you purge them, and are rebuilt in full.
 `);
@@ -110,8 +110,8 @@ It will lack data that only ${listed(others, 'or')} has. Those replicas are kept
     await writeConfirmed(
       api,
       claim,
-      copies,
-      changedReplicaRecord(copies, { type: 'choose', machine: keep, at: new Date().toISOString() }),
+      record,
+      changedReplicaRecord(record, { type: 'choose', machine: keep, at: new Date().toISOString() }),
     );
     say(`the volume of ${claim} continues from the replica on ${keep}`);
   });

@@ -20,11 +20,11 @@ export interface VolumeBackup {
 }
 
 export async function volumeBackups(config: NodeConfig): Promise<VolumeBackup[]> {
-  const { place } = await openBackupTarget(undefined, config);
+  const { target } = await openBackupTarget(undefined, config);
   const found: VolumeBackup[] = [];
-  for (const namespace of await place.folders(backupsDir)) {
-    for (const claim of await place.folders(`${backupsDir}/${namespace}`))
-      found.push(...(await backupsOf(place, namespace, claim)));
+  for (const namespace of await target.dirs(backupsDir)) {
+    for (const claim of await target.dirs(`${backupsDir}/${namespace}`))
+      found.push(...(await backupsOf(target, namespace, claim)));
   }
   return found;
 }
@@ -61,18 +61,18 @@ export async function volumeContent(
   const isScheduled = readTimedName(base, archiveKind) !== undefined || (named === 'latest' && !isPath);
   if (!isScheduled) return { ...(await volumeFile(named, isRaw, secrets)), name: named, isRaw };
   if (isPath) {
-    const { to, place } = await openBackupTarget(named.slice(0, -base.length) || '..', config);
-    return archived(place, base, `${to}/${base}`, secrets);
+    const { to, target } = await openBackupTarget(named.slice(0, -base.length) || '..', config);
+    return archived(target, base, `${to}/${base}`, secrets);
   }
-  const { to, place } = await openBackupTarget(undefined, config);
-  const known = await backupsOf(place, of.namespace, of.claim);
+  const { to, target } = await openBackupTarget(undefined, config);
+  const known = await backupsOf(target, of.namespace, of.claim);
   const found = named === 'latest' ? known.at(-1) : known.find(({ name }) => name === named);
   if (!found) {
     const fix = 'see kontiki volume backup list; select the backed-up PVC with --of';
     throw new CliError('CommandFailed', `${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${fix}`);
   }
   const name = `${claimDir(of.namespace, of.claim)}/${found.name}`;
-  return archived(place, name, `${to}/${name}`, secrets);
+  return archived(target, name, `${to}/${name}`, secrets);
 }
 
 async function archived(target: BackupTarget, name: string, shown: string, secrets: Secrets): Promise<VolumeContent> {

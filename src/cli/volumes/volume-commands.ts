@@ -109,7 +109,7 @@ async function list(options: Options): Promise<void> {
       if (node === undefined) return [];
       const { claimRef, capacity } = volume.spec ?? {};
       const to = moveOf(volume)?.to ?? replicaMoveOf(volume)?.to;
-      const copies = listedReplicas(volume);
+      const replicas = listedReplicas(volume);
       const savedAt = volume.metadata.annotations?.[backedUp];
       return {
         claim: claimRef ? `${claimRef.namespace}/${claimRef.name}${isSnapshot(volume) ? ' (snapshot)' : ''}` : null,
@@ -120,17 +120,17 @@ async function list(options: Options): Promise<void> {
         used: volume.metadata.annotations?.[usedSize] ?? null,
         phase: lossOf(volume, hasNode) ? lost : (volume.status?.phase ?? 'Pending'),
         ...(savedAt ? { savedAt } : {}),
-        ...(copies ? { copies } : {}),
+        ...(replicas ? { copies: replicas } : {}),
       };
     });
     return [...known, ...left];
   });
   if (isJson) return print(rows);
-  const isMirrored = rows.some(({ copies }) => copies);
+  const isMirrored = rows.some(({ copies: replicas }) => replicas);
   const nowMs = Date.now();
-  const cells = rows.map(({ claim, machine, movingTo, size, used, phase, volume, savedAt, copies }) => {
+  const cells = rows.map(({ claim, machine, movingTo, size, used, phase, volume, savedAt, copies: replicas }) => {
     const location = movingTo && movingTo !== machine ? `${machine} → ${movingTo}` : machine;
-    const others = isMirrored ? [copies ? replicasCell(copies, nowMs) : '-'] : [];
+    const others = isMirrored ? [replicas ? replicasCell(replicas, nowMs) : '-'] : [];
     return [claim ?? '-', location, size, used ?? '-', phase, volume, savedAt ?? '-', ...others];
   });
   const sorted = cells.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1));
@@ -167,9 +167,9 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
   };
   for (let lastReported = ''; ; await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))) {
     const volume = await api.client.get(persistentVolumes, name);
-    const copiesMove = replicaMoveOf(volume);
-    if (localVolumeOf(volume)?.node === to && !copiesMove) return say(`the volume of ${claim} is on ${to}`);
-    const step = copiesMove ? (copiesMove.isSwitching ? 'copied' : 'copying') : moveOf(volume)?.step;
+    const replicasMove = replicaMoveOf(volume);
+    if (localVolumeOf(volume)?.node === to && !replicasMove) return say(`the volume of ${claim} is on ${to}`);
+    const step = replicasMove ? (replicasMove.isSwitching ? 'copied' : 'copying') : moveOf(volume)?.step;
     if (!step) {
       const why = `see kubectl describe pvc ${claim} -n ${api.namespace}`;
       throw new CliError('CommandFailed', `the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);

@@ -20,14 +20,14 @@ export interface ListedReplicas {
 }
 
 export function listedReplicas(volume: PersistentVolume): ListedReplicas | undefined {
-  const copies = replicaRecordOf(volume);
-  if (!copies) return undefined;
+  const record = replicaRecordOf(volume);
+  if (!record) return undefined;
   const progress = progressOf(volume);
-  const behind = Object.entries(copies.behind).map(([node, { since, mixed = false }]) => {
+  const behind = Object.entries(record.behind).map(([node, { since, mixed = false }]) => {
     const part = progress[node];
     return { machine: node, since, incomplete: mixed, ...(part === undefined ? {} : { progress: part }) };
   });
-  const { wanted, current, conflict, unverified } = copies;
+  const { wanted, current, conflict, unverified } = record;
   const differing = differingReplicas(volume);
   return {
     wanted,
@@ -57,11 +57,11 @@ export function replicasCell(
 }
 
 /** The record after importing a file on one node. The other replicas then belong to a different lineage. */
-export function importedReplica(copies: ReplicaRecord, node: string, at: string): ReplicaRecord {
-  const { wanted, step, term } = copies;
-  const others = Object.fromEntries(copies.current.map((name) => [name, { since: at }]));
-  const { [node]: __, ...behind } = { ...copies.behind, ...others };
-  return { wanted, step: step + 1, term, current: [node], behind, equal: true, line: nextLineage(copies) };
+export function importedReplica(record: ReplicaRecord, node: string, at: string): ReplicaRecord {
+  const { wanted, step, term } = record;
+  const others = Object.fromEntries(record.current.map((name) => [name, { since: at }]));
+  const { [node]: __, ...behind } = { ...record.behind, ...others };
+  return { wanted, step: step + 1, term, current: [node], behind, equal: true, line: nextLineage(record) };
 }
 
 export interface LossOffer {
@@ -74,8 +74,8 @@ export interface LossOffer {
 }
 
 /** What would be lost, or a string that explains why no loss is needed or no replica is usable. */
-export function lossOffer(copies: ReplicaRecord, isReady: (node: string) => boolean): LossOffer | string {
-  const { writer, current, behind, conflict, unverified = [] } = copies;
+export function lossOffer(record: ReplicaRecord, isReady: (node: string) => boolean): LossOffer | string {
+  const { writer, current, behind, conflict, unverified = [] } = record;
   if (conflict) return 'the replicas have diverged: choose one with kontiki volume resolve';
   const readyNode = current.find(isReady);
   const unheard = unverified.filter((node) => !isReady(node));

@@ -95,8 +95,8 @@ function unlessLater(error: unknown): void {
 
 /** Undefined if nothing changes. CliError when the volume cannot be replicated now. */
 export function withWanted(volume: PersistentVolume, wanted: number): ReplicaRecord | undefined {
-  const copies = replicaRecordOf(volume);
-  if (copies) return changedReplicaRecord(copies, { type: 'want', count: wanted });
+  const record = replicaRecordOf(volume);
+  if (record) return changedReplicaRecord(record, { type: 'want', count: wanted });
   if (wanted === 1) return undefined;
   const { node = '' } = localVolumeOf(volume) ?? {};
   const move = moveOf(volume);
@@ -109,20 +109,20 @@ export function withWanted(volume: PersistentVolume, wanted: number): ReplicaRec
 export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptions & { yes?: boolean }): Promise<void> {
   await withApi(options, async (api) => {
     const volume = await volumeOf(api, claim);
-    const copies = replicaRecordOf(volume);
-    if (!copies) throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
+    const record = replicaRecordOf(volume);
+    if (!record) throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
     const ready = readyNodes((await api.client.list(nodes)).items);
     const wiped = isMissing(volume) ? localVolumeOf(volume)?.node : undefined;
-    const offer = lossOffer(copies, (name) => name !== wiped && ready.includes(name));
+    const offer = lossOffer(record, (name) => name !== wiped && ready.includes(name));
     if (typeof offer === 'string') throw new CliError('CommandFailed', offer);
     stdout.write(lossText(claim, offer, Date.now()));
     if (!(await confirmed(yes, 'Lose these writes?', stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
-    const type = copies.current.includes(offer.machine) ? 'choose' : 'accept-loss';
+    const type = record.current.includes(offer.machine) ? 'choose' : 'accept-loss';
     await writeConfirmed(
       api,
       claim,
-      copies,
-      changedReplicaRecord(copies, { type, machine: offer.machine, at: new Date().toISOString() }),
+      record,
+      changedReplicaRecord(record, { type, machine: offer.machine, at: new Date().toISOString() }),
     );
     say(`the volume of ${claim} continues from the replica on ${offer.machine}`);
   });
@@ -149,12 +149,12 @@ const changing = (claim: string) =>
 async function write(
   { client }: Api,
   { metadata }: PersistentVolume,
-  copies: ReplicaRecord,
+  record: ReplicaRecord,
   more: object = {},
 ): Promise<boolean> {
   const { name, uid, resourceVersion } = metadata;
   const patch = {
-    metadata: { uid, resourceVersion, annotations: { [replicaRecordAnnotation]: replicaRecordText(copies), ...more } },
+    metadata: { uid, resourceVersion, annotations: { [replicaRecordAnnotation]: replicaRecordText(record), ...more } },
   };
   try {
     await client.patch(persistentVolumes, name, 'merge', patch);

@@ -126,11 +126,11 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const before = localVolumeOf(volume)?.node ?? '';
     const node = to ?? (isNode(before) ? before : config.nodeName);
     if (!isNode(node)) throw new CliError('CommandFailed', `node ${node} not found: choose one from kubectl get nodes with --to`);
-    const copies = replicaRecordOf(volume);
-    const annotations = copies
-      ? { [replicaRecordAnnotation]: replicaRecordText(importedReplica(copies, node, new Date().toISOString())) }
+    const record = replicaRecordOf(volume);
+    const annotations = record
+      ? { [replicaRecordAnnotation]: replicaRecordText(importedReplica(record, node, new Date().toISOString())) }
       : {};
-    if (node !== before || copies) {
+    if (node !== before || record) {
       const patch = { metadata: { annotations }, spec: { nodeAffinity: onNode(node) } };
       await client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);
     }

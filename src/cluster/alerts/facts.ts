@@ -174,9 +174,9 @@ export class Facts {
 
 function mirroredAmong(volumes: readonly PersistentVolume[]): MirroredVolume[] {
   return volumes.flatMap((volume) => {
-    const copies = replicaRecordOf(volume);
+    const record = replicaRecordOf(volume);
     const { namespace, name } = volume.spec?.claimRef ?? {};
-    return copies && name && !volume.metadata.deletionTimestamp ? [{ claim: `${namespace}/${name}`, copies, volume }] : [];
+    return record && name && !volume.metadata.deletionTimestamp ? [{ claim: `${namespace}/${name}`, record, volume }] : [];
   });
 }
 

@@ -103,6 +103,6 @@ export function nodeProblems({ alerts }: Pick<AlertRecord, 'alerts'>): NodeProbl
   return alerts.flatMap(({ id, cause, cure, endedMs }) => {
     const [kind = '', ...nodes] = id.split('/');
     if (endedMs !== undefined || ![networkId, disksId].includes(kind)) return [];
-    return [{ machines: nodes.includes(everywhere) ? 'all' : nodes, cause, cure }];
+    return [{ nodes: nodes.includes(everywhere) ? 'all' : nodes, cause, fix: cure }];
   });
 }

@@ -6,20 +6,20 @@ import { listed } from '../../machinery/words.ts';
 import type { Problem } from '../../rpc/messages/alerts.ts';
 
 /** By then a replica has resynced after a short outage of its node. */
-const copyMs = 5 * 60_000;
+const resyncMs = 5 * 60_000;
 
 /** A replicated volume, by its PVC as NAMESPACE/NAME. */
 export interface MirroredVolume {
   claim: string;
-  copies: ReplicaRecord;
+  record: ReplicaRecord;
   volume: PersistentVolume;
 }
 
 /** With only one usable replica, the next failure stops the volume's pods. `isReady` takes a node name. */
 export function degradedVolumes(volumes: readonly MirroredVolume[], isReady: (node: string) => boolean): Problem[] {
-  return volumes.flatMap(({ claim, copies }) => {
-    const alive = copies.current.filter(isReady);
-    if (copies.wanted < 2 || alive.length > 1) return [];
+  return volumes.flatMap(({ claim, record }) => {
+    const alive = record.current.filter(isReady);
+    if (record.wanted < 2 || alive.length > 1) return [];
     const [namespace, name] = claim.split('/');
     const rest = alive.length === 0 ? 'no usable replica' : `only one usable replica, on ${alive[0]}`;
     return [
@@ -29,7 +29,7 @@ export function degradedVolumes(volumes: readonly MirroredVolume[], isReady: (no
         about: `volume ${claim}`,
         cause: `replicated volume ${claim} has ${rest}`,
         cure: `kontiki why pvc/${name} -n ${namespace}`,
-        afterMs: copyMs,
+        afterMs: resyncMs,
       },
     ];
   });
@@ -40,7 +40,7 @@ const unverifiedMs = 10 * 60_000;
 
 /** Volumes whose replicas need an operator's decision. */
 export function unresolvedReplicas(volumes: readonly MirroredVolume[]): Problem[] {
-  return volumes.flatMap(({ claim, copies: { conflict, unverified }, volume }) => {
+  return volumes.flatMap(({ claim, record: { conflict, unverified }, volume }) => {
     const [namespace, name] = claim.split('/');
     const alert = (alertName: string, cause: string, afterMs = 0): Problem => ({
       id: `copies/${alertName}/${claim}`,

@@ -39,7 +39,7 @@ export interface WantedSource extends Pick<Provenance, 'origins' | 'mtimeMs'> {
   /** The client name recorded in each object's history. */
   program: string;
   /** Why a newer version may exist but cannot be read. */
-  trouble?: string;
+  fetchError?: string;
   /** Returns the files, and the file or directory among them to apply. Throws ManifestMistake. */
   open(): { files: Files; path: string };
 }
@@ -110,7 +110,7 @@ export class SourceWork {
     summary: Summary | undefined,
     before: AppliedSource | undefined,
   ): Promise<AppliedSource | undefined> {
-    const { id, version, title, trouble, origins, mtimeMs } = wanted;
+    const { id, version, title, fetchError, origins, mtimeMs } = wanted;
     const isNew = before?.version !== version;
     const sinceMs = isNew ? this.#cluster.clock.wallMs() : before.sinceMs;
     const { objects = [], dropped = [], provenance: former } = before ?? {};
@@ -125,7 +125,7 @@ export class SourceWork {
       ...(unread.length > 0 && { unread: unread.slice(0, problemsMax) }),
       ...(ignored.length > 0 && { ignored: ignored.slice(0, ignoredMax) }),
       ...(title && { title }),
-      ...(trouble && { trouble }),
+      ...(fetchError && { trouble: fetchError }),
     };
     const { clusterId, revision } = this.#applyOptions;
     const provenance: Provenance = {

@@ -35,7 +35,7 @@ export interface FoundFile {
 export interface DirectoryScan {
   files: Map<string, FoundFile>;
   /** The directories by path; the root's path is empty. */
-  folders: Map<string, { identity: string; entries: ReadonlySet<string>; isOpen: boolean }>;
+  dirs: Map<string, { identity: string; entries: ReadonlySet<string>; isOpen: boolean }>;
   /** The files that are not sources, because of their names or because they belong to a kustomization. */
   ignored: Map<string, FoundFile>;
   /** Why there may be manifests that were not found. */
@@ -44,11 +44,11 @@ export interface DirectoryScan {
 
 /** Undefined when the directory does not exist. */
 export async function scanDirectory(fs: DirectoryFs, root: string): Promise<DirectoryScan | undefined> {
-  const dirScan: DirectoryScan = { files: new Map(), folders: new Map(), ignored: new Map(), problems: new Set() };
+  const dirScan: DirectoryScan = { files: new Map(), dirs: new Map(), ignored: new Map(), problems: new Set() };
   try {
     await scanInto(fs, root, '', dirScan, 0);
   } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '') && dirScan.folders.size === 0) return undefined;
+    if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '') && dirScan.dirs.size === 0) return undefined;
     throw error;
   }
   return dirScan;
@@ -64,10 +64,10 @@ async function scanInto(
 ): Promise<void> {
   const dir = join(root, path);
   const { ino, birthtimeMs, mode } = await fs.stat(dir);
-  const isOpen = isForAll(mode) || dirScan.folders.get(dirname(path) === '.' ? '' : dirname(path))?.isOpen === true;
+  const isOpen = isForAll(mode) || dirScan.dirs.get(dirname(path) === '.' ? '' : dirname(path))?.isOpen === true;
   const entries = new Set(await fs.readdir(dir));
   // A mount point has a different identity than the root of the disk mounted on it.
-  dirScan.folders.set(path, { identity: `${ino}/${Math.round(birthtimeMs)}`, entries, isOpen });
+  dirScan.dirs.set(path, { identity: `${ino}/${Math.round(birthtimeMs)}`, entries, isOpen });
   for (const entry of [...entries].sort()) {
     const name = path === '' ? entry : `${path}/${entry}`;
     const found = await statOf(fs, join(root, name));
@@ -107,9 +107,9 @@ async function statOf(fs: DirectoryFs, path: string) {
 }
 
 /** The identities of a file's parent directories, from the root. */
-export function dirsTo(name: string, { folders }: DirectoryScan): string[] {
+export function dirsTo(name: string, { dirs }: DirectoryScan): string[] {
   const parts = name.split('/').slice(0, -1);
-  return ['', ...parts].map((_, depth) => folders.get(parts.slice(0, depth).join('/'))?.identity ?? '');
+  return ['', ...parts].map((_, depth) => dirs.get(parts.slice(0, depth).join('/'))?.identity ?? '');
 }
 
 /** Whether the file was really removed. A missing, empty or different directory, as with an unmounted disk, proves nothing. */
@@ -119,7 +119,7 @@ export function isRemoved(
 ): boolean {
   const parts = name.split('/');
   for (const [depth, part] of parts.entries()) {
-    const dir = dirScan?.folders.get(parts.slice(0, depth).join('/'));
+    const dir = dirScan?.dirs.get(parts.slice(0, depth).join('/'));
     if (!dir || dir.identity !== known[depth]) return false;
     if (!dir.entries.has(part)) return true;
   }

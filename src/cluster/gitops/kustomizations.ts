@@ -21,7 +21,7 @@ export function findKustomizations(
   bytesMax: number,
 ): Map<string, string[]> {
   const files: Files = {
-    list: (path) => dirScan.folders.get(path)?.entries.values().toArray(),
+    list: (path) => dirScan.dirs.get(path)?.entries.values().toArray(),
     read(path) {
       const found = dirScan.files.get(path) ?? dirScan.ignored.get(path);
       return found?.stamp && found.bytes <= bytesMax ? fs.readFileSync(join(root, path)) : undefined;

@@ -103,7 +103,7 @@ export class ManifestsReconciler extends Reconciler {
     const wanted = [...files.filter(({ pause }) => !pause).map(wantedFile), ...all.flatMap((one) => one.wanted ?? [])];
     const unread = all.filter((one) => !one.wanted);
     const resting = [...files.filter(({ pause }) => pause).map(({ name }) => fileId(name)), ...unread.map(({ id }) => id)];
-    for (const { id, trouble } of unread) await this.#noteProblem(id, trouble, known.get(id), signal);
+    for (const { id, fetchError } of unread) await this.#noteProblem(id, fetchError, known.get(id), signal);
     for (const source of wanted) await this.#summaries.load(source, tools(signal), !this.#isWaiting(source));
     for (const file of files) if (file.pause === 'skip') await this.#summaries.load(wantedFile(file), tools(signal), false);
     signal.throwIfAborted();

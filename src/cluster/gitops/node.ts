@@ -71,7 +71,7 @@ export function directoryReconciler(options: DirectorySyncOptions): Reconciler {
 interface Changes extends Omit<SavedDirectory, 'nodeName'> {
   operations: Operation[];
   /** The saved state of each file once the operations are written. */
-  told: Map<string, string>;
+  published: Map<string, string>;
 }
 
 export class DirectorySync {
@@ -98,12 +98,12 @@ export class DirectorySync {
       if (batches.length > 1) batches.unshift([savingDirectory({ ...before, isChanging: true })]);
       for (const batch of batches) await store.write({ conditions: [], operations: batch }, signal);
     };
-    const { operations, told, ...state } = await this.#changes(before.renamed).catch(async (error: unknown) => {
+    const { operations, published, ...state } = await this.#changes(before.renamed).catch(async (error: unknown) => {
       await save([], { ...before, problems: [`cannot read the directory: ${errorMessage(error)}`] });
       throw error;
     });
     await save(operations, { nodeName, ...state });
-    for (const [name, stamp] of told) this.#published.set(name, stamp);
+    for (const [name, stamp] of published) this.#published.set(name, stamp);
   }
 
   async #changes(renamedBefore: readonly string[]): Promise<Changes> {
@@ -157,7 +157,7 @@ export class DirectorySync {
         operations.push(saving({ ...file, pause: 'missing' }));
       }
     }
-    return { operations, told: published, isChanging, problems: [...(dirScan?.problems ?? [])].slice(0, problemsMax), renamed };
+    return { operations, published, isChanging, problems: [...(dirScan?.problems ?? [])].slice(0, problemsMax), renamed };
   }
 
   #join(dirScan: DirectoryScan): void {

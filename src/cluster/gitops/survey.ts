@@ -31,7 +31,7 @@ export interface RepositoryState {
   /** When the last successful fetch began. Monotonic time. */
   fetchedMs?: number;
   /** Why it cannot be read now. */
-  trouble?: string;
+  fetchError?: string;
 }
 
 export function controlPlane(store: StoreReader): Set<string> {
@@ -184,7 +184,7 @@ export function survey({ store, repositories, directoryMode, summaries }: Survey
     if (file?.pause === 'skip' && !summaries.has(wanted!)) busy.push(`${name} is not read yet`);
     if (file?.pause === 'skip') return { ...facts, ...none, state: 'skipped', skipped: summary?.objects ?? [] };
     if (file?.pause) blockers.push(`${name} ${pauses[file.pause]}`);
-    else if (repository?.trouble !== undefined) blockers.push(`failed to fetch ${name}: ${repository.trouble}`);
+    else if (repository?.fetchError !== undefined) blockers.push(`failed to fetch ${name}: ${repository.fetchError}`);
     else if (!wanted || applied?.version !== wanted.version) busy.push(`${name} is not applied yet`);
     else if (!applied.isDone) blockers.push(`${name} is not applied${applied.problems ? `: ${applied.problems[0]}` : ''}`);
     else if (!summary) busy.push(`${name} is not read yet`);

@@ -41,7 +41,7 @@ export const historySettings = ({ keep, maxSizeMiB }: NodeConfig['history']): Hi
 export async function openHistoryPart(node: Needs): Promise<Pick<WithHistory, 'history'>> {
   const { local: store, disk, later, paths, clock, logger } = node;
   try {
-    const archive = await Archive.open(node.openHistoryDirectory(paths.past));
+    const archive = await Archive.open(node.openHistoryDirectory(paths.history));
     const history = new HistoryReconciler({
       store,
       archive,
@@ -55,7 +55,7 @@ export async function openHistoryPart(node: Needs): Promise<Pick<WithHistory, 'h
     });
     return { history };
   } catch (error) {
-    logger.error({ error, dir: paths.past }, 'history is disabled: its directory is unusable');
+    logger.error({ error, dir: paths.history }, 'history is disabled: its directory is unusable');
     return { history: undefined };
   }
 }

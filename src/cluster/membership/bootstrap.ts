@@ -32,7 +32,7 @@ const retryMs = 100;
 export interface OpenedCluster {
   settings: SettingsRecord;
   encryption: Encryption;
-  authority: CaRecord;
+  ca: CaRecord;
   clusterKeys: ClusterKeyFile;
 }
 
@@ -60,7 +60,7 @@ export async function openCluster(
   membership.watchMembers();
   const encryption = founded ?? (await openEncryption());
   membership.opened(encryption);
-  return { settings, encryption, authority: caOf(encryption.store), clusterKeys };
+  return { settings, encryption, ca: caOf(encryption.store), clusterKeys };
 }
 
 /**

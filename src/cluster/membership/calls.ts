@@ -44,11 +44,11 @@ export function membershipCallsPart(node: PartContext & Needs) {
   const { joinService, inviter, questions: asks } = node.membership;
   const {
     encryption: { store },
-    authority,
+    ca,
   } = node.opened;
   const applied = () => state.local.applied.index;
   const handlers = {
-    ...clusterRoutes({ store, applied, asks, authority, settings: () => shared.news(), client: api.client, host, clock }),
+    ...clusterRoutes({ store, applied, asks, ca, settings: () => shared.news(), client: api.client, host, clock }),
     'GET /members': () => administration.list(),
     'POST /members/remove': async ({ name, force, stolen, sinceMs, abandonReplicas }, signal) => {
       if (stolen === true) return removeStolen(required(name, 'name'), sinceMs, signal);

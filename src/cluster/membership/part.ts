@@ -57,9 +57,9 @@ export async function joinPart(node: Node<'state' | 'readToken' | 'programFacts'
 /** Reads the cluster's settings, CA and encryption keys. The first node creates them. */
 export async function openClusterPart(node: Node<'state' | 'membership' | 'self'>) {
   const opened = await openCluster(node, node);
-  const { settings, encryption, authority } = opened;
+  const { settings, encryption, ca } = opened;
   node.defer(() => encryption.close());
-  return { opened, settings, encryption, authority };
+  return { opened, settings, encryption, ca };
 }
 
 /** Adds and removes members: on the leader by itself, and on any node for an administrator. */

@@ -34,7 +34,7 @@ interface Needs {
 
 export function pkiCallsPart(node: PartContext & Needs) {
   const { config, api, administration, issuer, shared, clock } = node;
-  const { encryption, authority } = node.opened;
+  const { encryption, ca } = node.opened;
   const { store } = encryption;
   const orders = new KeyAdministration({ store, administration, api, nodeHealth: node.health, clock });
   const servedVip = () => (node.addressProblem() ? undefined : usableVip(node, shared.sharedAddress));
@@ -43,7 +43,7 @@ export function pkiCallsPart(node: PartContext & Needs) {
       () => node.people,
       () => serverUrl(node, servedVip()),
     ),
-    'GET /authority': async () => ({ ca: shownCas(authority) }),
+    'GET /authority': async () => ({ ca: shownCas(ca) }),
     'POST /kubeconfig': async ({ server: named }, signal) => {
       const vip = servedVip();
       const kubeconfig = await issuer.administrator(named ?? serverUrl(node, vip), 'kubeconfig', signal);

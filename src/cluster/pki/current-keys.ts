@@ -19,7 +19,7 @@ const retryMs = 200;
 export interface CurrentKeysOptions {
   /** Decrypts values. */
   store: ClusterStore;
-  authority: CaRecord;
+  ca: CaRecord;
   clock: Clock;
   logger: Logger;
 }
@@ -32,9 +32,9 @@ export class CurrentKeys {
   #isBehind = false;
 
   constructor(options: CurrentKeysOptions) {
-    const { authority, clock, logger } = options;
+    const { ca, clock, logger } = options;
     this.#options = options;
-    this.#credentials = { rootCertificate: shownCas(authority) };
+    this.#credentials = { rootCertificate: shownCas(ca) };
     this.#task = new Reconciler({
       logger,
       clock,
@@ -64,15 +64,15 @@ export class CurrentKeys {
   }
 
   #reconcile(): void {
-    const { store, authority } = this.#options;
+    const { store, ca } = this.#options;
     this.#isBehind = true;
     const present = caOf(store.local);
     const signing = store.local.get(signingKeysKey);
     this.#isBehind = false;
     const [tokenKey] = signing ? signingKeyIds(signing.value) : [];
-    const hasChanged = adoptCa(authority, present) || tokenKey !== this.#credentials.tokenKey;
+    const hasChanged = adoptCa(ca, present) || tokenKey !== this.#credentials.tokenKey;
     if (!hasChanged) return;
-    this.#credentials = { rootCertificate: shownCas(authority), ...(tokenKey === undefined ? {} : { tokenKey }) };
+    this.#credentials = { rootCertificate: shownCas(ca), ...(tokenKey === undefined ? {} : { tokenKey }) };
     for (const listener of this.#listeners) listener();
   }
 }

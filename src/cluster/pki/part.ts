@@ -35,22 +35,22 @@ interface Needs {
 
 type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
 
-export function issuerPart({ config, api, opened: { authority }, host, clock }: Node<'api' | 'opened'>) {
+export function issuerPart({ config, api, opened: { ca }, host, clock }: Node<'api' | 'opened'>) {
   const node = config.nodeName;
-  const issuer = new KubeconfigIssuer({ authority, registry: api.certificates, machine: node, host });
-  const certificates = certificateSigner(authority, host, (cert, signer) =>
-    api.certificates.add(cert, { purpose: 'request', machine: node, authority: signer }, timeoutSignal(clock, recordTimeoutMs)),
+  const issuer = new KubeconfigIssuer({ ca, registry: api.certificates, nodeName: node, host });
+  const certificates = certificateSigner(ca, host, (cert, signer) =>
+    api.certificates.add(cert, { purpose: 'request', nodeName: node, caCert: signer }, timeoutSignal(clock, recordTimeoutMs)),
   );
   return { issuer, certificates, people: new UserAdministration({ api, issuer, clock }) };
 }
 
 export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'membership' | 'health' | 'agent' | 'renewal'>) {
   const { api, opened, membership, health, agent, renewal, host, clock, logger } = node;
-  const { encryption, authority } = opened;
+  const { encryption, ca } = opened;
   const common = { keys: opened.clusterKeys, store: node.state.cluster, ownId: node.identity.id, logger };
   node.run(clusterKeySync({ ...common, ask: membership.ask, clock }));
   node.whileLeading(() => [new RotationTask({ ...common, encryption, api, nodeHealth: health, host, clock: host.alignedClock })]);
-  const keys = new CurrentKeys({ store: encryption.store, authority, clock, logger });
+  const keys = new CurrentKeys({ store: encryption.store, ca, clock, logger });
   keys.onChange(() => {
     api.certificates.review();
     renewal.now();

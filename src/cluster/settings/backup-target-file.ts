@@ -18,17 +18,17 @@ export interface BackupTargetFile {
 
 /** Call the result with undefined when this node's configuration file decides. A node that cannot write the file still works. */
 export function backupTargetWriter(
-  context: RetryContext & { host: { files: Files }; config: Pick<NodeConfig, 'placeFile'> },
+  context: RetryContext & { host: { files: Files }; config: Pick<NodeConfig, 'backupTargetFile'> },
 ): (note: BackupTargetFile | undefined) => void {
   const { files } = context.host;
-  const { placeFile } = context.config;
+  const { backupTargetFile } = context.config;
   const failure = 'failed to record the backup target locally; commands on this node cannot find it while the cluster is down';
-  const write = retriedWriter(context, placeFile, failure);
+  const write = retriedWriter(context, backupTargetFile, failure);
   return (note) =>
     write(() => {
       const text = `${JSON.stringify(note)}\n`;
-      if (note === undefined) files.remove(placeFile);
-      else if (text !== files.read(placeFile)) files.write(placeFile, text);
+      if (note === undefined) files.remove(backupTargetFile);
+      else if (text !== files.read(backupTargetFile)) files.write(backupTargetFile, text);
     });
 }
 
@@ -41,9 +41,9 @@ export function knownBackup(files: Files, config: NodeConfig): NodeConfig['backu
   return note.backup ?? access;
 }
 
-function readBackupTarget(files: Files, { placeFile, backup }: NodeConfig): BackupTargetFile | undefined {
+function readBackupTarget(files: Files, { backupTargetFile, backup }: NodeConfig): BackupTargetFile | undefined {
   try {
-    return JSON.parse(files.read(placeFile) ?? 'null') ?? undefined;
+    return JSON.parse(files.read(backupTargetFile) ?? 'null') ?? undefined;
   } catch (error) {
     // A non-root user can fall back to the configuration. A damaged file counts as missing.
     if (error instanceof SyntaxError || (errorCode(error) === 'EACCES' && backup.to !== undefined)) return undefined;

@@ -42,7 +42,7 @@ export function isUpgradable({ files }: Pick<UpgradeRecord, 'files'>, program: P
  * once, to an upgraded node.
  */
 const rank = ({ leads, inControlPlane }: UpgradeNode) => (leads ? 1 : inControlPlane ? 0 : 2);
-export const inOrder = <Machine extends UpgradeNode>(nodes: readonly Machine[]): Machine[] =>
+export const inOrder = <Entry extends UpgradeNode>(nodes: readonly Entry[]): Entry[] =>
   nodes.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 
 /** `worse`: the current node's pods that have degraded. `waitedMs`: how long it has been in this phase. */

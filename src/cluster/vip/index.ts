@@ -71,7 +71,7 @@ export function vipPart(
   node.defer(shared.onChange(() => holder.share(shared.sharedAddress)));
   node.defer(state.onRole((status) => holder.lead(status)));
   node.defer(health.onChange(({ verdict }) => verdict === 'alive' && holder.announceAgain()));
-  return { addressProblem: () => holder.trouble };
+  return { addressProblem: () => holder.problem };
 }
 
 /** For `kontiki status`. Undefined if no virtual IP is set. */

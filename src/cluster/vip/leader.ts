@@ -112,7 +112,7 @@ export class VipHolder {
   }
 
   /** What keeps this leader from holding the IP. */
-  get trouble(): AddressProblem | undefined {
+  get problem(): AddressProblem | undefined {
     return this.#problem;
   }
 

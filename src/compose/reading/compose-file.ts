@@ -21,7 +21,7 @@ export function composeFile(source: Uint8Array, { file, dir, variables, report }
   if (problem !== undefined) throw new ComposeError({ file }, problem);
   const missing = new Set<string>();
   const partOf = (of: unknown, at: YamlLocation, isTop = false): Value => {
-    const written = { place: { file, dir, line: at.line }, ...instead(at.tag) };
+    const written = { location: { file, dir, line: at.line }, ...instead(at.tag) };
     if (Array.isArray(of)) return { ...written, items: of.map((item, index) => partOf(item, at.at(index))) };
     if (of instanceof Unquoted) return { ...written, text: of.text, typed: scalarText(of.text) };
     if (of === null || of === undefined) return { ...written, text: undefined };
@@ -32,17 +32,17 @@ export function composeFile(source: Uint8Array, { file, dir, variables, report }
     const text = interpolated(String(of), {
       variables,
       missing: (name) => {
-        if (!missing.has(name)) report({ place: written.place, of: name, text: unsetText });
+        if (!missing.has(name)) report({ location: written.location, of: name, text: unsetText });
         missing.add(name);
       },
       refuse: (why) => {
-        throw new ComposeError(written.place, why);
+        throw new ComposeError(written.location, why);
       },
     });
     const isDate = date.test(String(of)) && !whole.includes(`"${of}"`) && !whole.includes(`'${of}'`);
     return { ...written, text, ...(isDate && { isDate }) };
   };
-  const documents = documentsOf(whole, file).map(({ value, place }) => partOf(value, place!, true));
+  const documents = documentsOf(whole, file).map(({ value, location }) => partOf(value, location!, true));
   if (documents.length === 0 || !documents.every(isFields))
     throw new ComposeError({ file, line: 1 }, 'not a Compose file: no services are defined');
   return documents;
@@ -64,7 +64,7 @@ function documentsOf(text: string, file: string) {
 
 function readOrThrow(source: string, file: string, firstLine: number) {
   try {
-    return readYaml(source, { unquoted: true, places: true, firstLine });
+    return readYaml(source, { unquoted: true, locations: true, firstLine });
   } catch (error) {
     if (!(error instanceof YamlProblem)) throw error;
     throw new ComposeError({ file }, error.message);

@@ -50,7 +50,7 @@ export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
     if (wrong !== undefined) refuse(`unexpected character ${JSON.stringify(wrong)} in a variable name; expected NAME=value`);
     const variables = (one: string) => source.variables(one) ?? found.get(one);
     const expand = (value: string) =>
-      interpolated(value, { variables, refuse, missing: (one) => report({ place: location, of: one, text: unsetText }) });
+      interpolated(value, { variables, refuse, missing: (one) => report({ location, of: one, text: unsetText }) });
     const quote = text[at];
     let value: string | undefined;
     if (separator === undefined) value = source.variables(name);
@@ -96,7 +96,7 @@ function textOf({ bytes, file, dir, report }: EnvFile): string {
   if (lone < 0) return text;
   const location = { file, dir, line: text.slice(0, lone).split('\n').length };
   report({
-    place: location,
+    location,
     of: 'CR',
     text: 'counts as a line ending here, but not in Docker Compose; save the file with LF or CRLF',
   });

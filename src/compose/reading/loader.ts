@@ -53,15 +53,15 @@ export class Loader {
     const documents = paths.flatMap((path) => this.#documents(path, dir, variables));
     const complete = documents.map((document): Value => {
       const included = itemsOf(document.fields.get('include')).map((item) => this.#included(item, variables, depth));
-      const whole = [...included, document].reduce<Value>(mergedFiles, { place: document.place, fields: new Map() });
+      const whole = [...included, document].reduce<Value>(mergedFiles, { location: document.location, fields: new Map() });
       const services = fieldsOf(fieldsOf(whole).get('services'));
       return withServices(whole, (value, name) =>
-        isFields(value) ? this.#extended(name, services, variables, value.place, depth) : value,
+        isFields(value) ? this.#extended(name, services, variables, value.location, depth) : value,
       );
     });
     return fieldsOf(
       withServices(withoutResets(complete.reduce(mergedFiles)), (value, name) => {
-        if (!isFields(value)) throw new ComposeError(value.place, `the service ${name} is empty`);
+        if (!isFields(value)) throw new ComposeError(value.location, `the service ${name} is empty`);
         return withoutDuplicates(value);
       }),
     );
@@ -79,16 +79,16 @@ export class Loader {
   }
 
   #included(item: Value, outer: Variables, depth: number): Value {
-    const { place } = item;
+    const { location } = item;
     const of = isText(item) ? new Map([['path', item]]) : fieldsOf(item);
-    const pathsOf = (key: string) => itemsOf(of.get(key)).map((path) => resolve(place.dir, stringOf(path)));
+    const pathsOf = (key: string) => itemsOf(of.get(key)).map((path) => resolve(location.dir, stringOf(path)));
     const [paths, envFiles] = [pathsOf('path'), pathsOf('env_file')];
-    if (paths.length === 0) throw new ComposeError(place, 'include requires a path');
-    const dir = resolve(place.dir, wordOf(of.get('project_directory')) ?? dirname(paths[0]!));
+    if (paths.length === 0) throw new ComposeError(location, 'include requires a path');
+    const dir = resolve(location.dir, wordOf(of.get('project_directory')) ?? dirname(paths[0]!));
     const variables = this.variables(dir, envFiles.length > 0 ? envFiles : undefined, outer);
     const found = this.load(paths, dir, variables, depth + 1);
     const fields = new Map([...found].filter(([key]) => sections.some((section) => section === key)));
-    return withServices({ place, fields }, (service) => withInherited(service, variables));
+    return withServices({ location, fields }, (service) => withInherited(service, variables));
   }
 
   #extended(
@@ -100,27 +100,27 @@ export class Loader {
   ): Fields {
     const value = services.get(name);
     if (!value) throw new ComposeError(from, `cannot extend the service ${name}: it is not defined`);
-    if (!isFields(value)) throw new ComposeError(value.place, `the service ${name} is empty`);
+    if (!isFields(value)) throw new ComposeError(value.location, `the service ${name} is empty`);
     const extending = value.fields.get('extends');
     if (!extending) return value;
-    if (depth > depthMax) throw new ComposeError(extending.place, `${name} extends itself`);
+    if (depth > depthMax) throw new ComposeError(extending.location, `${name} extends itself`);
     const of = isText(extending) ? new Map([['service', extending]]) : fieldsOf(extending);
     const [base, file] = [wordOf(of.get('service')), wordOf(of.get('file'))];
-    if (base === undefined) throw new ComposeError(extending.place, 'extends requires a service');
-    const path = file === undefined ? undefined : resolve(extending.place.dir, file);
+    if (base === undefined) throw new ComposeError(extending.location, 'extends requires a service');
+    const path = file === undefined ? undefined : resolve(extending.location.dir, file);
     const documents: Value[] | undefined = path
-      ? this.#documents(path, dirname(path), variables, 'services', extending.place)
+      ? this.#documents(path, dirname(path), variables, 'services', extending.location)
       : undefined;
     const others = documents ? fieldsOf(fieldsOf(documents.reduce(mergedFiles)).get('services')) : services;
     const own = { ...value, fields: new Map([...value.fields].filter(([key]) => key !== 'extends')) };
-    const inherited = withoutResets(this.#extended(base, others, variables, extending.place, depth + 1)) as Fields;
+    const inherited = withoutResets(this.#extended(base, others, variables, extending.location, depth + 1)) as Fields;
     return { ...value, ...mergedServices(withoutMarks(inherited), own) };
   }
 }
 
 /** A base's `!override` applies to the base, not to the service that extends it. */
-const withoutMarks = ({ place, fields }: Fields): Fields => ({
-  place,
+const withoutMarks = ({ location, fields }: Fields): Fields => ({
+  location,
   fields: new Map([...fields].map(([key, { instead: _mark, ...value }]) => [key, value])),
 });
 
@@ -128,8 +128,8 @@ function withServices(file: Value, change: (service: Value, name: string) => Val
   const services = fieldsOf(file).get('services');
   if (!services) return file;
   const fields = new Map([...fieldsOf(services)].map(([name, value]) => [name, change(value, name)]));
-  const changed = { place: services.place, ...(services.instead && { instead: services.instead }), fields };
-  return { place: file.place, fields: new Map(fieldsOf(file)).set('services', changed) };
+  const changed = { location: services.location, ...(services.instead && { instead: services.instead }), fields };
+  return { location: file.location, fields: new Map(fieldsOf(file)).set('services', changed) };
 }
 
 /** A name without a value in an included file's `environment` takes the value of that file's own `.env`. */
@@ -138,7 +138,7 @@ function withInherited(service: Value, variables: Variables): Value {
   if (!environment || !isList(environment)) return service;
   const items = environment.items.map((item) => {
     const value = variables(stringOf(item));
-    return value === undefined ? item : { place: item.place, text: `${stringOf(item)}=${value}` };
+    return value === undefined ? item : { location: item.location, text: `${stringOf(item)}=${value}` };
   });
-  return { place: service.place, fields: new Map(fieldsOf(service)).set('environment', { ...environment, items }) };
+  return { location: service.location, fields: new Map(fieldsOf(service)).set('environment', { ...environment, items }) };
 }

@@ -22,7 +22,7 @@ const keyed = new Map<string, (item: Value) => string>([
   ['devices', (item) => (isFields(item) && !field(item, 'target') ? (field(item, 'source') ?? '') : mountTarget(item))],
   ['secrets', fileTarget('/run/secrets')],
   ['configs', fileTarget('/')],
-  ['env_file', (item) => posix.resolve(item.place.dir, isText(item) ? stringOf(item) : (field(item, 'path') ?? ''))],
+  ['env_file', (item) => posix.resolve(item.location.dir, isText(item) ? stringOf(item) : (field(item, 'path') ?? ''))],
 ]);
 const distinct = words('cap_add cap_drop dns dns_opt dns_search links tmpfs security_opt group_add profiles');
 
@@ -54,38 +54,41 @@ function mergedFields(path: readonly string[], before: Fields, after: Fields): F
     const earlier = fields.get(key);
     fields.set(key, earlier && earlier.instead !== 'reset' && !value.instead ? merged([...path, key], earlier, value) : value);
   }
-  return { place: after.place, fields };
+  return { location: after.location, fields };
 }
 
 function merged(path: readonly string[], before: Value, after: Value): Value {
   const key = path[0] === 'services' ? path.slice(2).join('.') : '';
-  const { place } = after;
+  const { location } = after;
   if (replaced.has(key)) return after;
   if (isText(after) && after.text === undefined) return before;
-  if (pairs.has(key)) return { place, fields: new Map([...pairsOf(before), ...pairsOf(after)]) };
-  if (sequences.has(key)) return { place, items: [...itemsOf(before), ...itemsOf(after)] };
-  if (key === 'extra_hosts') return { place, items: [...hostEntries(before), ...hostEntries(after)] };
+  if (pairs.has(key)) return { location, fields: new Map([...pairsOf(before), ...pairsOf(after)]) };
+  if (sequences.has(key)) return { location, items: [...itemsOf(before), ...itemsOf(after)] };
+  if (key === 'extra_hosts') return { location, items: [...hostEntries(before), ...hostEntries(after)] };
   if (key === 'networks' || key === 'depends_on') {
     const [one, other] = [before, after].map((value) => (key === 'networks' ? named(value) : dependencies(value)));
     return mergedFields(path, one!, other!);
   }
   if (isFields(before) && isFields(after)) return mergedFields(path, before, after);
-  return isList(before) && isList(after) ? { place, items: [...before.items, ...after.items] } : after;
+  return isList(before) && isList(after) ? { location, items: [...before.items, ...after.items] } : after;
 }
 
-const named = (value: Value): Fields => ({ place: value.place, fields: pairsOf(value) });
+const named = (value: Value): Fields => ({ location: value.location, fields: pairsOf(value) });
 
 /** A name in a list has the default condition, which overrides an earlier one. */
 function dependencies(value: Value): Fields {
   if (!isList(value)) return named(value);
-  const started = ({ place }: Value): Fields => ({ place, fields: new Map([['condition', { place, text: 'service_started' }]]) });
-  return { place: value.place, fields: new Map(value.items.map((item) => [stringOf(item), started(item)])) };
+  const started = ({ location }: Value): Fields => ({
+    location,
+    fields: new Map([['condition', { location, text: 'service_started' }]]),
+  });
+  return { location: value.location, fields: new Map(value.items.map((item) => [stringOf(item), started(item)])) };
 }
 
 /** `extra_hosts` as a list of `HOST=ADDRESS` or `HOST:ADDRESS`. A host may have several addresses. */
 export function hostEntries(value: Value | undefined): readonly Value[] {
   if (!value || !isFields(value)) return itemsOf(value);
   return [...value.fields].flatMap(([host, addresses]) =>
-    itemsOf(addresses).map((item) => ({ place: item.place, text: `${host}=${stringOf(item)}` })),
+    itemsOf(addresses).map((item) => ({ location: item.location, text: `${host}=${stringOf(item)}` })),
   );
 }

@@ -51,14 +51,14 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   const prefix = normalized(options.name || fromVariable || wordOf(written) || basename(root));
   if (written && fromVariable && !options.name && normalized(stringOf(written)) !== prefix)
     report({
-      place: written.place,
+      location: written.location,
       of: 'name',
       text: `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}`,
     });
   const variables: Variables = (name) => (name === 'COMPOSE_PROJECT_NAME' ? prefix : given(name));
   const whole = loader.load(files, root, variables);
   for (const [key, value] of whole) {
-    if (!known.has(key) && !key.startsWith('x-')) report({ place: value.place, of: key, text: 'is ignored' });
+    if (!known.has(key) && !key.startsWith('x-')) report({ location: value.location, of: key, text: 'is ignored' });
   }
   const of = (section: (typeof sections)[number]) => fieldsOf(whole.get(section));
   const all = new Map([...of('services')].filter((entry): entry is [string, Fields] => isFields(entry[1])));
@@ -114,10 +114,10 @@ function hostsOf(services: ReadonlyMap<string, Fields>): Map<string, string> {
     return [...services].find(([, { fields }]) => wordOf(fields.get('container_name')) === name)?.[0];
   };
   const hosts = new Map<string, string>();
-  for (const [service, { place }] of services) {
+  for (const [service, { location }] of services) {
     const chain = [service];
     for (let next = direct(service); next !== undefined; next = direct(next)) {
-      if (chain.includes(next)) throw new ComposeError(place, `network_mode cycle: ${[...chain, next].join(', ')}`);
+      if (chain.includes(next)) throw new ComposeError(location, `network_mode cycle: ${[...chain, next].join(', ')}`);
       chain.push(next);
       hosts.set(service, next);
     }

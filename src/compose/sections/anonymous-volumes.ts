@@ -51,11 +51,11 @@ export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], oth
 }
 
 export function anonymousVolumesOf(scope: Scope, unnamed: readonly Unnamed[], mounts: Mount[], shape: Shape): AnonymousVolumes {
-  const { place, volumeSize } = scope;
+  const { location, volumeSize } = scope;
   const name = holderName(scope);
   const noCopy = unnamed.filter((one) => one.noCopy).map(({ target }) => anonymousMount(name, target).subPath!);
   const paths = mounts.map(({ mountPath }) => mountPath).join(', ') || "the image's VOLUMEs";
-  const report = (text: string) => reportKey(scope, unnamed[0]?.item ?? { place, text: undefined }, 'volumes', text);
+  const report = (text: string) => reportKey(scope, unnamed[0]?.item ?? { location, text: undefined }, 'volumes', text);
   if (shape.kind === 'DaemonSet') {
     report(`with mode: global, data in ${paths} is LOST when a pod is replaced, as in Swarm; bind-mount a directory to keep it`);
     return { name, noCopy, volumes: [{ name, emptyDir: {} }], claims: [] };

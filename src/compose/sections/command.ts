@@ -26,7 +26,7 @@ export function stopSignalOf({ fields }: Scope): string | undefined {
   const value = fields.get('stop_signal');
   const name = wordOf(value)?.toUpperCase().replace(/^SIG/, '');
   if (name === undefined || `SIG${name}` in constants.signals || /^(\d\d?|RT(MIN|MAX)([+-]\d\d?)?)$/.test(name)) return name;
-  throw new ComposeError(value!.place, `unknown signal "${wordOf(value)}": expected a name such as SIGINT`);
+  throw new ComposeError(value!.location, `unknown signal "${wordOf(value)}": expected a name such as SIGINT`);
 }
 
 function wordsOf(scope: Scope, key: string): string[] | undefined {
@@ -51,7 +51,7 @@ function split(value: Value): { words: string[]; stop?: string } {
   for (let at = 0; at < text.length; at = piece.lastIndex) {
     piece.lastIndex = at;
     const found = piece.exec(text);
-    if (!found) throw new ComposeError(value.place, 'unterminated quote');
+    if (!found) throw new ComposeError(value.location, 'unterminated quote');
     const { single, double, escaped, kept } = found.groups!;
     if (kept !== undefined && /^[ \t\r\n;&|<>]$/.test(kept)) {
       const isDescriptor = kept === '>' && /^\d+$/.test(word ?? '');

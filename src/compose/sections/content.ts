@@ -33,10 +33,10 @@ function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mo
   if (isFields(item)) reportUnknownKeys(scope, item, kind, ['source', 'target', 'uid', 'gid', 'mode']);
   const source = stringOf(of.get('source') ?? item);
   const declared = scope.project[kind].get(source);
-  if (!declared) throw new ComposeError(item.place, `${source} is not declared in ${kind}`);
-  for (const [name, { place }] of fieldsOf(declared)) {
+  if (!declared) throw new ComposeError(item.location, `${source} is not declared in ${kind}`);
+  for (const [name, { location }] of fieldsOf(declared)) {
     if (!['name', 'external', 'file', 'content', 'environment'].includes(name) && !name.startsWith('x-'))
-      scope.report({ place, of: `${kind}.${source}.${name}`, text: 'is ignored' });
+      scope.report({ location, of: `${kind}.${source}.${name}`, text: 'is ignored' });
   }
   const target = wordOf(of.get('target')) ?? source;
   const mountPath = target.startsWith('/') ? target : `${kind === 'secrets' ? '/run/secrets/' : '/'}${target}`;
@@ -63,7 +63,7 @@ function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mo
 function modeOf(value: Value | undefined): number {
   if (!value || wordOf(value) === undefined) return 0o444;
   const mode = isText(value) && value.typed ? Number(value.typed) : Number(`0o${stringOf(value).replace(/^0o/, '')}`);
-  if (!(mode >= 0 && mode <= 0o777)) throw new ComposeError(value.place, 'invalid mode: expected a value such as 0440');
+  if (!(mode >= 0 && mode <= 0o777)) throw new ComposeError(value.location, 'invalid mode: expected a value such as 0440');
   return mode;
 }
 
@@ -73,14 +73,14 @@ function contentOf(scope: Scope, declared: Value, name: string): Buffer {
   if (content) return Buffer.from(stringOf(content));
   if (variable !== undefined) {
     const value = scope.project.variables(variable);
-    if (value === undefined) throw new ComposeError(declared.place, `the variable ${variable} must be set`);
+    if (value === undefined) throw new ComposeError(declared.location, `the variable ${variable} must be set`);
     return Buffer.from(value);
   }
-  if (file === undefined) throw new ComposeError(declared.place, `${name} requires file, content or environment`);
+  if (file === undefined) throw new ComposeError(declared.location, `${name} requires file, content or environment`);
   const path = hostPathOf(scope, file, stringOf(file));
   const found = scope.sources.find(path);
   if (found?.bytes) return found.bytes;
-  throw new ComposeError(file.place, `${path} ${found ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`);
+  throw new ComposeError(file.location, `${path} ${found ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`);
 }
 
 interface Copy extends Omit<FileOwner, 'volume'> {

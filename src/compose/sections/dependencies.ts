@@ -24,7 +24,7 @@ export function awaitedStateOf(value: Value | undefined): AwaitedState | undefin
   const word = wordOf(condition) ?? 'service_started';
   const state = Object.hasOwn(states, word) ? states[word] : undefined;
   if (!state)
-    throw new ComposeError(condition!.place, `invalid condition "${word}": expected one of ${Object.keys(states).join(', ')}`);
+    throw new ComposeError(condition!.location, `invalid condition "${word}": expected one of ${Object.keys(states).join(', ')}`);
   return state;
 }
 
@@ -48,7 +48,7 @@ function dependenciesOf(scope: Scope): Dependency[] {
       return [];
     }
     if (reaches(name, service, (one) => namedBy(project, one).map(([next]) => next)))
-      throw new ComposeError(scope.fields.get('depends_on')!.place, `dependency cycle: ${service} depends on itself`);
+      throw new ComposeError(scope.fields.get('depends_on')!.location, `dependency cycle: ${service} depends on itself`);
     const restart = optionOf(value, 'restart');
     if (isTrue(restart)) reportKey(scope, restart!, `${key}.restart`);
     const state = awaitedStateOf(value)!;
@@ -77,7 +77,7 @@ export function startOrderOf(scope: Scope): NonNullable<ComposeOptions['after']>
   const { project, service } = scope;
   const host = project.hosts.get(service);
   if (host !== undefined && reaches(host, service, (one) => namedBy(project, one).map(([next]) => next)))
-    throw new ComposeError(scope.place, `dependency cycle: ${service} uses the network of ${host}, which depends on it`);
+    throw new ComposeError(scope.location, `dependency cycle: ${service} uses the network of ${host}, which depends on it`);
   return [...after].map(([container, healthy]) => ({ container, healthy }));
 }
 

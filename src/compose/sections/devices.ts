@@ -23,7 +23,7 @@ export function devicesOf(scope: Scope): DeviceMapping[] {
       return [];
     }
     if (parts.length > 3 || !/^[rwm]+$/.test(permissions))
-      throw new ComposeError(item.place, 'invalid device: expected HOST_PATH[:CONTAINER_PATH[:rwm]]');
+      throw new ComposeError(item.location, 'invalid device: expected HOST_PATH[:CONTAINER_PATH[:rwm]]');
     if (!onEveryNode.includes(source))
       reportKey(scope, item, 'devices', `uses ${source} of the node that runs the pod; ${pinHint}`);
     return { source, target: target || source, permissions };

@@ -30,18 +30,19 @@ export function environmentOf(scope: Scope): { name: string; value: string }[] {
   const variables = (name: string) => project.variables(name) ?? own.get(name);
   const found = new Map<string, string>();
   for (const item of itemsOf(fields.get('env_file'))) {
-    const { dir } = item.place;
+    const { dir } = item.location;
     const of = isFields(item) ? fieldsOf(item) : new Map([['path', item]]);
     const path = hostPathOf(scope, item, wordOf(of.get('path')) ?? '');
     const file = sources.find(path);
     if (!file && isFalse(of.get('required'))) continue;
     if (!file?.bytes)
       throw new ComposeError(
-        item.place,
+        item.location,
         `the file ${path} ${file ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`,
       );
     const format = wordOf(of.get('format'));
-    if (format !== undefined && format !== 'raw') throw new ComposeError(item.place, `unknown format "${format}": expected raw`);
+    if (format !== undefined && format !== 'raw')
+      throw new ComposeError(item.location, `unknown format "${format}": expected raw`);
     const source = { file: relative(project.directory, path), dir, bytes: file.bytes, variables, report };
     (format ? readRawEnvFile : readEnvFile)(source, found);
   }
@@ -53,7 +54,7 @@ export function environmentOf(scope: Scope): { name: string; value: string }[] {
 /** Resolves a host path in `item` to an absolute path. */
 export const hostPathOf = ({ sources }: Scope, item: Value, path: string): string =>
   resolve(
-    item.place.dir,
+    item.location.dir,
     path.replace(/^~(?=\/|$)/, () => sources.environment.HOME ?? '~'),
   );
 

@@ -71,7 +71,7 @@ export function secondsOf(value: Value | undefined): number | undefined {
   if (value === undefined || word === undefined) return undefined;
   if (/^\d+$/.test(word)) return Math.max(1, Number(word));
   if (!/^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:[wdhms]|[mµun]s))+$/.test(word))
-    throw new ComposeError(value.place, `invalid duration "${word}": expected a value such as 1m30s`);
+    throw new ComposeError(value.location, `invalid duration "${word}": expected a value such as 1m30s`);
   const hours = word.replace(
     /([\d.]+)([wd])/g,
     (_, count: string, unit: string) => `${Number(count) * (unit === 'w' ? 168 : 24)}h`,

@@ -9,10 +9,10 @@ import { reportKey, type Scope } from './scope.ts';
 const policies: Record<string, NonNullable<Container['imagePullPolicy']>> = { always: 'Always', never: 'Never' };
 
 export function imageOf(scope: Scope): Pick<Container, 'image' | 'imagePullPolicy'> {
-  const { fields, project, service, place } = scope;
+  const { fields, project, service, location } = scope;
   const build = fields.get('build');
   const named = wordOf(fields.get('image'));
-  if (named === undefined && !build) throw new ComposeError(place, `the service ${service} has neither an image nor a build`);
+  if (named === undefined && !build) throw new ComposeError(location, `the service ${service} has neither an image nor a build`);
   const image = named ?? `${project.prefix}-${service}`;
   if (build) {
     const command = `docker compose build ${service}; docker save ${image} | kontiki image import -`;

@@ -19,9 +19,9 @@ const ownClaim =
 export function namedVolume(scope: Scope, item: Value, source: string): { volume: Volume; claim?: PersistentVolumeClaim } {
   const { project, volumeSize } = scope;
   const declared = project.volumes.get(source);
-  if (!declared) throw new ComposeError(item.place, `the volume ${source} is not declared`);
-  const report = ({ place }: Value, key: string, text: string, isError = false) =>
-    scope.report({ place, of: `volumes.${source}${key && `.${key}`}`, text, isError });
+  if (!declared) throw new ComposeError(item.location, `the volume ${source} is not declared`);
+  const report = ({ location }: Value, key: string, text: string, isError = false) =>
+    scope.report({ location, of: `volumes.${source}${key && `.${key}`}`, text, isError });
   const of = fieldsOf(declared);
   const external = externalOf(declared);
   const name = objectName(external.name ?? source);
@@ -60,7 +60,7 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
     const [, host = '', path = ''] = /^(?:\[?(.*?)\]?:)?(\/.*)$/.exec(device ?? '') ?? [];
     const server = option('addr') ?? host;
     if (!server || !path)
-      throw new ComposeError(declared.place, `the NFS volume ${source} needs o: addr=SERVER and device: ":/PATH"`);
+      throw new ComposeError(declared.location, `the NFS volume ${source} needs o: addr=SERVER and device: ":/PATH"`);
     reportOptions(['addr', 'ro'], '; to keep them, use a PersistentVolume with mountOptions');
     report(declared, '', "is mounted by NFS, and does not get the image's files if it is empty");
     return { volume: { name, nfs: { server, path, ...(mountOptions.includes('ro') && { readOnly: true }) } } };
@@ -68,7 +68,7 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
   if (type === 'tmpfs') {
     reportOptions(['size']);
     report(declared, '', 'starts empty in each pod, and is not shared between pods');
-    return { volume: memoryVolume(name, bytesOf({ place: declared.place, text: option('size') })) };
+    return { volume: memoryVolume(name, bytesOf({ location: declared.location, text: option('size') })) };
   }
   if (device !== undefined && mountOptions.some((one) => one === 'bind' || one === 'rbind')) {
     const path = hostPathOf(scope, options.get('device')!, device);

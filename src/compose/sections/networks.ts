@@ -123,7 +123,7 @@ export function reportNetworks({ networks }: Project, report: Scope['report']): 
     for (const [key, one] of fieldsOf(value)) {
       const isUsual = key === 'driver' && ['bridge', 'overlay'].includes(wordOf(one) ?? 'bridge');
       if (!isUsual && !['internal', 'name', 'external', 'attachable'].includes(key) && !key.startsWith('x-'))
-        report({ place: one.place, of: `networks.${name}.${key}`, text: notCarried });
+        report({ location: one.location, of: `networks.${name}.${key}`, text: notCarried });
     }
   }
 }

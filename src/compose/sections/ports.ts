@@ -41,7 +41,7 @@ function portsOf(scope: Scope, item: Value): Published[] {
   } else if (address !== undefined && !['0.0.0.0', '::', ''].includes(address))
     reportKey(scope, item, 'ports', `is published on all nodes, not only on ${address}`);
   if (outside && outside.length !== targets.length && targets.length > 1)
-    throw new ComposeError(item.place, 'the published and target port ranges must have the same length');
+    throw new ComposeError(item.location, 'the published and target port ranges must have the same length');
   return targets.map((port, index) => ({
     port: outside?.[index],
     target: port,
@@ -60,7 +60,7 @@ interface Parts {
 function shortParts(item: Value): Parts {
   const [, address, published, target, protocol = 'tcp'] = short.exec(stringOf(item)) ?? [];
   if (target === undefined)
-    throw new ComposeError(item.place, `invalid port "${stringOf(item)}": expected a mapping such as 8080:80`);
+    throw new ComposeError(item.location, `invalid port "${stringOf(item)}": expected a mapping such as 8080:80`);
   return { address, published, target, protocol };
 }
 
@@ -68,7 +68,7 @@ function long(scope: Scope, item: Value): Parts {
   const of = fieldsOf(item);
   reportUnknownKeys(scope, item, 'ports', ['host_ip', 'published', 'target', 'protocol', 'mode', 'name', 'app_protocol']);
   const target = wordOf(of.get('target'));
-  if (target === undefined) throw new ComposeError(item.place, 'a port requires a target');
+  if (target === undefined) throw new ComposeError(item.location, 'a port requires a target');
   const [address, published] = [wordOf(of.get('host_ip')), wordOf(of.get('published'))];
   return { address, published, target, protocol: wordOf(of.get('protocol')) ?? 'tcp' };
 }
@@ -77,8 +77,8 @@ function rangeOf(item: Value, text: string): number[] {
   const [first = 0, last = first] = text.split('-').map(Number);
   const count = last - first + 1;
   if (!Number.isInteger(first) || !Number.isInteger(last) || first < 1 || last > 65_535 || count < 1)
-    throw new ComposeError(item.place, `invalid port "${text}"`);
-  if (count > portsMax) throw new ComposeError(item.place, `the range "${text}" has more than ${portsMax} ports`);
+    throw new ComposeError(item.location, `invalid port "${text}"`);
+  if (count > portsMax) throw new ComposeError(item.location, `the range "${text}" has more than ${portsMax} ports`);
   return Array.from({ length: count }, (_, index) => first + index);
 }
 

@@ -20,7 +20,7 @@ export interface Scope {
   name: string;
   /** The name of the workload that runs it: its own, or that of the service whose network it joins. */
   pod: string;
-  place: SourceLocation;
+  location: SourceLocation;
   fields: ReadonlyMap<string, Value>;
   project: Project;
   sources: Sources;
@@ -44,12 +44,12 @@ export function reportKey(
   key: string,
   text = notCarried,
 ): void {
-  report({ place: value.place, of: `services.${service}.${key}`, text });
+  report({ location: value.location, of: `services.${service}.${key}`, text });
 }
 
 /** Reports a setting that cannot be ignored. The conversion continues and fails at the end. */
 export function refuse({ service, report }: Scope, value: Value, key: string, text: string): void {
-  report({ place: value.place, of: `services.${service}.${key}`, text, isError: true });
+  report({ location: value.location, of: `services.${service}.${key}`, text, isError: true });
 }
 
 /** Reports all keys below `key` that are not in `read`. */

@@ -64,7 +64,7 @@ export function volumesOf(scope: Scope): Volumes {
     const size = /(?:^|,)size=([^,]+)/.exec(written)?.[1];
     const others = written.split(',').filter((option) => !/^(size=.*|rw|exec|mode=0?1777|)$/.test(option));
     if (others.length > 0) reportKey(scope, item, 'tmpfs', `the options ${others.join(', ')} are ignored`);
-    const bytes = bytesOf({ place: item.place, text: size });
+    const bytes = bytesOf({ location: item.location, text: size });
     add(found, memoryVolume(objectName(name, 'tmpfs', String(index + 1)), bytes), { mountPath });
   });
   const shared = bytesOf(fields.get('shm_size'));
@@ -89,7 +89,7 @@ const live = /^\/(proc|sys|dev|run|var\/run|var\/log)\//;
 
 function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, number: number): void {
   const { source, target, readOnly, mustExist } = wanted;
-  if (source === undefined) throw new ComposeError(item.place, 'a bind mount requires a source');
+  if (source === undefined) throw new ComposeError(item.location, 'a bind mount requires a source');
   const path = hostPathOf(scope, item, source);
   const { kind = 'folder', bytes, mode = 0o644, uid = 0, gid = 0 } = scope.sources.find(path) ?? {};
   const text = bytes && !bytes.includes(0) && !live.test(path) ? bytes : undefined;
@@ -143,8 +143,8 @@ function shortForm(item: Value): Wanted {
   const parts = stringOf(item).split(':');
   const [source, target, written = ''] = parts.length === 1 ? [undefined, parts[0]] : parts;
   if (source === '' || parts.length > 3)
-    throw new ComposeError(item.place, `invalid volume "${stringOf(item)}": expected [SOURCE:]TARGET[:OPTIONS]`);
-  if (!target?.startsWith('/')) throw new ComposeError(item.place, `"${stringOf(item)}": the container path must be absolute`);
+    throw new ComposeError(item.location, `invalid volume "${stringOf(item)}": expected [SOURCE:]TARGET[:OPTIONS]`);
+  if (!target?.startsWith('/')) throw new ComposeError(item.location, `"${stringOf(item)}": the container path must be absolute`);
   const options = written.split(',');
   return {
     type: source !== undefined && /^[./~]/.test(source) ? 'bind' : 'volume',
@@ -169,7 +169,7 @@ function longForm(scope: Scope, item: Value): Wanted {
   reportUnknownKeys(scope, item, 'volumes', ['type', 'source', 'target', 'read_only', 'consistency', ...Object.keys(longKeys)]);
   for (const [key, read] of Object.entries(longKeys)) reportUnknownKeys(scope, of.get(key), `volumes.${key}`, read);
   const target = wordOf(of.get('target'));
-  if (target === undefined) throw new ComposeError(item.place, 'a volume requires a target');
+  if (target === undefined) throw new ComposeError(item.location, 'a volume requires a target');
   return {
     type: wordOf(of.get('type')) ?? 'volume',
     source: wordOf(of.get('source')),

@@ -89,7 +89,7 @@ export class SideCarFinder {
     const dirs = new Set<string>(named.filter((dir) => dir !== undefined));
     const pods = [...dirs].flatMap((dir) => this.#context.pods.byIndex(dirIndex, dir));
     const namespaces = new Set(pods.map(({ metadata }) => metadata.namespace));
-    return { name, folders: dirs, pods: pods.map(({ spec = {} }) => spec), namespaces };
+    return { name, dirs, pods: pods.map(({ spec = {} }) => spec), namespaces };
   }
 
   /** Whether the object is colocated with the driver and belongs to no known driver. */

@@ -69,7 +69,7 @@ export function dirsOf({ volumes = [] }: Partial<PodSpec>): string[] {
 export interface DriverSigns {
   name: string;
   /** The driver's socket directories. */
-  folders: ReadonlySet<string>;
+  dirs: ReadonlySet<string>;
   /** The pods that can reach these. */
   pods: readonly Partial<PodSpec>[];
 }
@@ -78,8 +78,8 @@ export interface DriverSigns {
  * Whether pods with sidecars belong to a driver: they reach its socket, name it, or run the same image as pods that reach it,
  * like a controller Deployment beside a node DaemonSet.
  */
-export function serves(withSideCars: Partial<PodSpec>, { name, folders, pods }: DriverSigns): boolean {
-  if (dirsOf(withSideCars).some((dir) => folders.has(dir))) return true;
+export function serves(withSideCars: Partial<PodSpec>, { name, dirs, pods }: DriverSigns): boolean {
+  if (dirsOf(withSideCars).some((dir) => dirs.has(dir))) return true;
   const words = (withSideCars.containers ?? []).flatMap(({ command = [], args = [], env = [] }) => [
     ...command,
     ...args,

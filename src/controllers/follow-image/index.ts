@@ -16,7 +16,7 @@ export function followImageController(context: ControllerContext): Controller {
   const { client, clock, pods, options } = context;
   const recorder = context.recorder('follow-image');
   const kinds = workloadKinds(context);
-  const objectRefOf = (key: string) => workloadAt(kinds, key).place;
+  const objectRefOf = (key: string) => workloadAt(kinds, key).ref;
   /** Time of the last tag check, by workload key. */
   const checkedMs = new Map<string, number>();
   const controller = queueController(context, { name: 'follow-image', keysOf: objectRefOf, concurrency: 4, reconcile });
@@ -29,8 +29,8 @@ export function followImageController(context: ControllerContext): Controller {
   }
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { informer, place } = workloadAt(kinds, key);
-    const { resource, namespace, name } = place;
+    const { informer, ref } = workloadAt(kinds, key);
+    const { resource, namespace, name } = ref;
     const workload = informer.get(namespace, name);
     const intervalMs = workload && !workload.metadata.deletionTimestamp ? intervalOf(workload) : undefined;
     if (!workload || !intervalMs || !options.movedTags) {

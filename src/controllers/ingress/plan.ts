@@ -61,7 +61,7 @@ export function entriesFor(
       hosts!.filter((node) => !isServed(node, wanted)),
       held(wanted),
     );
-    const free = hosts!.filter((node) => !taken?.machines.includes(node));
+    const free = hosts!.filter((node) => !taken?.nodes.includes(node));
     return { addresses: publicAddresses(free), ...(taken && { taken: taken.message }) };
   };
   return hosts && { 80: at(80), 443: at(443) };

@@ -30,10 +30,10 @@ const pressure: Record<string, string> = {
 };
 const ours = new Set<string>(Object.values(taints));
 
-export type Lost = 'machineSilent' | 'agentSilent' | 'neverHeard';
+export type Lost = 'nodeSilent' | 'agentSilent' | 'neverHeard';
 
 const lostMessages: Record<Lost, string> = {
-  machineSilent: 'The node has stopped sending heartbeats.',
+  nodeSilent: 'The node has stopped sending heartbeats.',
   agentSilent: 'The node sends heartbeats, but its agent is not responding.',
   neverHeard: 'The node has sent no heartbeat since the current leader was elected.',
 };
@@ -74,7 +74,7 @@ export function judgeHealth(
   nowMs: number,
 ): { lost?: Lost; recheckMs?: number } {
   if (!health) return after('neverHeard', seen.watchedSinceMs + timeout.unheardNodeMs - nowMs);
-  if (health.verdict === 'dead') return { lost: 'machineSilent' };
+  if (health.verdict === 'dead') return { lost: 'nodeSilent' };
   if (health.agentReady || seen.agentSilentSinceMs === undefined) return {};
   return after('agentSilent', seen.agentSilentSinceMs + timeout.agentSilenceMs - nowMs);
 }

@@ -15,7 +15,7 @@ export function restartOnChangeController(context: ControllerContext): Controlle
   const { client, clock, random, logger, signal, deployments } = context;
   const recorder = context.recorder('restart-on-change');
   const kinds = workloadKinds(context);
-  const objectRefOf = (key: string) => workloadAt(kinds, key).place;
+  const objectRefOf = (key: string) => workloadAt(kinds, key).ref;
   /** Pending changes, by workload key. */
   const gathered = new Map<string, PendingChanges>();
   let digests: Digests | undefined;
@@ -35,8 +35,8 @@ export function restartOnChangeController(context: ControllerContext): Controlle
   }
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { informer, place } = workloadAt(kinds, key);
-    const { resource, namespace, name } = place;
+    const { informer, ref } = workloadAt(kinds, key);
+    const { resource, namespace, name } = ref;
     const workload = informer.get(namespace, name);
     const isThere = workload && !workload.metadata.deletionTimestamp;
     const refs = isThere ? configRefsOf(workload, hasReloader(), (kind) => objects.names(namespace, kind)) : [];

@@ -107,7 +107,7 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const served = own.find((port) => hosts.some((node) => isServed(node, port)));
     const free = hosts.filter((node) => !own.some((port) => isServed(node, port)));
     const others = taken(service, own, free);
-    const found = of(free.filter((node) => !others.some((one) => one.machines.includes(node))));
+    const found = of(free.filter((node) => !others.some((one) => one.nodes.includes(node))));
     if (found.length === 0 && others.length > 0) return { hindrance: others.map(({ message }) => message).join('. ') };
     if (found.length === 0 && served) return { hindrance: `host port ${served.port}/TCP is used by Ingresses or Gateways` };
     unserved.push(...others.map(({ message }) => message));

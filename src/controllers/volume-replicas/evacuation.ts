@@ -11,7 +11,7 @@ import type { ReplicaCandidates } from './replica-candidates.ts';
 
 export interface EvacuationOptions {
   users: VolumeUsers;
-  places: ReplicaCandidates;
+  candidates: ReplicaCandidates;
   isCordoned(node: string): boolean;
 }
 
@@ -23,39 +23,39 @@ export class Evacuation {
   }
 
   /** The nodes that the volume has yet to leave. `kubectl uncordon` cancels an evacuation. */
-  leaving(volume: PersistentVolume, copies: ReplicaRecord): string[] {
-    return evacuatedNodesOf(volume).filter((name) => replicaNodesOf(copies).includes(name) && this.#options.isCordoned(name));
+  leaving(volume: PersistentVolume, record: ReplicaRecord): string[] {
+    return evacuatedNodesOf(volume).filter((name) => replicaNodesOf(record).includes(name) && this.#options.isCordoned(name));
   }
 
   /** Evicts pods if the plan says so. Returns what blocks the evacuation; undefined while it makes progress. */
   async advance(
     volume: PersistentVolume,
-    copies: ReplicaRecord,
+    record: ReplicaRecord,
     next: ReplicasStep,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     switch (next.step) {
       case 'lack':
-        return `no other node can host a replica, and the replica count is ${copies.wanted}: add or uncordon a node, or lower the count (kontiki volume mirror --replicas)`;
+        return `no other node can host a replica, and the replica count is ${record.wanted}: add or uncordon a node, or lower the count (kontiki volume mirror --replicas)`;
       case 'no-source':
-        return `its in-sync replicas are on nodes that are not Ready: ${listed(copies.current)}`;
+        return `its in-sync replicas are on nodes that are not Ready: ${listed(record.current)}`;
       case 'hold':
         return 'it is not known which replica has the latest writes: run kontiki why on its PVC for next steps';
       case 'evict':
-        return this.#evict(volume, copies, next.from, signal);
+        return this.#evict(volume, record, next.from, signal);
       default:
         return undefined;
     }
   }
 
-  async #evict(volume: PersistentVolume, copies: ReplicaRecord, from: string, signal: AbortSignal): Promise<string | undefined> {
-    const { users, places, isCordoned } = this.#options;
-    const others = places.volumesBeside(volume);
+  async #evict(volume: PersistentVolume, record: ReplicaRecord, from: string, signal: AbortSignal): Promise<string | undefined> {
+    const { users, candidates, isCordoned } = this.#options;
+    const others = candidates.volumesBeside(volume);
     const local = others.find((other) => !replicaRecordOf(other) && localVolumeOf(other));
     if (local) return `its pod also uses ${claimKeyOf(local)}, which is not replicated: run kontiki volume mirror on that PVC`;
     // The pod must be able to start at once, with all its volumes.
     const hasAll = (name: string) => others.every((other) => replicaRecordOf(other)?.current.includes(name) ?? true);
-    const to = copies.current.find((name) => !isCordoned(name) && hasAll(name));
+    const to = record.current.find((name) => !isCordoned(name) && hasAll(name));
     if (to === undefined) return undefined;
     const pods = users.of(volume).filter(({ spec }) => spec?.nodeName === from);
     const obstacle = users.obstacle(pods, to, false);

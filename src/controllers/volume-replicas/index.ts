@@ -51,29 +51,29 @@ export function volumeReplicasController(context: ControllerContext): Controller
   const stopped = new StoppedNodes(context);
   const candidates = new ReplicaCandidates(context);
   const isCordoned = (name: string) => nodes.get(undefined, name)?.spec?.unschedulable === true;
-  const evacuation = new Evacuation({ users, places: candidates, isCordoned });
+  const evacuation = new Evacuation({ users, candidates, isCordoned });
   const controller = queueController(context, {
     name: 'volume-copies',
     keysOf: r.persistentVolumes,
     concurrency,
     reconcile,
-    start: () => nodeHealth.onChange(({ nodeName, fenced }) => fenced && enqueueMatching((copies) => copies.writer === nodeName)),
+    start: () => nodeHealth.onChange(({ nodeName, fenced }) => fenced && enqueueMatching((record) => record.writer === nodeName)),
   });
   volumes.onChange(({ type, object, previous }) => {
-    const copies = replicaRecordOf(object);
-    if (!copies) return;
+    const record = replicaRecordOf(object);
+    if (!record) return;
     if (type === 'deleted') return candidates.forget(object);
     candidates.note(object, previous);
     controller.queue.add(keyOf(object));
     const before = previous && replicaRecordOf(previous);
-    for (const event of before ? replicaEvents(before, copies) : [])
+    for (const event of before ? replicaEvents(before, record) : [])
       users.report(object, event.type, event.reason, event.message);
   });
   nodes.onChange(({ type, object, previous }) => {
     if (type !== 'deleted' && previous && sameJson(stateOf(object), stateOf(previous))) return;
     const { name } = object.metadata;
     const matters = (holder: string) => holder === name || isCordoned(holder) || downMs(holder) > 0;
-    enqueueMatching((copies) => replicaNodesOf(copies).some(matters) || replicaNodesOf(copies).length < copies.wanted);
+    enqueueMatching((record) => replicaNodesOf(record).some(matters) || replicaNodesOf(record).length < record.wanted);
   });
   pods.onChange(({ type, object, previous }) => {
     const claims = claimKeysOf(object);
@@ -81,62 +81,62 @@ export function volumeReplicasController(context: ControllerContext): Controller
     for (const volume of claims.flatMap((claim) => volumesNaming(volumes, claim))) controller.queue.add(keyOf(volume));
   });
 
-  function enqueueMatching(concerns: (copies: ReplicaRecord) => boolean): void {
+  function enqueueMatching(concerns: (record: ReplicaRecord) => boolean): void {
     for (const volume of volumes.list()) {
-      const copies = replicaRecordOf(volume);
-      if (copies && concerns(copies)) controller.queue.add(keyOf(volume));
+      const record = replicaRecordOf(volume);
+      if (record && concerns(record)) controller.queue.add(keyOf(volume));
     }
   }
 
   async function reconcile(name: string, signal: AbortSignal): Promise<void> {
     const volume = candidates.latest(volumes.get(undefined, name));
-    const copies = volume && replicaRecordOf(volume);
-    if (!copies || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
-    const leaving = evacuation.leaving(volume, copies);
+    const record = volume && replicaRecordOf(volume);
+    if (!record || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
+    const leaving = evacuation.leaving(volume, record);
     if (!sameJson(leaving, evacuatedNodesOf(volume))) {
-      return write(volume, copies, signal, { [evacuateFrom]: leaving.join(',') || null, [evacuationBlocked]: null });
+      return write(volume, record, signal, { [evacuateFrom]: leaving.join(',') || null, [evacuationBlocked]: null });
     }
     const need = needOf(volume);
-    const next = planNext(volume, copies, need?.node, leaving);
+    const next = planNext(volume, record, need?.node, leaving);
     if (next.step === 'change') {
-      await write(volume, changedOr(copies, next.change), signal, { [evacuationBlocked]: null });
+      await write(volume, changedOr(record, next.change), signal, { [evacuationBlocked]: null });
       if (next.change.type !== 'place' || next.change.machine !== need?.node) return;
       const message = `Building a replica on ${need.node}: pod ${need.pod} fits on no node that has an in-sync replica`;
       return users.report(volume, 'Normal', 'ReplicaForPod', message);
     }
     if (next.step === 'move') return move(volume, next.next, signal);
-    if (!sameJson(volume.spec?.nodeAffinity, onNode(...copies.current))) return write(volume, copies, signal);
+    if (!sameJson(volume.spec?.nodeAffinity, onNode(...record.current))) return write(volume, record, signal);
     if (leaving.length > 0) {
-      const blocked = await evacuation.advance(volume, copies, next, signal);
+      const blocked = await evacuation.advance(volume, record, next, signal);
       if (blocked !== volume.metadata.annotations?.[evacuationBlocked])
-        return write(volume, copies, signal, { [evacuationBlocked]: blocked ?? null });
+        return write(volume, record, signal, { [evacuationBlocked]: blocked ?? null });
       if (next.step === 'evict') controller.queue.addAfter(name, movePollIntervalMs);
     }
     if (next.step === 'wait') controller.queue.addAfter(name, next.ms);
     if (next.step !== 'lack') return;
     controller.queue.addAfter(name, lackMs);
     if (leaving.length > 0) return;
-    const message = `The volume has ${next.has} of ${copies.wanted} replicas, and no other node can host one`;
+    const message = `The volume has ${next.has} of ${record.wanted} replicas, and no other node can host one`;
     users.report(volume, 'Warning', 'NoPlaceForCopy', message);
   }
 
   async function move(volume: PersistentVolume, next: MoveStep, signal: AbortSignal): Promise<void> {
-    const copies = replicaRecordOf(volume) as ReplicaRecord;
+    const record = replicaRecordOf(volume) as ReplicaRecord;
     const { to, from = '', isSwitching } = replicaMoveOf(volume) as ReplicaMove;
     const present = localVolumeOf(volume)?.node ?? '';
     const pods = users.of(volume);
     const obstacle = next.step === 'arrived' ? undefined : users.obstacle(pods, to, !isSwitching);
     if (obstacle) {
-      await write(volume, copies, signal, noMove);
+      await write(volume, record, signal, noMove);
       return users.report(volume, 'Warning', 'VolumeMoveFailed', `The volume stays on node ${present}: ${obstacle}`);
     }
     switch (next.step) {
       case 'record':
-        return write(volume, next.copies, signal, next.from === undefined ? {} : { [moveSource]: next.from });
+        return write(volume, next.record, signal, next.from === undefined ? {} : { [moveSource]: next.from });
       case 'switch':
-        return write(volume, copies, signal, { [moveStep]: 'copied' });
+        return write(volume, record, signal, { [moveStep]: 'copied' });
       case 'arrived':
-        await write(volume, copies, signal, noMove);
+        await write(volume, record, signal, noMove);
         return users.report(volume, 'Normal', 'VolumeMoved', `The volume was moved${from && ` from node ${from}`} to ${to}`);
       case 'evict':
         for (const pod of pods) await users.evict(volume, pod, { from: next.from, to }, signal);
@@ -162,18 +162,18 @@ export function volumeReplicasController(context: ControllerContext): Controller
 
   function planNext(
     volume: PersistentVolume,
-    copies: ReplicaRecord,
+    record: ReplicaRecord,
     neededOn: string | undefined,
     leaving: string[],
   ): ReplicasStep {
     const nodes = {
-      places: () => candidates.of(volume),
+      candidates: () => candidates.of(volume),
       awayMs: downMs,
       hasStopped: (name: string) => stopped.isFenced(name) || stopped.isAbandoned(name) || isGone(name),
       isGone,
       isCordoned,
     };
-    for (const node of replicaNodesOf(copies)) {
+    for (const node of replicaNodesOf(record)) {
       const inMs = stopped.missingInMs(node);
       if (inMs) controller.queue.addAfter(volume.metadata.name, inMs);
     }
@@ -181,7 +181,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
     const podNodes = candidates.usersOf(volume).map(({ spec }) => spec?.nodeName);
     const known = {
       group: candidates.groupOf(volume),
-      copies,
+      record,
       ...sizesOf(volume),
       replaceAfterMs: replaceAfterOf(candidates.classOf(volume)),
       usedOn: podNodes.flatMap((name) => name || []),
@@ -205,15 +205,15 @@ export function volumeReplicasController(context: ControllerContext): Controller
   /** A conflict means that the record or another part of the volume changed, so it is planned again. */
   async function write(
     volume: PersistentVolume,
-    copies: ReplicaRecord,
+    record: ReplicaRecord,
     signal: AbortSignal,
     changes: Record<string, string | null> = {},
   ): Promise<void> {
-    const changed = { ...volume.metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(copies), ...changes };
+    const changed = { ...volume.metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(record), ...changes };
     const annotations = Object.fromEntries(Object.entries(changed).filter(([, value]) => value !== null)) as typeof changed;
-    const spec = { ...volume.spec, nodeAffinity: onNode(...copies.current) };
+    const spec = { ...volume.spec, nodeAffinity: onNode(...record.current) };
     const next = { ...volume, metadata: { ...volume.metadata, annotations }, spec };
-    candidates.take(volume, copies);
+    candidates.take(volume, record);
     candidates.wrote(await client.update(r.persistentVolumes, next, { signal }));
   }
 
@@ -222,8 +222,8 @@ export function volumeReplicasController(context: ControllerContext): Controller
 
 /** A node that just went down must not yield 0, which means ready. */
 const downFor = (ms: number | undefined): number => (ms === undefined ? 0 : Math.max(1, ms));
-const changedOr = (copies: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord =>
-  changedReplicaRecord(copies, change) ?? copies;
+const changedOr = (record: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord =>
+  changedReplicaRecord(record, change) ?? record;
 
 /** The pod fields that affect replicas. */
 const useOf = (pod: Pod) => [pod.spec?.nodeName, isFinished(pod), fittingNodesOf(pod)];

@@ -8,7 +8,7 @@ import { changedReplicaRecord, type ReplicaRecord, replicaNodesOf } from '../../
 
 export type MoveStep =
   /** `from`: the replica to drop at the end. */
-  | { step: 'record'; copies: ReplicaRecord; from?: string }
+  | { step: 'record'; record: ReplicaRecord; from?: string }
   /** The replica is syncing, or the pods are about to move. */
   | { step: 'moving' }
   /** From now on pods start only on the target. */
@@ -17,19 +17,19 @@ export type MoveStep =
   | { step: 'arrived' };
 
 /** `isNeeded`: a pod uses the volume or waits for it. */
-export function planMove(copies: ReplicaRecord, { to, from, isSwitching }: ReplicaMove, isNeeded: boolean, at: string): MoveStep {
-  const { writer, current, behind, wanted } = copies;
+export function planMove(record: ReplicaRecord, { to, from, isSwitching }: ReplicaMove, isNeeded: boolean, at: string): MoveStep {
+  const { writer, current, behind, wanted } = record;
   const present = writer ?? current[0] ?? '';
-  const placed = changedReplicaRecord(copies, { type: 'place', machine: to, at });
-  if (placed) return { step: 'record', copies: placed, from: present };
+  const placed = changedReplicaRecord(record, { type: 'place', machine: to, at });
+  if (placed) return { step: 'record', record: placed, from: present };
   if (behind[to]) return { step: 'moving' };
   if (present === to) {
-    const isReplaced = from !== undefined && from !== to && replicaNodesOf(copies).length > wanted;
-    const dropped = isReplaced && changedReplicaRecord(copies, { type: 'drop', machine: from });
-    return dropped ? { step: 'record', copies: dropped } : { step: 'arrived' };
+    const isReplaced = from !== undefined && from !== to && replicaNodesOf(record).length > wanted;
+    const dropped = isReplaced && changedReplicaRecord(record, { type: 'drop', machine: from });
+    return dropped ? { step: 'record', record: dropped } : { step: 'arrived' };
   }
   if (!isSwitching) return { step: 'switch' };
   if (writer !== undefined) return { step: 'evict', from: writer };
-  const promoted = isNeeded ? undefined : changedReplicaRecord(copies, { type: 'lead', machine: to });
-  return promoted ? { step: 'record', copies: promoted } : { step: 'moving' };
+  const promoted = isNeeded ? undefined : changedReplicaRecord(record, { type: 'lead', machine: to });
+  return promoted ? { step: 'record', record: promoted } : { step: 'moving' };
 }

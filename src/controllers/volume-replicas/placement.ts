@@ -46,7 +46,7 @@ export interface PodVolume {
   size: number;
   used: number;
   holders: readonly string[];
-  places: readonly ReplicaCandidate[];
+  candidates: readonly ReplicaCandidate[];
 }
 
 /**
@@ -57,8 +57,8 @@ export function siteFor(fitting: readonly string[], volumes: readonly PodVolume[
   const missing = (node: string) => volumes.filter(({ holders }) => !holders.includes(node));
   const takesAll = (node: string) => {
     const used = missing(node).reduce((sum, volume) => sum + volume.used, 0);
-    return missing(node).every(({ size, places }) =>
-      places.some((candidate) => candidate.name === node && canTake(candidate, { size, used })),
+    return missing(node).every(({ size, candidates }) =>
+      candidates.some((candidate) => candidate.name === node && canTake(candidate, { size, used })),
     );
   };
   return fitting.toSorted((a, b) => missing(a).length - missing(b).length).find(takesAll);

@@ -16,7 +16,7 @@ import { nodeForReplica, type ReplicaCandidate } from './placement.ts';
 
 export interface Nodes {
   /** Candidate nodes for replicas. */
-  places(): readonly ReplicaCandidate[];
+  candidates(): readonly ReplicaCandidate[];
   /** How long the node has been unready; 0 if it is ready, infinite without a Node. */
   awayMs(name: string): number;
   /** The node has stopped its at-most-once pods. */
@@ -29,7 +29,7 @@ export interface Nodes {
 export interface ReplicatedVolume {
   /** Shared by all volumes of one pod. */
   group: string;
-  copies: ReplicaRecord;
+  record: ReplicaRecord;
   /** Capacity and usage. */
   size: number;
   used: number;
@@ -65,24 +65,24 @@ const none: ReplicasStep = { step: 'none' };
 
 /** `at`: now, as ISO time. */
 export function planVolumeReplicas(volume: ReplicatedVolume, nodes: Nodes, at: string): ReplicasStep {
-  const { copies, replaceAfterMs, usedOn, neededOn, leaving } = volume;
-  const { writer, term, current, wanted } = copies;
+  const { record, replaceAfterMs, usedOn, neededOn, leaving } = volume;
+  const { writer, term, current, wanted } = record;
   const to = (change: ReplicaRecordChange): ReplicasStep =>
-    changedReplicaRecord(copies, change) ? { step: 'change', change } : none;
+    changedReplicaRecord(record, change) ? { step: 'change', change } : none;
   if (writer !== undefined && nodes.hasStopped(writer)) return to({ type: 'end', term, equal: false });
-  const holders = replicaNodesOf(copies);
+  const holders = replicaNodesOf(record);
   const isDown = (name: string) => nodes.awayMs(name) > 0;
   const live = current.filter((name) => !isDown(name));
   // A removed node may rejoin with its disk, and a node that has rejoined may have an empty one. So the replica of a removed node stays in
   // the record until another one has proved to hold the data: it is being written, or enough of them are in sync.
   const isReplaced = live.length >= wanted || (writer !== undefined && live.includes(writer));
-  const gone = isReplaced && !isOnHold(copies) ? holders.find((node) => nodes.isGone(node)) : undefined;
+  const gone = isReplaced && !isOnHold(record) ? holders.find((node) => nodes.isGone(node)) : undefined;
   if (gone !== undefined) return to({ type: 'drop', machine: gone });
   // Otherwise no node would expand, back up or delete the volume, or resync other replicas.
   const [first] = live;
   if (writer === undefined && first !== undefined && first !== current[0]) return to({ type: 'lead', machine: first });
-  if (isOnHold(copies)) return { step: 'hold' };
-  if (volume.move) return { step: 'move', next: planMove(copies, volume.move, volume.isAwaited || usedOn.length > 0, at) };
+  if (isOnHold(record)) return { step: 'hold' };
+  if (volume.move) return { step: 'move', next: planMove(record, volume.move, volume.isAwaited || usedOn.length > 0, at) };
   if (first === undefined) return { step: 'no-source' };
 
   const surplus = surplusOf(volume, nodes);
@@ -91,7 +91,7 @@ export function planVolumeReplicas(volume: ReplicatedVolume, nodes: Nodes, at: s
   const retained = holders.filter((name) => nodes.awayMs(name) < replaceAfterMs && !leaving.includes(name));
   // A drain waits until a schedulable node has a replica.
   if (retained.length < wanted || !holders.some((name) => isSchedulable(name, nodes))) {
-    const candidate = nodeForReplica(volume, holders, nodes.places());
+    const candidate = nodeForReplica(volume, holders, nodes.candidates());
     if (candidate !== undefined) return to({ type: 'place', machine: candidate, at });
     if (retained.length < wanted) return { step: 'lack', has: retained.length };
   }
@@ -105,14 +105,14 @@ const isSchedulable = (name: string, nodes: Nodes): boolean => nodes.awayMs(name
 
 /** A replica that can go because enough others are in sync on live nodes that stay. */
 function surplusOf(volume: ReplicatedVolume, nodes: Nodes): string | undefined {
-  const { copies, usedOn, neededOn, leaving } = volume;
-  const { writer, current, wanted } = copies;
-  const holders = replicaNodesOf(copies);
+  const { record, usedOn, neededOn, leaving } = volume;
+  const { writer, current, wanted } = record;
+  const holders = replicaNodesOf(record);
   const live = current.filter((name) => nodes.awayMs(name) === 0);
   const schedulable = holders.filter((name) => isSchedulable(name, nodes));
   // The scheduler may be about to choose any replica, also one that was just built for the pod.
   const keepsSpare = volume.isAwaited && holders.length <= wanted + 1;
-  return [...leaving.filter((name) => holders.includes(name)), ...byWorth(copies, nodes)].find((name) => {
+  return [...leaving.filter((name) => holders.includes(name)), ...byWorth(record, nodes)].find((name) => {
     if (name === writer || name === neededOn || (usedOn.includes(name) && live.includes(name))) return false;
     if (live.filter((other) => other !== name && !leaving.includes(other)).length < wanted) return false;
     if (schedulable.length === 1 && schedulable[0] === name) return false;

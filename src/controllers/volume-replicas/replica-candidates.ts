@@ -110,7 +110,11 @@ export class ReplicaCandidates {
   siteFor(pod: Pod): string | undefined {
     const volumes = claimKeysOf(pod).flatMap((claim) => this.#volumesOf(claim));
     const replicated = volumes.filter((volume) => replicaRecordOf(volume));
-    const known = replicated.map((volume) => ({ ...sizesOf(volume), holders: holdersOfVolume(volume), places: this.of(volume) }));
+    const known = replicated.map((volume) => ({
+      ...sizesOf(volume),
+      holders: holdersOfVolume(volume),
+      candidates: this.of(volume),
+    }));
     return siteFor(fittingNodesOf(pod), known);
   }
 
@@ -156,8 +160,8 @@ export class ReplicaCandidates {
 
 /** The nodes whose disks hold the volume; none for other volume types. */
 function holdersOfVolume(volume: PersistentVolume): string[] {
-  const copies = replicaRecordOf(volume);
-  if (copies) return replicaNodesOf(copies);
+  const record = replicaRecordOf(volume);
+  if (record) return replicaNodesOf(record);
   const local = localVolumeOf(volume);
   return local ? [local.node] : [];
 }

@@ -95,7 +95,7 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
         recorder.record(snapshot, 'Normal', 'CreatingSnapshot', `Waiting for a snapshot ${namespace}/${name} to be created.`);
         return;
       }
-      case 'tell': {
+      case 'report': {
         const { ofSnapshot, ofContent } = readiness(plan, clock.wallMs());
         await writeStatus(client, s.volumeSnapshotContents, plan.content, ofContent, signal);
         return writer.report(snapshot, ofSnapshot, signal);

@@ -20,7 +20,7 @@ export type Plan =
   | { step: 'refuse'; message: string }
   | { step: 'protect' }
   | ({ step: 'take' } & Source)
-  | { step: 'tell'; content: VolumeSnapshotContent; volume: PersistentVolume }
+  | { step: 'report'; content: VolumeSnapshotContent; volume: PersistentVolume }
   /** Deleted, but a PVC still needs it. */
   | { step: 'wait' }
   /** Deletes these, and releases the snapshot. */
@@ -38,7 +38,7 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
     const isKept = content ? content.spec.deletionPolicy === 'Retain' : !isDeletedByClass(snapshot, known);
     return { step: 'end', contents: content && !isKept ? [content] : [], volumes: volume && !isKept ? [volume] : [] };
   }
-  if (content && volume) return { step: 'tell', content, volume };
+  if (content && volume) return { step: 'report', content, volume };
   const contentName = spec.source.volumeSnapshotContentName;
   if (contentName) {
     const isLocal = known.contents.find((each) => each.metadata.name === contentName)?.spec.driver === localDriver;

@@ -81,7 +81,7 @@ export function startControllerManager(
   function begin(quarantined: readonly QuarantinedKey[]): void {
     const quarantine = new KeyQuarantine(quarantined, client, clock);
     const record = decisionRecorder({ clock, send: (lines) => rpc.notify('decisions', lines) });
-    const common = { client, clock, random, progress, record, copies: new SharedInformerCaches() };
+    const common = { client, clock, random, progress, record, caches: new SharedInformerCaches() };
     const controllers = {
       ...common,
       nodeHealth,

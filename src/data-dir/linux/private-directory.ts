@@ -41,8 +41,8 @@ export function makePrivate(dataDir: string): string[] {
  * NodeError 'InvalidConfig'.
  */
 export function refuseTakenNames(dataDir: string): void {
-  const { raft, store, past, repositories, upgrade } = pathsOf(dataDir);
-  const taken = [raft, store, past, repositories, upgrade].filter(holdsData);
+  const { raft, store, history, repositories, upgrade } = pathsOf(dataDir);
+  const taken = [raft, store, history, repositories, upgrade].filter(holdsData);
   if (taken.length === 0) return;
   const cause = `dataDir ${dataDir} is not a node's data directory, but has files in ${taken.join(', ')} that Kontiki would delete`;
   throw new NodeError('InvalidConfig', `${cause}: set dataDir to a dedicated directory, or move the files`, { dataDir, taken });

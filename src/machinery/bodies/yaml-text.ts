@@ -37,8 +37,8 @@ export interface YamlText {
   duplicates: string[];
   /** Whether documents with content follow the first one. */
   more: boolean;
-  /** The value's source location, if `places` is set. */
-  place?: YamlLocation;
+  /** The value's source location, if `locations` is set. */
+  location?: YamlLocation;
 }
 
 /** An unquoted number or word such as `off`. Only the consumer knows whether it is meant as a string. */
@@ -56,7 +56,7 @@ export interface YamlOptions {
   /** Numbers, true and false come as Unquoted, and keys as they are written. */
   unquoted?: boolean;
   /** Keeps source locations, for error messages with line numbers. */
-  places?: boolean;
+  locations?: boolean;
   /** The file line at which the text begins. Default: 1. */
   firstLine?: number;
 }
@@ -64,10 +64,10 @@ export interface YamlOptions {
 /** Reads YAML from the bytes of a file or body, or from text. Throws a YamlProblem whose message begins with `yaml: `. */
 export function readYaml(
   source: Uint8Array | string,
-  { unquoted = false, places = false, firstLine: start = 1 }: YamlOptions = {},
+  { unquoted = false, locations = false, firstLine: start = 1 }: YamlOptions = {},
 ): YamlText {
   const text = typeof source === 'string' ? source : decode(source);
-  const json = unquoted || places ? undefined : plainJson(text);
+  const json = unquoted || locations ? undefined : plainJson(text);
   if (json !== undefined) return { value: json, duplicates: [], more: false };
   const { document, nextAt, lines } = parse(text, start);
   const [error] = document.errors;
@@ -79,13 +79,13 @@ export function readYaml(
   prepare(document.contents, { lines, duplicates, unquoted }, 0);
   let value: unknown;
   try {
-    value = document.toJS({ maxAliasCount: places ? ownAliasesMax : aliasesMax });
+    value = document.toJS({ maxAliasCount: locations ? ownAliasesMax : aliasesMax });
   } catch (cause) {
     if (!(cause instanceof Error)) throw cause;
     throw new YamlProblem(`yaml: ${cause instanceof RangeError ? tooDeep : aliasSentence(firstLine(cause.message))}`);
   }
   const more = nextAt !== undefined && !emptyDocuments.test(text.slice(nextAt));
-  return { value, duplicates, more, ...(places && { place: new YamlLocation(document.contents, document, lines, start) }) };
+  return { value, duplicates, more, ...(locations && { location: new YamlLocation(document.contents, document, lines, start) }) };
 }
 
 /** A value's source location. A value from a merge key has the line of its container. */

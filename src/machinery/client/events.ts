@@ -93,12 +93,12 @@ export class EventRecorder {
     const object = `${about.kind} ${uid ?? `${namespace}/${name}`}`;
     const correlated = this.#correlator.correlate({ object, type, reason, message: text, fieldPath });
     if (!correlated) return;
-    const { key, message: told } = correlated;
+    const { key, message: reported } = correlated;
     const queued = this.#queued.get(key);
     if (queued) {
       queued.count += 1;
       queued.lastMs = nowMs;
-      queued.message = told;
+      queued.message = reported;
       queued.finding = found;
       return;
     }
@@ -110,7 +110,7 @@ export class EventRecorder {
       about,
       type,
       reason,
-      message: told,
+      message: reported,
       fieldPath,
       finding: found,
       firstMs: nowMs,

@@ -11,7 +11,7 @@ export { type Change, type IndexValues, keyOf } from './informer-cache.ts';
 
 export interface InformerOptions<T extends KubeObject> extends InformerCacheOptions<T> {
   /** The shared informer caches. By default this informer has its own. */
-  readonly copies?: SharedInformerCaches | undefined;
+  readonly caches?: SharedInformerCaches | undefined;
 }
 
 /** The two parts of a key made by `keyOf`. */
@@ -28,7 +28,7 @@ export class Informer<T extends KubeObject> {
 
   constructor(options: InformerOptions<T>) {
     this.#options = options;
-    this.#copy = options.copies?.of(options) ?? new InformerCache(options);
+    this.#copy = options.caches?.of(options) ?? new InformerCache(options);
   }
 
   /** Resolves after the signal is aborted; never rejects. The caller need not wait. */

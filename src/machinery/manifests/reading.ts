@@ -25,17 +25,17 @@ export const isChartPart = (name: string, names: readonly string[]): boolean =>
 export function manifestsIn(source: Uint8Array, file: string): Manifest[] {
   const { text, problem } = decodeText(source);
   if (problem !== undefined) throw new ManifestError({ file }, problem);
-  return valuesIn(text, file).flatMap(({ value, place }) => itemsOf(value, place, file));
+  return valuesIn(text, file).flatMap(({ value, location }) => itemsOf(value, location, file));
 }
 
 /** The documents that are not empty. Throws ManifestMistake. */
-export const valuesIn = (text: string, file: string): { value: unknown; place: YamlLocation }[] =>
+export const valuesIn = (text: string, file: string): { value: unknown; location: YamlLocation }[] =>
   documentsIn(text).flatMap((document) => parsed(document, file));
 
 /** The values of all documents, a list as its items. Duplicate keys are tolerated. Undefined for text that is not YAML. */
 export function parsedDocuments(text: string): unknown[] | undefined {
   try {
-    const values = documentsIn(text).flatMap((document) => [readYaml(document.text, { places: true }).value ?? []].flat());
+    const values = documentsIn(text).flatMap((document) => [readYaml(document.text, { locations: true }).value ?? []].flat());
     // An alias may be circular.
     return isDeep(values) ? undefined : values;
   } catch (error) {
@@ -85,15 +85,15 @@ function documentsIn(text: string): Document[] {
 function parsed({ text, line }: Document, file: string): ReturnType<typeof valuesIn> {
   let read: ReturnType<typeof readYaml>;
   try {
-    read = readYaml(text, { places: true, firstLine: line });
+    read = readYaml(text, { locations: true, firstLine: line });
   } catch (error) {
     if (!(error instanceof YamlProblem)) throw error;
     throw new ManifestError({ file }, error.message);
   }
-  const { value, place, duplicates, more } = read;
+  const { value, location, duplicates, more } = read;
   if (duplicates[0] !== undefined) throw new ManifestError({ file }, duplicates[0]);
   if (more) throw new ManifestError({ file, line }, 'missing document separator: put a --- line between the documents');
-  return value === null || value === undefined ? [] : [{ value, place: place! }];
+  return value === null || value === undefined ? [] : [{ value, location: location! }];
 }
 
 function itemsOf(value: unknown, location: YamlLocation, file: string): Manifest[] {

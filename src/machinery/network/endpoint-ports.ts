@@ -7,7 +7,7 @@ export const hasServicePort = ({ ports }: EndpointSlice, { name = '' }: ServiceP
   (ports ?? []).some((each) => (each.name ?? '') === name && each.port);
 
 /** Explains why a port matches none of the manually created endpoints. */
-export function portNameMismatch({ port, name }: ServicePort, slices: readonly EndpointSlice[]): { why: string; cure: string } {
+export function portNameMismatch({ port, name }: ServicePort, slices: readonly EndpointSlice[]): { why: string; fix: string } {
   const found = [...new Set(slices.flatMap(({ ports }) => (ports ?? []).map((each) => each.name ?? '')))];
   const [first = ''] = found;
   const own = name ? `is named ${name}` : 'has no name';
@@ -15,6 +15,6 @@ export function portNameMismatch({ port, name }: ServicePort, slices: readonly E
   const others = names.length === 0 ? 'has none' : `is named ${names.join(' or ')}`;
   return {
     why: `port ${port} ${own}, but its endpoint port ${others}; the names must match`,
-    cure: first ? `set the name of port ${port} to ${first}` : `remove the name from port ${port}`,
+    fix: first ? `set the name of port ${port} to ${first}` : `remove the name from port ${port}`,
   };
 }

@@ -104,7 +104,7 @@ export interface TakenPort {
   reason: string;
   message: string;
   /** The nodes on which the port is unavailable. */
-  machines: readonly Node[];
+  nodes: readonly Node[];
   /** No node serves the port. */
   everywhere: boolean;
 }
@@ -122,21 +122,21 @@ export function takenAt(port: Port, nodes: readonly Node[], pods: readonly Pod[]
     );
   const taken = nodes.flatMap((node) => {
     const pod = podOn(node);
-    if (pod) return { machine: node, by: `The pod ${pod.metadata.namespace}/${pod.metadata.name}` };
+    if (pod) return { node, by: `The pod ${pod.metadata.namespace}/${pod.metadata.name}` };
     if (!isTaken(node, port)) return [];
     const isTunnel = port.protocol === 'UDP' && tunnelPortsOf(node).includes(port.port);
-    return { machine: node, by: isTunnel ? 'The pod network tunnel' : 'Another process' };
+    return { node, by: isTunnel ? 'The pod network tunnel' : 'Another process' };
   });
   const [first] = taken;
   if (!first) return undefined;
   const where = [...Map.groupBy(taken, ({ by }) => by)].map(
-    ([by, held]) => `${by} is using port ${portText(port)} on ${listed(held.map(({ machine }) => machine.metadata.name))}`,
+    ([by, held]) => `${by} is using port ${portText(port)} on ${listed(held.map(({ node }) => node.metadata.name))}`,
   );
   const message = `${where.slice(0, 3).join('. ')}${where.length > 3 ? `. The port is also in use on ${where.length - 3} other nodes` : ''}`;
   return {
     reason: 'PortUnavailable',
     message,
-    machines: taken.map(({ machine }) => machine),
+    nodes: taken.map(({ node }) => node),
     everywhere: taken.length === nodes.length,
   };
 }

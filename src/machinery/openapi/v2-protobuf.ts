@@ -179,7 +179,7 @@ const parameterLocations: Record<string, { number: number; emptyValues: boolean 
 };
 
 const plainParameters = Object.fromEntries(
-  Object.entries(parameterLocations).map(([place, { number, emptyValues }]) => {
+  Object.entries(parameterLocations).map(([location, { number, emptyValues }]) => {
     const after = emptyValues ? 1 : 0;
     const own = message(
       () => ({
@@ -199,7 +199,7 @@ const plainParameters = Object.fromEntries(
       }),
       22 + after,
     );
-    return [place, only(number, own)];
+    return [location, only(number, own)];
   }),
 );
 

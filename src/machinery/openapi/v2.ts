@@ -59,7 +59,7 @@ function pathItem({ parameters, ...operations }: JsonObject): JsonObject {
 }
 
 function operation({ parameters = [], requestBody, responses, ...rest }: JsonObject): JsonObject {
-  const inPlace = (Array.isArray(parameters) ? parameters : []).map(parameter);
+  const others = (Array.isArray(parameters) ? parameters : []).map(parameter);
   const answers = Object.values(isObject(responses) ? responses : {});
   const produces = [...new Set(answers.flatMap((answer) => Object.keys(contentOf(answer))))];
   const body = isObject(requestBody)
@@ -69,7 +69,7 @@ function operation({ parameters = [], requestBody, responses, ...rest }: JsonObj
     ...rest,
     ...(body.length > 0 ? { consumes: Object.keys(contentOf(requestBody)) } : {}),
     ...(produces.length > 0 ? { produces } : {}),
-    parameters: [...body, ...inPlace],
+    parameters: [...body, ...others],
     responses: mapped(responses, (answer) => {
       const { content, ...said } = answer;
       return content ? { ...said, schema: bodySchema(answer) } : said;

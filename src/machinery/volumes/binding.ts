@@ -78,8 +78,8 @@ export function fittingVolumes(claim: Claim, volumes: readonly Volume[]): Volume
 /** Whether pods on this node can use the volume. */
 export function isReachable(volume: Volume, node: Pick<Node, 'metadata'>): boolean {
   // The node affinity lags slightly behind the replica record.
-  const copies = replicaRecordOf(volume);
-  if (copies) return accessibleNodesOf(volume, copies).includes(node.metadata.name);
+  const record = replicaRecordOf(volume);
+  if (record) return accessibleNodesOf(volume, record).includes(node.metadata.name);
   const required = volume.spec?.nodeAffinity?.required;
   return !required || matchesRequired(required.nodeSelectorTerms, node);
 }

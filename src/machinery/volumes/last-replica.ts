@@ -12,22 +12,22 @@ const namedMax = 4;
 const isSchedulable = ({ spec }: Node): boolean => spec?.unschedulable !== true;
 
 /** Whether one of these nodes is Ready and has every acknowledged write. */
-export const isInSyncOn = (copies: ReplicaRecord, nodes: readonly Node[]): boolean =>
-  !isOnHold(copies) && nodes.some((node) => copies.current.includes(node.metadata.name) && isReady(node));
+export const isInSyncOn = (record: ReplicaRecord, nodes: readonly Node[]): boolean =>
+  !isOnHold(record) && nodes.some((node) => record.current.includes(node.metadata.name) && isReady(node));
 
 /** The nodes that have the latest writes, or may have them while the record is unverified or in conflict. */
 export function latestNodesOf(volume: PersistentVolume): string[] {
-  const copies = replicaRecordOf(volume);
-  return !copies ? [] : isOnHold(copies) ? replicaNodesOf(copies) : [...copies.current];
+  const record = replicaRecordOf(volume);
+  return !record ? [] : isOnHold(record) ? replicaNodesOf(record) : [...record.current];
 }
 
 /** The volumes that are in sync on `node` and on no other Ready one of `nodes`. */
 export function lastReplicasOn(node: string, volumes: readonly PersistentVolume[], nodes: readonly Node[]): PersistentVolume[] {
   const others = nodes.filter(({ metadata }) => metadata.name !== node);
   return volumes.filter((volume) => {
-    const copies = replicaRecordOf(volume);
-    if (!copies || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return false;
-    return latestNodesOf(volume).includes(node) && !isInSyncOn(copies, others);
+    const record = replicaRecordOf(volume);
+    if (!record || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return false;
+    return latestNodesOf(volume).includes(node) && !isInSyncOn(record, others);
   });
 }
 

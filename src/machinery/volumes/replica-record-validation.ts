@@ -7,11 +7,11 @@ import { replicaRecordAnnotation } from './replica-record.ts';
 
 /** The malformed annotation, and why. */
 export function invalidReplicaAnnotation({ metadata, spec }: PersistentVolume): { name: string; why: string } | undefined {
-  const { [replicaRecordAnnotation]: copies, [resyncProgressAnnotation]: progress } = metadata.annotations ?? {};
-  if (copies !== undefined && spec?.csi?.driver !== localDriver) {
+  const { [replicaRecordAnnotation]: record, [resyncProgressAnnotation]: progress } = metadata.annotations ?? {};
+  if (record !== undefined && spec?.csi?.driver !== localDriver) {
     return { name: replicaRecordAnnotation, why: 'only node-local volumes can have replicas' };
   }
-  if (copies !== undefined && !isRecord(tryParse(copies)))
+  if (record !== undefined && !isRecord(tryParse(record)))
     return { name: replicaRecordAnnotation, why: 'must be a valid replica record' };
   const parts = progress === undefined ? {} : tryParse(progress);
   const isProgress = isObject(parts) && Object.values(parts).every((part) => typeof part === 'number');

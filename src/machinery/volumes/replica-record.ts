@@ -98,84 +98,84 @@ export type ReplicaRecordChange =
   | { type: 'restore' };
 
 /** The record after a change. Undefined when the change is not possible now, or changes nothing. */
-export function changedReplicaRecord(copies: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {
-  const next = nextCopies(copies, change);
-  return next && !sameJson(next, copies) ? { ...next, step: copies.step + 1 } : undefined;
+export function changedReplicaRecord(record: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {
+  const next = nextRecord(record, change);
+  return next && !sameJson(next, record) ? { ...next, step: record.step + 1 } : undefined;
 }
 
-function nextCopies(copies: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {
-  const { current, behind } = copies;
-  if ('term' in change && (copies.writer === undefined || copies.term !== change.term)) return undefined;
+function nextRecord(record: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {
+  const { current, behind } = record;
+  if ('term' in change && (record.writer === undefined || record.term !== change.term)) return undefined;
   switch (change.type) {
     case 'begin': {
       const { machine, at, after = 0 } = change;
-      if (!mayWrite(copies, machine) || isOnHold(copies)) return undefined;
+      if (!mayWrite(record, machine) || isOnHold(record)) return undefined;
       const others = without(current, machine);
-      const begun = { ...copies, term: Math.max(copies.term, after) + 1, writer: machine, equal: undefined };
-      if (copies.equal) return { ...begun, current: [machine, ...others] };
+      const begun = { ...record, term: Math.max(record.term, after) + 1, writer: machine, equal: undefined };
+      if (record.equal) return { ...begun, current: [machine, ...others] };
       return { ...begun, current: [machine], behind: { ...behind, ...fallenBehind(others, at) } };
     }
     case 'reconcile': {
       const { machine, newest, line, at } = change;
-      if (!mayWrite(copies, machine) || copies.conflict || !replicaNodesOf(copies).includes(newest)) return undefined;
-      return onlyFrom(copies, newest, Math.max(copies.line, line), at);
+      if (!mayWrite(record, machine) || record.conflict || !replicaNodesOf(record).includes(newest)) return undefined;
+      return onlyFrom(record, newest, Math.max(record.line, line), at);
     }
     case 'diverge': {
       const { machine, conflict } = change;
       const nodes = Object.keys(conflict);
-      if (!mayWrite(copies, machine) || nodes.length < 2 || nodes.some((node) => !replicaNodesOf(copies).includes(node)))
+      if (!mayWrite(record, machine) || nodes.length < 2 || nodes.some((node) => !replicaNodesOf(record).includes(node)))
         return undefined;
-      return { ...copies, writer: undefined, equal: undefined, unverified: undefined, conflict };
+      return { ...record, writer: undefined, equal: undefined, unverified: undefined, conflict };
     }
     case 'strike': {
-      const lost = current.filter((name) => name !== copies.writer && change.machines.includes(name));
+      const lost = current.filter((name) => name !== record.writer && change.machines.includes(name));
       const fallen = { ...behind, ...fallenBehind(lost, change.at) };
       for (const name of lost) if (change.mixed?.includes(name)) fallen[name] = { since: change.at, mixed: true };
-      return { ...copies, current: without(current, ...lost), behind: fallen };
+      return { ...record, current: without(current, ...lost), behind: fallen };
     }
     case 'fill': {
       const found = behind[change.machine];
-      return found && { ...copies, behind: { ...behind, [change.machine]: { ...found, mixed: true } } };
+      return found && { ...record, behind: { ...behind, [change.machine]: { ...found, mixed: true } } };
     }
     case 'join':
       if (!behind[change.machine]) return undefined;
-      return { ...copies, current: [...current, change.machine], behind: lacking(behind, change.machine) };
+      return { ...record, current: [...current, change.machine], behind: lacking(behind, change.machine) };
     case 'end':
-      return { ...copies, writer: undefined, equal: change.equal || undefined };
+      return { ...record, writer: undefined, equal: change.equal || undefined };
     case 'fail': {
       const [writer = '', ...others] = current;
-      return { ...copies, writer: undefined, equal: undefined, current: others.length > 0 ? others : [writer] };
+      return { ...record, writer: undefined, equal: undefined, current: others.length > 0 ? others : [writer] };
     }
     case 'lose': {
       const { machine, at } = change;
       const others = without(current, machine);
-      if (machine === copies.writer || others.length === 0 || others.length === current.length) return undefined;
-      return { ...copies, current: others, behind: { ...behind, [machine]: { since: at, mixed: true } } };
+      if (machine === record.writer || others.length === 0 || others.length === current.length) return undefined;
+      return { ...record, current: others, behind: { ...behind, [machine]: { since: at, mixed: true } } };
     }
     case 'place':
       if (current.includes(change.machine) || behind[change.machine]) return undefined;
-      return { ...copies, behind: { ...behind, [change.machine]: { since: change.at, mixed: true } } };
+      return { ...record, behind: { ...behind, [change.machine]: { since: change.at, mixed: true } } };
     case 'drop': {
       const left = without(current, change.machine);
-      if (change.machine === copies.writer || left.length === 0) return undefined;
-      return { ...copies, current: left, behind: lacking(behind, change.machine) };
+      if (change.machine === record.writer || left.length === 0) return undefined;
+      return { ...record, current: left, behind: lacking(behind, change.machine) };
     }
     case 'lead':
-      if (copies.writer !== undefined || !current.includes(change.machine)) return undefined;
-      return { ...copies, current: [change.machine, ...without(current, change.machine)] };
+      if (record.writer !== undefined || !current.includes(change.machine)) return undefined;
+      return { ...record, current: [change.machine, ...without(current, change.machine)] };
     case 'want':
-      return { ...copies, wanted: change.count };
+      return { ...record, wanted: change.count };
     case 'accept-loss': {
       const found = behind[change.machine];
-      if (copies.writer !== undefined || !found || found.mixed) return undefined;
-      return onlyFrom(copies, change.machine, nextLineage(copies), change.at);
+      if (record.writer !== undefined || !found || found.mixed) return undefined;
+      return onlyFrom(record, change.machine, nextLineage(record), change.at);
     }
     case 'choose':
-      if (!current.includes(change.machine) && !copies.conflict?.[change.machine]) return undefined;
-      return onlyFrom(copies, change.machine, nextLineage(copies), change.at);
+      if (!current.includes(change.machine) && !record.conflict?.[change.machine]) return undefined;
+      return onlyFrom(record, change.machine, nextLineage(record), change.at);
     case 'restore': {
-      const holders = replicaNodesOf(copies);
-      return holders.length < 2 ? undefined : { ...copies, writer: undefined, equal: undefined, unverified: holders };
+      const holders = replicaNodesOf(record);
+      return holders.length < 2 ? undefined : { ...record, writer: undefined, equal: undefined, unverified: holders };
     }
   }
 }
@@ -222,4 +222,4 @@ export function replicaRecordPatch(before: ReplicaRecord, after: ReplicaRecord) 
   ];
 }
 
-export const replicaRecordText = (copies: ReplicaRecord) => JSON.stringify(copies);
+export const replicaRecordText = (record: ReplicaRecord) => JSON.stringify(record);

@@ -33,10 +33,10 @@ export function isRelayed(name: string): name is CallName {
 /** Rejects with GrpcError; 'Unavailable' also when the agent cannot be reached. */
 export async function callThrough<Name extends CallName>(
   relay: Relay,
-  { name, request, ...place }: Omit<RelayedCall, 'request' | 'name'> & { name: Name; request: RequestOf<Name> },
+  { name, request, ...target }: Omit<RelayedCall, 'request' | 'name'> & { name: Name; request: RequestOf<Name> },
 ): Promise<ResponseOf<Name>> {
   const [asked, answered] = calls[name];
-  const relayed = await relay({ ...place, name, request: encode(asked, request as object) }).catch((error: Error) => {
+  const relayed = await relay({ ...target, name, request: encode(asked, request as object) }).catch((error: Error) => {
     throw new GrpcError('Unavailable', error.message);
   });
   if ('error' in relayed) throw new GrpcError(relayed.error.code, relayed.error.description);

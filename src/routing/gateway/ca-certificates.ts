@@ -5,7 +5,7 @@ import type { ConfigMap } from '../../machinery/types.ts';
 const certificate = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** PEM; empty if there are none. */
-export const authoritiesIn = (configMap: ConfigMap | undefined): string => certificatesIn(configMap?.data?.['ca.crt'] ?? '');
+export const caCertificatesIn = (configMap: ConfigMap | undefined): string => certificatesIn(configMap?.data?.['ca.crt'] ?? '');
 
 export const certificatesIn = (text: string): string => (text.match(certificate) ?? []).flatMap(readable).join('');
 

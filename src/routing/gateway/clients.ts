@@ -1,6 +1,6 @@
 /** Reads a Gateway's client certificate validation. Pure. Source: Gateway API specification, "FrontendTLSConfig". */
 
-import { authoritiesIn } from './ca-certificates.ts';
+import { caCertificatesIn } from './ca-certificates.ts';
 import type { ClientCheck, Gateway, ObjectReference } from './types.ts';
 import { type GatewayView, isPermitted } from './view.ts';
 
@@ -18,7 +18,7 @@ export function clientCheckAt({ spec }: Pick<Gateway, 'spec'>, port: number): Cl
 /** Clients without a valid certificate are accepted too. */
 export const isInsecure = (check: ClientCheck | undefined) => check?.mode === 'AllowInsecureFallback';
 
-export const authorityTarget = ({ group = '', kind = 'ConfigMap', name, namespace }: ObjectReference, own: string) => ({
+export const caTarget = ({ group = '', kind = 'ConfigMap', name, namespace }: ObjectReference, own: string) => ({
   group,
   kind,
   name,
@@ -26,11 +26,11 @@ export const authorityTarget = ({ group = '', kind = 'ConfigMap', name, namespac
 });
 
 /** The client CAs (PEM), or why some are unusable, in which case all clients are denied. */
-export function clientAuthorities(view: GatewayView, gateway: Gateway, check: ClientCheck): string | Verdict {
+export function clientCas(view: GatewayView, gateway: Gateway, check: ClientCheck): string | Verdict {
   const own = gateway.metadata.namespace ?? '';
   const found: string[] = [];
   for (const reference of check.caCertificateRefs) {
-    const to = authorityTarget(reference, own);
+    const to = caTarget(reference, own);
     const { group, kind, namespace, name } = to;
     if (group !== '' || kind !== 'ConfigMap') {
       return {
@@ -44,12 +44,12 @@ export function clientAuthorities(view: GatewayView, gateway: Gateway, check: Cl
         message: `No ReferenceGrant in ${namespace} allows Gateways in ${own} to reference ConfigMap ${name}`,
       };
     }
-    const authorities = authoritiesIn(view.configMap(namespace, name));
-    if (!authorities) {
+    const caCertificates = caCertificatesIn(view.configMap(namespace, name));
+    if (!caCertificates) {
       const message = `ConfigMap ${namespace}/${name} has no certificate in ca.crt`;
       return { reason: 'InvalidCACertificateRef', message };
     }
-    found.push(authorities);
+    found.push(caCertificates);
   }
   return found.join('');
 }

@@ -2,7 +2,7 @@
 import { ownProperty } from '../../lib/own-property.ts';
 import type { RoutedCertificate } from '../model.ts';
 import { certificateFor, identityOf } from './certificates.ts';
-import { clientAuthorities, clientCheckAt, isInsecure } from './clients.ts';
+import { clientCas, clientCheckAt, isInsecure } from './clients.ts';
 import { gatewayGroup } from './resources.ts';
 import type { Gateway, Listener, ListenerSet } from './types.ts';
 import { allowsNamespace, type GatewayView, oldestFirst, ownGateways, type RouteKindName } from './view.ts';
@@ -96,9 +96,9 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
   const taken = view.taken?.(spec, gateway);
   const found = certificatesOf(view, ownerKind, owner, spec);
   const check = spec.protocol === 'HTTPS' ? clientCheckAt(gateway, spec.port) : undefined;
-  const authorities = check && clientAuthorities(view, gateway, check);
-  const distrusted = typeof authorities === 'object' ? authorities : undefined;
-  const clients = typeof authorities === 'string' && !isInsecure(check) ? { clients: authorities } : {};
+  const caCertificates = check && clientCas(view, gateway, check);
+  const distrusted = typeof caCertificates === 'object' ? caCertificates : undefined;
+  const clients = typeof caCertificates === 'string' && !isInsecure(check) ? { clients: caCertificates } : {};
   const wrong = 'reason' in found ? found : (distrusted ?? kindsWrong);
   const identity = identityOf(view, gateway);
   const shown = identity && 'pem' in identity ? identity : undefined;

@@ -1,6 +1,6 @@
 /** Reads BackendTLSPolicies: which backends use TLS, and which certificates are trusted. Pure. */
 import type { Trust } from '../model.ts';
-import { authoritiesIn } from './ca-certificates.ts';
+import { caCertificatesIn } from './ca-certificates.ts';
 import type { Verdict } from './listeners.ts';
 import type { BackendTlsPolicy } from './types.ts';
 import { type GatewayView, oldestFirst } from './view.ts';
@@ -42,7 +42,7 @@ function trustIn(view: GatewayView, { metadata, spec: { validation } }: BackendT
   if (wrongKind) {
     return { refused: none, unresolved: { reason: 'InvalidKind', message: 'CA certificates must be in ConfigMaps' } };
   }
-  const found = caCertificateRefs.map(({ name }) => authoritiesIn(view.configMap(metadata.namespace ?? '', name)));
+  const found = caCertificateRefs.map(({ name }) => caCertificatesIn(view.configMap(metadata.namespace ?? '', name)));
   if (found.length > 0 && found.every((one) => one)) return { trust: { host, caCertificates: found.join('') } };
   const message = 'A ConfigMap that the policy references has no certificate in ca.crt';
   return { refused: none, unresolved: { reason: 'InvalidCACertificateRef', message } };

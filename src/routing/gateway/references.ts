@@ -1,6 +1,6 @@
 /** Names the Secrets and ConfigMaps that a server of all Gateways needs, as `NAMESPACE/NAME`. Pure. */
 import { secretTarget } from './certificates.ts';
-import { authorityTarget, clientCheckAt } from './clients.ts';
+import { caTarget, clientCheckAt } from './clients.ts';
 import { type GatewayView, isPermitted, ownGateways } from './view.ts';
 
 type Seen = Pick<GatewayView, 'classes' | 'gateways' | 'listenerSets' | 'grants' | 'policies'>;
@@ -35,14 +35,14 @@ export function gatewayReferences(seen: Seen): GatewayReferences {
             kind === 'ConfigMap' ? `${metadata.namespace}/${name}` : [],
           ),
         );
-  const authorities = gateways.flatMap(({ metadata, spec }) => {
+  const caCertificates = gateways.flatMap(({ metadata, spec }) => {
     const namespace = metadata.namespace ?? '';
     const targets = spec.listeners
       .flatMap(({ port }) => clientCheckAt({ spec }, port)?.caCertificateRefs ?? [])
-      .map((one) => authorityTarget(one, namespace));
+      .map((one) => caTarget(one, namespace));
     return targets.filter((to) => to.kind === 'ConfigMap' && isPermitted(view, { kind: 'Gateway', namespace }, to));
   });
-  const ofGateways = authorities.map(({ namespace, name }) => `${namespace}/${name}`);
+  const ofGateways = caCertificates.map(({ namespace, name }) => `${namespace}/${name}`);
   return {
     secrets: new Set(secrets.map(({ namespace, name }) => `${namespace}/${name}`)),
     configMaps: new Set([...configMaps, ...ofGateways]),

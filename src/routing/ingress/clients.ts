@@ -16,8 +16,8 @@ export class HostClients {
   add({ metadata, spec }: Ingress, secretName: string, findSecret: FindSecret): RoutingProblem | undefined {
     const refused = (why: string) => ({ reason: 'AccessClosed', message: `All requests are refused: ${why}` });
     const secret = findSecret(metadata.namespace ?? '', secretName);
-    const authorities = certificatesIn(Buffer.from(secret?.data?.['ca.crt'] ?? '', 'base64').toString());
-    if (!authorities) {
+    const caCertificates = certificatesIn(Buffer.from(secret?.data?.['ca.crt'] ?? '', 'base64').toString());
+    if (!caCertificates) {
       const cause = { type: 'visitors', secrets: [`${metadata.namespace}/${secretName}`] } as const;
       return { ...refused(`Secret ${secretName} has no CA certificate in ca.crt`), cause };
     }
@@ -26,9 +26,9 @@ export class HostClients {
     if (hosts.length === 0) hosts.push('*');
     const bare = hosts.find((host) => !shown.some((name) => isWithin(host, name)));
     if (bare) return refused(`client certificates can be required only for hosts listed in spec.tls, and ${bare} is not listed`);
-    const taken = hosts.find((host) => (this.#caCertificates.get(host) ?? authorities) !== authorities);
+    const taken = hosts.find((host) => (this.#caCertificates.get(host) ?? caCertificates) !== caCertificates);
     if (taken) return refused(`an older Ingress requires client certificates from a different CA for ${taken}`);
-    for (const host of hosts) this.#caCertificates.set(host, authorities);
+    for (const host of hosts) this.#caCertificates.set(host, caCertificates);
     return undefined;
   }
 

@@ -70,7 +70,7 @@ const shared: Dialect['readers'] = {
   },
   'backend-protocol': v.protocol,
   'auth-realm': v.authRealm,
-  'auth-tls-secret': v.clientAuthorities,
+  'auth-tls-secret': v.clientCas,
   'auth-tls-verify-client': v.clientCheck,
 };
 
@@ -97,7 +97,7 @@ const nginx: Dialect = {
     'auth-method': set('question', 'method', matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/)),
     'auth-signin': v.signInPage,
     'auth-signin-redirect-param': set('question', 'parameter', matching(/^[\w.-]+$/)),
-    'auth-response-headers': set('question', 'told', (value) =>
+    'auth-response-headers': set('question', 'responseHeaders', (value) =>
       v.listOf(value.replace(/,\s*$/, ''), (name) => /^[\w-]+$/.test(name)),
     ),
     'auth-request-redirect': set('question', 'returnsTo', templateIn),

@@ -47,7 +47,7 @@ export const settings: Record<string, Setting | undefined> = {
     draft.treatment.key = {
       list: '',
       names,
-      places: [...(key_in_header === false ? [] : ['header' as const]), ...(key_in_query === false ? [] : ['query' as const])],
+      locations: [...(key_in_header === false ? [] : ['header' as const]), ...(key_in_query === false ? [] : ['query' as const])],
       ...(hide_credentials === true ? { hides: true } : {}),
       ...(run_on_preflight === false ? { exceptOptions: true } : {}),
     };

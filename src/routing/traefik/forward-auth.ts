@@ -17,8 +17,8 @@ export function forwardAuth(fields: Fields, draft: Draft, namespace: string): st
   if (draft.signIn) return 'adds a second auth server, but only one is supported';
   if (fields.forwardBody === true) return 'sets forwardBody, which is not supported';
   if (textIn(caSecret) || textIn(certSecret)) return 'sets caSecret or certSecret, which is not supported';
-  const [told, shown] = [textsIn(fields.authResponseHeaders), textsIn(fields.authRequestHeaders)];
-  if (![...told, ...shown].every(isName)) return 'lists invalid header names';
+  const [responseHeaders, shown] = [textsIn(fields.authResponseHeaders), textsIn(fields.authRequestHeaders)];
+  if (![...responseHeaders, ...shown].every(isName)) return 'lists invalid header names';
   const responseHeadersPattern = textIn(fields.authResponseHeadersRegex);
   const problem = responseHeadersPattern && problemIn(responseHeadersPattern);
   if (problem) return `has an invalid authResponseHeadersRegex: ${problem}`;
@@ -29,12 +29,12 @@ export function forwardAuth(fields: Fields, draft: Draft, namespace: string): st
     namespace,
     address,
     path: [address.path],
-    told,
+    responseHeaders,
     speaks: fields.preserveLocationHeader === true ? {} : { base: `${address.scheme}://${authorityOf(address)}` },
     ...(insecureSkipVerify === true ? { trustsAny: true } : {}),
     ...(fields.preserveRequestMethod === true ? { method: [{ part: 'method' }] } : {}),
     ...(shown.length > 0 ? { shown } : {}),
-    ...(responseHeadersPattern ? { toldPattern: responseHeadersPattern } : {}),
+    ...(responseHeadersPattern ? { responseHeadersPattern } : {}),
     ...(cookies.length > 0 ? { cookies } : {}),
     ...(page ? { page: [page] } : {}),
   };

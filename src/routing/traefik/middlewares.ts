@@ -106,11 +106,11 @@ const settings: Record<string, Setting | undefined> = {
   },
   stripPrefix: ({ prefixes }, draft) => {
     const match = textsIn(prefixes).map(e.literal).join('|');
-    return match ? e.changePath(draft, { match: `^(?:${match})/?`, to: '/', tells: true }) : undefined;
+    return match ? e.changePath(draft, { match: `^(?:${match})/?`, to: '/', forwardsPrefix: true }) : undefined;
   },
   stripPrefixRegex: ({ regex }, draft) => {
     for (const one of textsIn(regex)) {
-      const change = { match: `^(?:${one.replace(/^\^/, '')})/?`, to: '/', tells: true } as const;
+      const change = { match: `^(?:${one.replace(/^\^/, '')})/?`, to: '/', forwardsPrefix: true } as const;
       const problem = e.problemIn(one) ?? e.changePath(draft, change);
       if (problem) return problem;
     }

@@ -38,7 +38,7 @@ export function servedByClasses(
   const all = [...running, ...first.filter((container) => !isSidecar(container))];
   for (const [index, { name: containerName, resources }] of all.entries()) {
     const wanted = Object.entries(resources?.requests ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
-    for (const [place, [resourceName, amount]] of wanted.entries()) {
+    for (const [position, [resourceName, amount]] of wanted.entries()) {
       const count = quantityValue(amount);
       const deviceClass = count > 0 && resourceName.includes('/') ? devices.classFor(resourceName) : undefined;
       if (!deviceClass || plugged(resourceName)) continue;
@@ -47,7 +47,7 @@ export function servedByClasses(
         index < running.length
           ? undefined
           : served.mappings.find((other, at) => other.resourceName === resourceName && (served.counts[at] ?? 0) >= count);
-      const requestName = shared?.requestName ?? `container-${index}-request-${place}`;
+      const requestName = shared?.requestName ?? `container-${index}-request-${position}`;
       served.mappings.push({ containerName, resourceName, requestName });
       served.counts.push(count);
       if (shared) continue;

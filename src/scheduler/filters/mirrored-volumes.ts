@@ -15,13 +15,13 @@ const failure = (reason: string, cause: RefusalCause): Failure => ({
 /** `isDown`: the node is gone or not ready, so the pod cannot run there. Undefined if some node has a usable replica. */
 export function awaitedReplica(
   persistentVolume: PersistentVolume,
-  copies: ReplicaRecord,
+  record: ReplicaRecord,
   isDown: (node: string) => boolean,
 ): Failure | undefined {
-  const { writer, current, behind } = copies;
+  const { writer, current, behind } = record;
   const volume = persistentVolume.metadata.name;
   const move = replicaMoveOf(persistentVolume);
-  if (move && accessibleNodesOf(persistentVolume, copies).length === 0) {
+  if (move && accessibleNodesOf(persistentVolume, record).length === 0) {
     const { to } = move;
     return { ...failure(`volume "${volume}" is moving to node "${to}"`, { type: 'volume-moving', volume, to }), passing: true };
   }

@@ -23,7 +23,7 @@ const failure = (reason: string, cause?: RefusalCause): Failure => ({
 const unreachable = failure('node(s) had volume node affinity conflict', { type: 'volume-unreachable' });
 const refusals = {
   NoVolume: failure("node(s) didn't find available persistent volumes to bind", { type: 'volume-missing' }),
-  NoRoom: failure('node(s) did not have enough free storage', { type: 'storage-short' }),
+  NoCapacity: failure('node(s) did not have enough free storage', { type: 'storage-short' }),
 };
 
 /** Checks that the node can use the pod's bound PVCs, and can provide volumes for those that wait for their pod. */
@@ -46,11 +46,11 @@ export const volumeBinding: Filter = {
       else if (claim) waiting.push(claim);
     }
     for (const volume of volumes) {
-      const copies = replicaRecordOf(volume);
-      const awaited = copies && awaitedReplica(volume, copies, (node) => stateOf(findNode(nodes, node), pod) !== undefined);
+      const record = replicaRecordOf(volume);
+      const awaited = record && awaitedReplica(volume, record, (node) => stateOf(findNode(nodes, node), pod) !== undefined);
       if (awaited) return awaited;
       const { node } = localVolumeOf(volume) ?? {};
-      if (copies || node === undefined) continue;
+      if (record || node === undefined) continue;
       const move = moveOf(volume);
       const named = volume.metadata.name;
       if (move && move.step !== 'copying') {

@@ -37,7 +37,7 @@ export function Overview({ namespace }: { namespace: string | undefined }) {
       {problems.length > 0 && (
         <section aria-label="Problems" class="troubles">
           {problems.map((problem) => (
-            <ProblemCard key={`${problem.resource}/${problem.namespace}/${problem.name}`} trouble={problem} />
+            <ProblemCard key={`${problem.resource}/${problem.namespace}/${problem.name}`} problem={problem} />
           ))}
           {answer && answer.more > 0 && <p>{answer.more} more are not shown here.</p>}
         </section>
@@ -63,8 +63,8 @@ function brokenText(problems: readonly Problem[], count: number): string {
   return count === 1 ? `${last} is unhealthy` : `${names.join(', ')} and ${last} are unhealthy`;
 }
 
-function ProblemCard({ trouble }: { trouble: Problem }) {
-  const { resource, kind, namespace, name, state, label = state, why, cures, sinceMs, pod } = trouble;
+function ProblemCard({ problem }: { problem: Problem }) {
+  const { resource, kind, namespace, name, state, label = state, why, cures, sinceMs, pod } = problem;
   return (
     <article>
       <h2>

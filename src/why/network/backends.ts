@@ -59,7 +59,7 @@ export async function missingBackends(
 function deadPorts(
   dead: readonly ServicePort[],
   all: readonly ServicePort[],
-  reason: (port: ServicePort) => { why: string; cure: string },
+  reason: (port: ServicePort) => { why: string; fix: string },
 ): MissingBackends {
   const numbers = listed(dead.map(({ port }) => String(port)));
   const found = dead.map(reason);
@@ -67,19 +67,19 @@ function deadPorts(
     isPortDead: true,
     state: dead.length < all.length ? `working, except port ${numbers}` : 'has no usable port',
     why: found.map(({ why }) => why),
-    cures: [...new Set(found.map(({ cure }) => cure))],
+    cures: [...new Set(found.map(({ fix }) => fix))],
   };
 }
 
 const hasTarget = (pod: Pod, { targetPort, protocol = 'TCP' }: ServicePort) =>
   typeof targetPort !== 'string' || namedPort(pod, targetPort, protocol) !== undefined;
 
-function unknownTarget({ port, targetPort }: ServicePort, pods: readonly Pod[]): { why: string; cure: string } {
+function unknownTarget({ port, targetPort }: ServicePort, pods: readonly Pod[]): { why: string; fix: string } {
   const names = [...new Set(pods.flatMap((pod) => containerPorts(pod).flatMap(({ name }) => name ?? [])))];
   const known = names.length > 0 ? `; they declare ${listed(names)}` : '';
   return {
     why: `port ${port} has targetPort "${targetPort}", which none of its pods declares${known}`,
-    cure: 'set its targetPort to a number, or to the name of a port of these pods',
+    fix: 'set its targetPort to a number, or to the name of a port of these pods',
   };
 }
 

@@ -25,7 +25,7 @@ export function stuckContainer(
       const inits = spec?.initContainers ?? [];
       const own = [...(spec?.containers ?? []), ...inits].find((each) => each.name === name);
       const wanted = inits.some((each) => each === own && each.restartPolicy !== 'Always') ? 'succeed' : 'keep running';
-      return { state: reason, why, cure: crashFix(container, own, failedProbe(events, name), wanted, logs) };
+      return { state: reason, why, fix: crashFix(container, own, failedProbe(events, name), wanted, logs) };
     }
     case 'ErrImagePull':
     case 'ImagePullBackOff':
@@ -38,13 +38,13 @@ export function stuckContainer(
         return {
           state: reason,
           why: `${spec?.nodeName} has the image ${wanted.image}, but container ${name} has imagePullPolicy Always and needs the registry: ${why}`,
-          cure: 'set its imagePullPolicy to IfNotPresent, or push the image to the registry',
+          fix: 'set its imagePullPolicy to IfNotPresent, or push the image to the registry',
         };
       }
       return {
         state: reason,
         why: `the image ${image} of container ${name} is not available: ${why}`,
-        cure: 'check its name, its registry and imagePullSecrets',
+        fix: 'check its name, its registry and imagePullSecrets',
       };
     }
     case 'ContainerCreating': {
@@ -55,7 +55,7 @@ export function stuckContainer(
       return {
         state: 'starting',
         why,
-        cure: event ? findingFix(findingOn(event), metadata.namespace ?? '') : 'wait until its node has created it',
+        fix: event ? findingFix(findingOn(event), metadata.namespace ?? '') : 'wait until its node has created it',
       };
     }
     default: {
@@ -68,7 +68,7 @@ export function stuckContainer(
       return {
         state: reason || 'starting',
         why,
-        cure: restartCount > 0 ? 'keep its main process from exiting' : findingFix(failure, metadata.namespace ?? ''),
+        fix: restartCount > 0 ? 'keep its main process from exiting' : findingFix(failure, metadata.namespace ?? ''),
       };
     }
   }

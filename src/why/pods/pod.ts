@@ -66,7 +66,7 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
     return {
       state: found[0]?.state ?? phase,
       why: found.map(({ why }) => why),
-      cures: [...new Set(found.map(({ cure }) => cure))],
+      cures: [...new Set(found.map(({ fix }) => fix))],
     };
   }
   if (containers.length === 0) {

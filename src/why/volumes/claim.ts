@@ -42,9 +42,9 @@ export async function inspectClaim(
   if (state === 'Bound') {
     const lost = await lossOfClaim(claim, sources);
     const volume = await volumeOf(claim, sources);
-    const copies = await replicasOfVolume(volume, sources);
+    const replicas = await replicasOfVolume(volume, sources);
     if (lost) {
-      const fixes = [...(copies?.cures.slice(1) ?? []), ...lossFixes(metadata.namespace ?? '', metadata.name)];
+      const fixes = [...(replicas?.cures.slice(1) ?? []), ...lossFixes(metadata.namespace ?? '', metadata.name)];
       return { state: 'Lost', why: [`its volume ${lost}`], cures: fixes };
     }
     const used = users.length > 0 ? `used by ${listed(users)}` : 'no pod uses it';
@@ -56,13 +56,13 @@ export async function inspectClaim(
         ...(fault ? [`its volume ${ioFaultText(fault)}`] : []),
         ...(fullMs === undefined ? [] : [`its volume ${fullText(fullMs)}`]),
         `it is bound to PV ${spec?.volumeName}`,
-        ...(copies?.why ?? []),
+        ...(replicas?.why ?? []),
         used,
       ],
       cures: [
         ...(fault ? [ioFaultFix(fault)] : []),
         ...(fullMs === undefined ? [] : ['free up space, or expand the PVC (spec.resources.requests.storage)']),
-        ...(copies?.cures ?? []),
+        ...(replicas?.cures ?? []),
       ],
     };
   }
@@ -111,8 +111,8 @@ export async function lossOfClaim(claim: PersistentVolumeClaim, sources: Sources
 
 /** Undefined for unreplicated volumes, and if the caller may not read the nodes. */
 async function replicasOfVolume(volume: PersistentVolume | undefined, sources: Sources) {
-  const copies = volume && replicaRecordOf(volume);
-  const nodes = copies && (await sources.list(r.nodes));
+  const replicas = volume && replicaRecordOf(volume);
+  const nodes = replicas && (await sources.list(r.nodes));
   if (!nodes) return undefined;
   const ready = new Set(nodes.filter((node) => readiness(node) === 'True').map((node) => node.metadata.name));
   if (isMissing(volume)) ready.delete(localVolumeOf(volume)?.node ?? '');

@@ -11,12 +11,12 @@ interface Words {
 
 /** `volume` is replicated and bound. */
 export function describeReplicas(volume: PersistentVolume, isReady: (node: string) => boolean, nowMs: number): Words {
-  const copies = replicaRecordOf(volume)!;
+  const record = replicaRecordOf(volume)!;
   const { name, namespace } = volume.spec?.claimRef ?? {};
   const claim = `${name} -n ${namespace}`;
   const choose = `choose the replica to keep (kontiki volume resolve ${claim} --keep NODE); the others become orphaned replicas`;
-  if (copies.conflict) {
-    const used = Object.entries(copies.conflict).map(
+  if (record.conflict) {
+    const used = Object.entries(record.conflict).map(
       ([node, { usedAt }]) => `the replica on ${node} was last used ${sinceText(usedAt, nowMs)} ago`,
     );
     return {
@@ -24,8 +24,8 @@ export function describeReplicas(volume: PersistentVolume, isReady: (node: strin
       cures: [choose],
     };
   }
-  if (copies.unverified?.some((node) => !isReady(node))) {
-    const down = copies.unverified.filter((node) => !isReady(node));
+  if (record.unverified?.some((node) => !isReady(node))) {
+    const down = record.unverified.filter((node) => !isReady(node));
     return {
       why: [`the cluster was restored, and ${listed(down)} may have newer data, so its pods wait`],
       cures: [
@@ -34,22 +34,22 @@ export function describeReplicas(volume: PersistentVolume, isReady: (node: strin
       ],
     };
   }
-  const { why, cures } = syncWords(copies, claim, isReady, nowMs);
+  const { why, cures } = syncWords(record, claim, isReady, nowMs);
   const differing = differingReplicas(volume);
   if (differing.length > 0) {
     why.unshift(`its replicas on ${listed(differing)} differ: one of the disks has corrupted data`);
     cures.push(choose);
   }
   for (const [node, address] of Object.entries(unreachableOf(volume))) {
-    if (!copies.behind[node] || !isReady(node)) continue;
-    why.push(`${copies.current[0]} cannot connect to the replication port of ${node}, TCP ${address}`);
-    cures.push(`allow TCP from ${copies.current[0]} to ${address} in the firewalls`);
+    if (!record.behind[node] || !isReady(node)) continue;
+    why.push(`${record.current[0]} cannot connect to the replication port of ${node}, TCP ${address}`);
+    cures.push(`allow TCP from ${record.current[0]} to ${address} in the firewalls`);
   }
   return { why, cures };
 }
 
-function syncWords(copies: ReplicaRecord, claim: string, isReady: (node: string) => boolean, nowMs: number): Words {
-  const { current, behind, wanted } = copies;
+function syncWords(record: ReplicaRecord, claim: string, isReady: (node: string) => boolean, nowMs: number): Words {
+  const { current, behind, wanted } = record;
   const live = current.filter(isReady);
   const older = Object.entries(behind).filter(([name, { mixed }]) => !mixed && isReady(name));
   if (live.length === 0) {
@@ -67,6 +67,6 @@ function syncWords(copies: ReplicaRecord, claim: string, isReady: (node: string)
       : `the replica on ${name} is out of sync, and its node is not ready`,
   );
   const why = [`${live.length} of ${wanted} replicas are available, on ${listed(live)}`, ...down, ...late];
-  if (live.length >= wanted || replicaNodesOf(copies).filter(isReady).length >= wanted) return { why, cures: [] };
+  if (live.length >= wanted || replicaNodesOf(record).filter(isReady).length >= wanted) return { why, cures: [] };
   return { why, cures: ['add a node that its pods can run on, with free space for a replica'] };
 }

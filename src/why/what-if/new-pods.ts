@@ -60,13 +60,13 @@ export async function newPods({ resource, workload, from, to, client, nowMs, sig
     return { pods: [], claims: [], refusal: withoutPeriod(error.message) };
   }
   const quotas = (await client.list(r.resourceQuotas, { namespace, signal })).items;
-  const { room, quota } = quotaHeadroom(admitted, to - from, quotas, nowMs);
+  const { headroom, quota } = quotaHeadroom(admitted, to - from, quotas, nowMs);
   const made: NewPods = {
     pods: [],
     claims: [],
     ...(quota && { refusal: `ResourceQuota ${namespace}/${quota} would be exceeded` }),
   };
-  for (let index = from; index < from + room; index++) {
+  for (let index = from; index < from + headroom; index++) {
     const plan = planOf(index);
     const [name, uid] = [nameOf(plan.pod, index), uidOf(index)];
     const volumes = plan.pod.spec?.volumes ?? [];
@@ -128,7 +128,7 @@ function quotaHeadroom(
   wanted: number,
   quotas: readonly ResourceQuota[],
   nowMs: number,
-): { room: number; quota?: string } {
+): { headroom: number; quota?: string } {
   const of = { group: '', resource: 'pods' };
   const mine = quotas.filter((quota) => inScopes(quota, of, pod));
   const limits = mine.map(({ metadata, spec, status }) => {
@@ -139,8 +139,8 @@ function quotaHeadroom(
     for (const { name, hard, used, each } of limits) {
       addAmounts(used, each);
       const isExceeded = Object.keys(each).some((key) => compareQuantities(used[key] as string, hard[key] as string) > 0);
-      if (isExceeded) return { room: allowed, quota: name };
+      if (isExceeded) return { headroom: allowed, quota: name };
     }
   }
-  return { room: wanted };
+  return { headroom: wanted };
 }

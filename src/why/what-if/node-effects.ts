@@ -39,7 +39,7 @@ export interface ClusterSnapshot {
   volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
   allVolumes: readonly PersistentVolume[];
   /** The nodes with ready pods of each workload. */
-  copies: ReadonlyMap<string, ReadonlySet<string>>;
+  readyNodes: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
 export async function readCluster({ voters, client, ...options }: NodesOptions, signal: AbortSignal): Promise<ClusterSnapshot> {
@@ -50,22 +50,22 @@ export async function readCluster({ voters, client, ...options }: NodesOptions, 
     voting: await voters(),
     volumes: Map.groupBy(volumes, (volume) => onlyNodeOf(volume, simulation.nodes)),
     allVolumes: volumes,
-    copies: await readyNodesByWorkload(simulation, options.clock),
+    readyNodes: await readyNodesByWorkload(simulation, options.clock),
   };
 }
 
 /** The nodes with a ready pod of each workload. */
 async function readyNodesByWorkload(simulation: SchedulingSimulation, clock: Clock): Promise<Map<string, Set<string>>> {
   const yielder = new TimeSlicer(clock);
-  const copies = new Map<string, Set<string>>();
+  const readyNodes = new Map<string, Set<string>>();
   for (const { metadata } of simulation.nodes) {
     for (const pod of simulation.podsOn(metadata.name).filter(isReady)) {
-      const nodes = copies.get(workloadOf(pod)) ?? new Set();
-      copies.set(workloadOf(pod), nodes.add(metadata.name));
+      const nodes = readyNodes.get(workloadOf(pod)) ?? new Set();
+      readyNodes.set(workloadOf(pod), nodes.add(metadata.name));
     }
     if (yielder.over()) await yielder.next();
   }
-  return copies;
+  return readyNodes;
 }
 
 /** The only node that can reach the volume, if there is just one. */
@@ -97,7 +97,7 @@ export function heldByReplicas(
 
 /** `staying`: pods that are not replaced although their node is down. Omitted for a drain, where the node is reachable. */
 export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: ClusterSnapshot): Effects {
-  const { rehearsal, volumes, voting, copies } = known;
+  const { rehearsal, volumes, voting, readyNodes } = known;
   const { homeless, gone, kept, delayed, staying } = outcome;
   const { name } = host.metadata;
   const isDown = staying !== undefined;
@@ -116,8 +116,10 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const lost = new Set([...homeless, ...kept].map(({ pod }) => workloadOf(pod)));
   const blockers = isDown ? [] : heldByReplicas(name, known).volumes;
   for (const pod of [...(staying ?? []), ...delayed]) lost.add(workloadOf(pod));
-  const leaving = pods.filter((pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && copies.get(workloadOf(pod))?.has(name));
-  const down = leaving.filter((pod) => copies.get(workloadOf(pod))?.size === 1);
+  const leaving = pods.filter(
+    (pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && readyNodes.get(workloadOf(pod))?.has(name),
+  );
+  const down = leaving.filter((pod) => readyNodes.get(workloadOf(pod))?.size === 1);
   const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
   const back = isDown ? 'the node recovers' : 'the node is uncordoned';
   const effects = [

@@ -69,14 +69,14 @@ function contextOf(agent: SimProcess, options: AgentOptions, exiting: AbortSigna
   const { clock } = host;
   const client = createHttpClient({ socketPath: options.apiSocket, userAgent: 'kontiki-agent', signal: exiting });
   const capacity = { cpuMilli: 4_000, memoryBytes: 2 ** 33, ephemeralStorageBytes: computer.disk.totalBytes };
-  const machine: HostInfo = {
+  const hostInfo: HostInfo = {
     capacity: { ...capacity, pods: options.podsMax, ...options.capacity },
     ...{ hugePages: {}, kernelVersion: '6.1.0', osImage: 'Simulated', architecture: 'amd64', inUserNamespace: false },
     ...{ machineId: computer.name, systemUuid: computer.name, bootId: `${computer.name}-${computer.boots}` },
     usage: async () => ({ cpuMilli: 100, memoryBytes: 2 ** 28, ephemeralStorageFreeBytes: 2 ** 33, load1: 0 }),
   };
   return {
-    ...{ client, machine, clock, aligned: host.alignedClock, random, logger, signal },
+    ...{ client, hostInfo, clock, aligned: host.alignedClock, random, logger, signal },
     options: { ...options, imageGarbage: undefined },
     eviction: options.eviction!,
     events: new EventRecorder({ client, component: 'kubelet', host: options.nodeName, clock, logger, signal: exiting }),
@@ -138,13 +138,13 @@ const volumesOf = (claims: ClaimVolumes): VolumeParts => ({
 
 function composeServing(
   { host }: SimProcess,
-  { options, machine, signal }: AgentContext,
+  { options, hostInfo, signal }: AgentContext,
   { ledger }: NodeParts,
   { led }: NetworkingParts,
   claims: ClaimVolumes,
 ): ComposedAgent['serving'] {
   const answer = async ([what, ...names]: string[], gone: AbortSignal) => {
-    const { capacity, usage } = machine;
+    const { capacity, usage } = hostInfo;
     if (what === 'summary')
       return { capacity, allocatable: ledger.allocatable, reserved: ledger.reserved(), usage: await usage() };
     if (what === 'led') return led(Number(names[0]), gone).then(() => ({}));
@@ -177,7 +177,7 @@ function composeServing(
     stats: idle('stats', ['stop']),
     history: idle('history', ['start', 'stop']),
     server: idle('server', ['close'], { listen }),
-    imageDoor: undefined,
+    imageListener: undefined,
     kubeletPort: undefined,
   };
 }

@@ -23,8 +23,8 @@ export function claimVolumesOn(network: Network, agent: SimProcess, context: Age
   const attached = new Map<string, LoopDevice>();
   // These read the kernel's tables. Volumes as small as ours are not thin-provisioned, and their last unmount frees their device.
   localDisk.snapshots.mounts = async () => [];
-  localDisk.devices.release = localDisk.room.share = nothing;
-  localDisk.room.mount = async (file, _bytes, dir) => void attached.set(dir, await mounts.attach(file));
+  localDisk.devices.release = localDisk.space.share = nothing;
+  localDisk.space.mount = async (file, _bytes, dir) => void attached.set(dir, await mounts.attach(file));
 
   async function mount(handle: string, dir: string): Promise<Mount> {
     await localDisk.mount(handle, dir);

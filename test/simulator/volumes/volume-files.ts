@@ -1,6 +1,6 @@
 /** The layout of a simulated volume, and its files as they are on the disks, whatever the product believes. */
 import { isUsable, type ReplicaState } from '../../../src/agent/mirror/history.ts';
-import { copiesDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
+import { replicasDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
 import { tryParse } from '../../../src/lib/json.ts';
 import { type SimDirectory, SimFile } from '../kernel/disk.ts';
 import type { SimHost } from '../kernel/index.ts';
@@ -30,7 +30,7 @@ export function dataFilesOn(host: SimHost, directory: SimDirectory = host.disk.r
     const path = `${at}/${name}`;
     if (file instanceof Map) return name === 'pods' ? [] : dataFilesOn(host, file, path);
     const [, handle, orphan, ending] = dataName.exec(name) ?? [];
-    const isReplica = at.endsWith(copiesDir);
+    const isReplica = at.endsWith(replicasDir);
     // An empty file is a mount point, or a replica that is about to be filled.
     if (!handle || (file.size === 0 && !isReplica)) return [];
     const kind = isReplica ? 'replica' : orphan ? 'orphan' : ending === '.trash' ? 'trash' : ending ? 'moving' : 'plain';

@@ -112,9 +112,9 @@ function sampleAt(ms: number, podNanos: number, containerNanos: number | undefin
   return {
     wallMs: ms,
     monotonicMs: ms,
-    machine: node,
+    host: node,
     groups,
-    pods: [{ place: podState, usage: usage(podNanos), containers, interfaces: undefined }],
+    pods: [{ statsPod: podState, usage: usage(podNanos), containers, interfaces: undefined }],
   };
 }
 

@@ -104,7 +104,7 @@ test('two pods have no id in common; a pod keeps its ids when the agent comes ba
   const ids = [await firstIdOf(first), await firstIdOf(await lab.running('second'))];
   assert.ok(Math.abs(ids[0]! - ids[1]!) >= 65_536);
   assert.match(await run('second', 'cat /proc/1/status'), /Name:\tpause/);
-  const another = new UserRanges({ place: lab.dataDir });
+  const another = new UserRanges({ seed: lab.dataDir });
   assert.not.ok(ids.includes(await another.take('pod of another agent of this machine')));
   await lab.stopAgent();
   await lab.startAgent();
@@ -128,7 +128,7 @@ test('ids that the host has assigned to others are skipped', async () => {
   assert.is(await ranges.take('b'), 262_144);
   ranges.release('a');
   assert.is(await ranges.take('c'), 196_608);
-  const rangesByAgent = ['/peer-1', '/peer-2', '/peer-3'].map((place) => new UserRanges({ foreign: async () => [], place }));
+  const rangesByAgent = ['/peer-1', '/peer-2', '/peer-3'].map((seed) => new UserRanges({ foreign: async () => [], seed }));
   assert.is(
     new Set(await Promise.all(rangesByAgent.map((one) => one.take('a')))).size,
     3,

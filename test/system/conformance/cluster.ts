@@ -47,7 +47,7 @@ const node = {
 async function addNode(client: Client): Promise<void> {
   const facts = {
     options,
-    machine: node,
+    hostInfo: node,
     runtimeVersion,
     kubeletVersion,
     images: [],

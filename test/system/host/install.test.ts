@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { copiesDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
+import { replicasDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
 
 const test = suite('install');
 
@@ -60,7 +60,7 @@ test("uninstall removes the unpacked builds, but not a user's files beside them"
 
 test('uninstall checks the replicas on this node before it changes anything', () => {
   const lines = onHost(`install_from /run/download; mount -t tmpfs tmpfs /var/lib
-    mkdir -p /var/lib/kontiki/agent/${copiesDir}; echo data >/var/lib/kontiki/agent/${copiesDir}/pvc-1.ext4
+    mkdir -p /var/lib/kontiki/agent/${replicasDir}; echo data >/var/lib/kontiki/agent/${replicasDir}/pvc-1.ext4
     unshare --net env -u KUBECONFIG HOME=/run KONTIKI_BUILT=1 /mnt/kontiki uninstall </dev/null | grep -c pvc-1 || true; ls /usr/local/bin`);
   assert.equal(lines, ['1', 'kontiki']);
 });

@@ -16,7 +16,7 @@ import { hasImage } from '../../../src/peer/images/image-streams.ts';
 
 export interface TestNode extends ImagePeer {
   store: OwnImageStore;
-  machines: ImagePeerClient;
+  peerClient: ImagePeerClient;
   dir: string;
   /** The others have no link to it, as to a worker of a large cluster. */
   isFar: boolean;
@@ -65,7 +65,7 @@ export class SharingNodes {
       dataDir: dir,
       executor: this.#executor,
       insecureRegistries,
-      machines: nodes,
+      peerClient: nodes,
     });
     const shareEndpoint = new ImageShareServer({
       ...parts,
@@ -81,7 +81,7 @@ export class SharingNodes {
       await closed(server);
     };
     const node: TestNode = {
-      ...{ id: `id-${name}`, nodeName: name, speaksForCluster, store, machines: nodes, dir },
+      ...{ id: `id-${name}`, nodeName: name, speaksForCluster, store, peerClient: nodes, dir },
       ...{ isFar: false, refuses: () => false, cutAfter: Number.POSITIVE_INFINITY, close },
     };
     this.all.push(node);

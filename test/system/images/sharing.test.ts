@@ -70,7 +70,7 @@ test('the second node asks the registry only to resolve the tag', async () => {
   registry.requests.length = 0;
   const pulled = await pull(two);
   assert.equal(registry.requests, ['HEAD /v2/team/app/manifests/1']);
-  assert.equal(pulled.origin, { machines: ['one'], fromRegistry: false });
+  assert.equal(pulled.origin, { nodes: ['one'], fromRegistry: false });
   assert.equal([pulled.id, pulled.digests], [built.id, (await one.store.find(nameOf()))?.digests]);
   // The tag has moved: the other nodes' image is stale, but its layers can be reused.
   registry.add('1', newer);
@@ -84,14 +84,14 @@ test('an unreachable or rate-limiting registry blocks no pull, whatever the pull
   await pull(one);
   answersOnly(429);
   const pulled = await pull(two);
-  assert.equal([pulled.id, pulled.origin?.machines], [built.id, ['one']]);
+  assert.equal([pulled.id, pulled.origin?.nodes], [built.id, ['one']]);
   assert.match(pulled.origin?.away ?? '', 'status 429');
   const three = await add('three');
   registry.requests.length = 0;
   assert.is((await pull(three, `@${digest}`)).origin?.fromRegistry, false);
   assert.equal(registry.requests, [], 'a digest needs no registry');
   const again = await pull(two);
-  assert.equal([again.id, again.origin?.machines], [built.id, []]);
+  assert.equal([again.id, again.origin?.nodes], [built.id, []]);
 });
 
 test('who knows that a tag has moved takes no older image', async () => {
@@ -118,7 +118,7 @@ test('a worker without a link serves what its Node lists, and everything else to
   await pull(far);
   registry.requests.length = 0;
   cluster.listing = ['far'];
-  assert.equal((await pull(one, `@${digest}`)).origin, { machines: ['far'], fromRegistry: false });
+  assert.equal((await pull(one, `@${digest}`)).origin, { nodes: ['far'], fromRegistry: false });
   cluster.listing = [];
   assert.equal(registry.requests, []);
   const isDisclosed = (speaksForCluster: boolean) =>
@@ -153,7 +153,7 @@ test('a private image is available only to those who could pull it, also while t
   assert.match(await fails(pull(two, ':1', bob)), 'status 503');
   assert.match(await fails(pull(two)), 'status 503');
   const pulled = await pull(two, ':1', ann);
-  assert.equal(pulled.origin?.machines, ['one']);
+  assert.equal(pulled.origin?.nodes, ['one']);
   assert.ok(two.store.isOpenTo(pulled, nameOf(), new Map([[registry.host, [ann]]])));
   assert.not.ok(two.store.isOpenTo(pulled, nameOf(), new Map([[registry.host, [bob]]])));
 });
@@ -168,7 +168,7 @@ test('wrong content from another node is rejected, and the registry supplies the
   }
   const pulled = await pull(two);
   assert.is(pulled.id, built.id);
-  assert.equal(pulled.origin, { machines: ['one'], fromRegistry: true });
+  assert.equal(pulled.origin, { nodes: ['one'], fromRegistry: true });
   assert.is(registry.count('blobs'), 1 + 2 + 1, 'only the changed layer twice');
 });
 
@@ -180,7 +180,7 @@ test('when a node breaks off, the next one continues', async () => {
   one.cutAfter = 1_000_000;
   const three = await add('three');
   const pulled = await pull(three);
-  assert.equal(pulled.origin, { machines: ['one', 'two'], fromRegistry: false });
+  assert.equal(pulled.origin, { nodes: ['one', 'two'], fromRegistry: false });
   assert.is(registry.count('blobs'), 0);
 });
 
@@ -216,7 +216,7 @@ test('an image that its registry has confirmed may come from any worker, and com
   assert.is((await pull(second)).id, built.id, 'nobody can prove that the worker has the right one');
   cluster.tags.set(nameOf(), nameOf(`@${digest}`));
   const pulled = await pull(third);
-  assert.equal([pulled.id, pulled.origin?.machines], [newer.id, ['a']]);
+  assert.equal([pulled.id, pulled.origin?.nodes], [newer.id, ['a']]);
   cluster.tags.set(nameOf(), nameOf(`@sha256:${'0'.repeat(64)}`));
   assert.is((await pull(second)).id, built.id, 'nobody has what the tag means by now');
 });

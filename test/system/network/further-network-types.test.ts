@@ -31,7 +31,7 @@ test.before(async () => {
   api = new FakeApi();
   network = withSecondaryNetworks({
     ...{ network: one!.network, client: api, executor: one!.executor, logger: silentLogger },
-    plugins: new Plugins({ executor: one!.executor, folders: ['/usr/lib/cni'] }),
+    plugins: new Plugins({ executor: one!.executor, dirs: ['/usr/lib/cni'] }),
     networks: new NetworkDir(join(nodes.dir, 'net.d')),
     dataDir: join(nodes.dir, 'data-1'),
   });

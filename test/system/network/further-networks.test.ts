@@ -43,7 +43,7 @@ function open(): PodNetwork {
     network: own,
     client: api,
     executor,
-    plugins: new Plugins({ executor, folders: ['/usr/lib/cni'] }),
+    plugins: new Plugins({ executor, dirs: ['/usr/lib/cni'] }),
     networks: new NetworkDir(join(nodes.dir, 'net.d')),
     dataDir: join(nodes.dir, 'data-1'),
     logger: silentLogger,

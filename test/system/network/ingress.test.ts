@@ -221,7 +221,7 @@ function startAgent(): typeof agent {
     services,
     slices,
     objects: new Objects(common),
-    place: () => ({ nodeName, zone: undefined }),
+    topology: () => ({ nodeName, zone: undefined }),
     labels: () => ({ role: 'edge' }),
     setDatagrams: () => undefined,
     dataDir: join(hosts.dir, 'data-1'),

@@ -3,7 +3,7 @@ import { globSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { copiesDir, volumesDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
+import { replicasDir, volumesDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
 import { readTrash } from '../../../src/agent/volumes/local/trash-files.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { ifFound } from '../../../src/machinery/status.ts';
@@ -180,7 +180,7 @@ class MixedCluster extends Cluster {
 
   /** The files of volumes and replicas on all nodes whose names match. */
   #files(pattern: string): string[] {
-    return nodes.flatMap((node) => globSync(this.dataPath(node, 'agent', `{${volumesDir},${copiesDir}}`, pattern)));
+    return nodes.flatMap((node) => globSync(this.dataPath(node, 'agent', `{${volumesDir},${replicasDir}}`, pattern)));
   }
 
   async #cordon(node: Node, unschedulable: boolean): Promise<void> {

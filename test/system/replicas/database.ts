@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { copiesDir, volumesDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
+import { replicasDir, volumesDir } from '../../../src/agent/volumes/local/stored-volumes.ts';
 import { type ListedVolume, leftBehind } from '../../../src/cli/volumes/left-volumes.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import * as r from '../../../src/machinery/resources.ts';
@@ -128,7 +128,7 @@ export class Database {
   }
 
   replica(node: Node): string {
-    return this.#cluster.dataPath(node, 'agent', copiesDir, `${this.#volume}.ext4`);
+    return this.#cluster.dataPath(node, 'agent', replicasDir, `${this.#volume}.ext4`);
   }
 
   /** Copies the replica's files as a disk image of the node would have them. Returns a function that restores them. */

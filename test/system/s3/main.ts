@@ -91,7 +91,7 @@ async function keepsBackups(backupTarget: BackupTarget): Promise<void> {
     names.slice(1),
   );
 
-  const archive = { place: backupTarget, dir: 'volumes/a/b c', id: '01234567', owner: { recipient, secret: Buffer.alloc(32) } };
+  const archive = { target: backupTarget, dir: 'volumes/a/b c', id: '01234567', owner: { recipient, secret: Buffer.alloc(32) } };
   const saved = await archiveFile(archive, 0, pieces(9, 4), {}, 4);
   const last = await archiveFile(archive, day, pieces(13, 4), {}, 4);
   await removeOldArchives(archive, 1);
@@ -100,7 +100,7 @@ async function keepsBackups(backupTarget: BackupTarget): Promise<void> {
   const name = `${archive.dir}/${last.name}`;
   const list = await openedList(await readBlockList(backupTarget, name), secrets);
   assert.equal(await all(readArchive(backupTarget, name, list, secrets)), await all(pieces(13, 4)));
-  assert.equal([await backupTarget.folders('volumes'), await backupTarget.folders('volumes/a')], [['a'], ['b c']]);
+  assert.equal([await backupTarget.dirs('volumes'), await backupTarget.dirs('volumes/a')], [['a'], ['b c']]);
 }
 
 for (const [name, { program, args, env, port }] of Object.entries(servers)) {

@@ -169,7 +169,7 @@ test('killed while it deletes a volume', () => cutEverywhere('remove', 'made'));
 
 test('a node that never had a volume knows how much space is available for volumes', async () => {
   const disk = new LocalDisk({ dir: join(root, 'new', 'volumes'), blanks: join(root, 'blanks'), executor, keepFree: () => 0 });
-  assert.ok((await disk.room.free()) > 0);
+  assert.ok((await disk.space.free()) > 0);
 });
 
 test('how much a volume holds is written to it, when that has changed', async () => {
@@ -183,7 +183,7 @@ test('how much a volume holds is written to it, when that has changed', async ()
     snapshots: { tidy: async () => {} },
     devices: { release: async () => {} },
     trash: { run: async () => {}, bytes: () => 0 },
-    room: { release: async () => {}, share: async () => {}, free: async () => 0, list: () => [] },
+    space: { release: async () => {}, share: async () => {}, free: async () => 0, list: () => [] },
   };
   const metadata = { name: 'db', annotations: { [localSize]: String(1000 * mebibyte) } };
   await client.create<PersistentVolume>(persistentVolumes, { metadata, spec: { csi: localSource('db', 'one') } });

@@ -29,9 +29,17 @@ test.before.each(async (context) => {
   context.clock = new ManualClock(undefined, settle);
   let copies = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'begin', machine: 'a', at: new Date().toISOString() })!;
   context.volume = new MirroredVolume({
-    ...{ machine: 'a', file, random: systemRandom, keepFree: 0, bytesPerSecond: 1e9, clock: context.clock, logger: silentLogger },
+    ...{
+      nodeName: 'a',
+      file,
+      random: systemRandom,
+      keepFree: 0,
+      bytesPerSecond: 1e9,
+      clock: context.clock,
+      logger: silentLogger,
+    },
     mountPoint: fuseMountPoint(join(context.dir, file), silentLogger),
-    copy: (await FileReplica.open(linuxReplicaDisk, join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
+    replica: (await FileReplica.open(linuxReplicaDisk, join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
     change: async (change) => (copies = changedReplicaRecord(copies, change) ?? copies),
     connect: () => Promise.reject(new Error('there is no other machine')),
   });
@@ -40,7 +48,7 @@ test.before.each(async (context) => {
 
 test.after.each(async ({ dir, volume }) => {
   spawnSync('umount', ['-i', '--lazy', join(dir, file)]);
-  await volume.copy.close();
+  await volume.replica.close();
   rmSync(dir, { recursive: true });
 });
 

@@ -42,7 +42,7 @@ function startAgent(by: Pick<Executor, 'run' | 'check'> = executor, clock: Clock
     executor: by as Executor,
     keepFree: () => reserve * mebibyte,
   });
-  shared = disk.room.share(clock, logger, stop.signal);
+  shared = disk.space.share(clock, logger, stop.signal);
 }
 
 async function stopAgent(): Promise<void> {
@@ -71,7 +71,7 @@ test.before(async () => {
 test.after(async () => {
   await stopAgent();
   for (const name of names) await removeTree(pointOf(name), executor);
-  await disk.room.release();
+  await disk.space.release();
   await removeTree(outside, executor);
   await executor.close();
 });
@@ -212,7 +212,7 @@ test('a volume that has failed is let go', async () => {
   const shutDown = 'open(my $root, "<", $ARGV[0]) or die; my $how = pack("L", 2); ioctl($root, 0x8004587d, $how) or die "$!\\n"';
   execFileSync('perl', ['-e', shutDown, point]);
   execFileSync('umount', [point]);
-  await disk.room.release();
+  await disk.space.release();
   assert.not.match(readFileSync('/proc/self/mountinfo', 'utf8'), new RegExp(`${root}/volumes.held/three`));
 });
 

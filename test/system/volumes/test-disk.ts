@@ -65,7 +65,7 @@ export class TestDisk {
 
   startAgent(): void {
     const stop = new AbortController();
-    this.#agent = { stop, ended: this.disk.room.share(systemClock, silentLogger, stop.signal) };
+    this.#agent = { stop, ended: this.disk.space.share(systemClock, silentLogger, stop.signal) };
   }
 
   async stopAgent(): Promise<void> {
@@ -90,7 +90,7 @@ export class TestDisk {
   async unmountAll(): Promise<void> {
     await removeTree(join(this.#outside, 'pods'), this.executor);
     await until('no volume has a loop device', async () => {
-      await Promise.all([this.disk.room.release(), this.disk.devices.release()]);
+      await Promise.all([this.disk.space.release(), this.disk.devices.release()]);
       return !run('losetup', '--list', '--output', 'BACK-FILE').includes(`${this.root}/`);
     });
   }

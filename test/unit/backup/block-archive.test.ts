@@ -21,22 +21,22 @@ async function* blocks(text: string): AsyncGenerator<Uint8Array> {
   );
 }
 
-async function withArchive(work: (dir: string, archive: { place: DirectoryTarget; dir: string; id: string }) => Promise<void>) {
+async function withArchive(work: (dir: string, archive: { target: DirectoryTarget; dir: string; id: string }) => Promise<void>) {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-archive-'));
-  const archive = { place: new DirectoryTarget({ dir, onRootDisk: true }), dir: 'volumes/a/b', id: '01234567' };
+  const archive = { target: new DirectoryTarget({ dir, onRootDisk: true }), dir: 'volumes/a/b', id: '01234567' };
   await work(join(dir, archive.dir), archive).finally(() => rmSync(dir, { recursive: true }));
 }
 
 async function contentOf(
-  { place, dir }: { place: DirectoryTarget; dir: string },
+  { target, dir }: { target: DirectoryTarget; dir: string },
   name: string,
   ...keys: string[]
 ): Promise<string> {
   const path = `${dir}/${name}`;
   const pieces: Uint8Array[] = [];
   const secrets = async () => keys;
-  const list = await openedList(await readBlockList(place, path), secrets);
-  for await (const piece of readArchive(place, path, list, secrets)) pieces.push(piece);
+  const list = await openedList(await readBlockList(target, path), secrets);
+  for await (const piece of readArchive(target, path, list, secrets)) pieces.push(piece);
   return Buffer.concat(pieces).toString().replaceAll('\0', '_');
 }
 
@@ -95,7 +95,7 @@ test('encrypted blocks are stored once, too, removed by who cannot read them, an
     assert.is(stored().length, 3 + 3);
     assert.is(await contentOf(archive, second.name, old.secret), 'aaaaBBBB____cc');
     // Someone with write access to the target swaps two blocks.
-    const [one = '', other = ''] = (await readBlockList(archive.place, `${archive.dir}/${second.name}`)).blocks as string[];
+    const [one = '', other = ''] = (await readBlockList(archive.target, `${archive.dir}/${second.name}`)).blocks as string[];
     copyFileSync(join(dir, archive.id, one), join(dir, archive.id, other));
     assert.is(await refused(contentOf(archive, second.name, old.secret)), 'Damaged');
   });

@@ -44,4 +44,4 @@ export const namesOf = ({ objects }: Pick<Converted, 'objects'>): string[] =>
   objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`);
 
 /** Such as `4 services.web.logging`. */
-export const notesOf = ({ notes }: Converted): string[] => notes.map(({ place, of }) => `${place.line} ${of}`);
+export const notesOf = ({ notes }: Converted): string[] => notes.map(({ location, of }) => `${location.line} ${of}`);

@@ -118,9 +118,9 @@ export class Cluster {
     const options = { namespacedResources, ownableResources, apiAddresses, isMember, extensionMetrics, ...drivers };
     const controllers = { ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16', options: options as never };
     this.#startControllers = (signal) => {
-      const copies = new SharedInformerCaches();
-      this.#ended.push(startControllers({ ...controllers, copies }, signal));
-      if (scheduler) this.#ended.push(startScheduler({ ...common, copies }, signal));
+      const caches = new SharedInformerCaches();
+      this.#ended.push(startControllers({ ...controllers, caches }, signal));
+      if (scheduler) this.#ended.push(startScheduler({ ...common, caches }, signal));
     };
     this.changeLeader();
     const agents = new Informer({ ...common, resource: r.pods });

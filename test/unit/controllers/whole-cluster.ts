@@ -148,7 +148,7 @@ async function runOver(
     const term = new AbortController();
     const loops = loopsClient(api, term.signal);
     for (const port of loops.ports) port.on('message', () => void steps++);
-    const common = { client: loops.client, clock: loopClock, random, logger, copies: new SharedInformerCaches() };
+    const common = { client: loops.client, clock: loopClock, random, logger, caches: new SharedInformerCaches() };
     const ended = Promise.all([
       startControllers({ ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16', options }, term.signal),
       startScheduler({ ...common, ...(settings ? { settings } : {}) }, term.signal),

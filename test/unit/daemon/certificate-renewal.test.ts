@@ -52,13 +52,13 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
     upgrade: () => undefined,
   };
   const api = new Listeners({ service, logger: silentLogger });
-  const server = await servingCertificate({ config, settings, authority: ca, host: hostWith(clock) });
+  const server = await servingCertificate({ config, settings, ca, host: hostWith(clock) });
   const port = await api.listenTls({ host: '127.0.0.1', port: 0, tls: { ca: ca.cert, ...server } });
   const frontProxy = await frontProxyOf(ca, hostWith(clock));
   await ensureKubeconfig(config, ca, paths, hostWith(clock));
   const renewal = certificateRenewal({
     ...{ servers: [api], frontProxy, config, paths, host: hostWith(clock), logger: silentLogger },
-    cluster: async () => ({ settings, authority: ca }),
+    cluster: async () => ({ settings, ca }),
   });
   const agents = [0, 1].map(() => new https.Agent({ keepAlive: true, rejectUnauthorized: false }));
   /** The expiry of the connection's certificate, and whether the connection was reused. */
@@ -95,8 +95,8 @@ test("a node's revoked kubeconfig is reissued within a minute, and is known to t
   const clock = new ManualClock();
   const ca = await createCa(hostWith(clock), 'ca');
   const registry = new CertificateRegistry({ store: await MemoryCluster.open(), clock });
-  const issuer = new KubeconfigIssuer({ authority: ca, registry, machine: 'one', host: hostWith(clock) });
-  const cluster = async () => ({ settings, authority: ca });
+  const issuer = new KubeconfigIssuer({ ca, registry, nodeName: 'one', host: hostWith(clock) });
+  const cluster = async () => ({ settings, ca });
   const renewal = certificateRenewal({
     servers: [],
     issuer,
@@ -138,7 +138,7 @@ test('certificates are made anew when the clock was ahead or behind at the start
   for (const offMs of [2 * 3_600_000, 700 * dayMs, -700 * dayMs]) {
     clock.offMs = offMs;
     const ca = await createCa(hostWith(clock), 'ca');
-    let shown = await servingCertificate({ config, settings, authority: ca, host: hostWith(clock) });
+    let shown = await servingCertificate({ config, settings, ca, host: hostWith(clock) });
     await ensureKubeconfig(config, ca, paths, hostWith(clock));
     const renewal = certificateRenewal({
       servers: [
@@ -148,7 +148,7 @@ test('certificates are made anew when the clock was ahead or behind at the start
           },
         },
       ],
-      ...{ config, paths, host: hostWith(clock), logger: silentLogger, cluster: async () => ({ settings, authority: ca }) },
+      ...{ config, paths, host: hostWith(clock), logger: silentLogger, cluster: async () => ({ settings, ca }) },
     });
     renewal.start();
     clock.offMs = 0;

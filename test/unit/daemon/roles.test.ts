@@ -88,7 +88,11 @@ function transportAt(ip: string, id: string): Transport {
 async function startNode(number: number, join?: DaemonOptions['join']) {
   const [name, ip] = [`node${number}`, `192.0.2.${number}`];
   const config = parseConfig(`dataDir: ${root}/${name}\nnodeName: ${name}\nnodeIp: ${ip}`, 'test');
-  Object.assign(config, { noteFile: `${root}/${name}.note`, placeFile: `${root}/${name}.place`, manifestsPath: `${root}/none` });
+  Object.assign(config, {
+    noteFile: `${root}/${name}.note`,
+    backupTargetFile: `${root}/${name}.place`,
+    manifestsPath: `${root}/none`,
+  });
   const paths = pathsOf(config.dataDir);
   const { sockets, random } = memoryHost(clock, number);
   const host: Host = {

@@ -114,7 +114,7 @@ test('an unusable backup target is a problem, and an overdue backup a warning', 
       writeFileSync(credentialsFile, `aws_access_key_id = ${accessKey.id}\naws_secret_access_key = ${secret}\n`, { mode: 0o600 });
       const s3 = { endpoint: server.url, addressing: 'auto', credentialsFile };
       const backup = { to, every: '6h', keep: 2, onRootDisk: true, s3 };
-      return (await examineBackupTarget({ backup, placeFile: join(dir, 'none') } as never))
+      return (await examineBackupTarget({ backup, backupTargetFile: join(dir, 'none') } as never))
         .map(({ state, message }) => `${state}: ${message}`)
         .join();
     };

@@ -31,7 +31,7 @@ function found(annotations: Record<string, string>) {
   } as unknown as Ingress;
   const { backends, problems } = routingOf([ingress], () => undefined, findService);
   const { signIn, sources } = backends[0]!.treatment;
-  return { signIn, sources, told: problems.map(({ reason, message }) => `${reason}: ${message}`) };
+  return { signIn, sources, responseHeaders: problems.map(({ reason, message }) => `${reason}: ${message}`) };
 }
 
 const wantedPage = ['://', { part: 'authority' }, { part: 'encoded-uri' }];
@@ -49,7 +49,7 @@ const documented: [string, Record<string, string>, Partial<SignIn>][] = [
       path: ['/api/authz/auth-request'],
       method: ['GET'],
       page: ['https://auth.example.com?rm=', { part: 'method' }, '&rd=', { part: 'scheme' }, ...wantedPage] as SignIn['page'],
-      told: ['Remote-User', 'Remote-Name', 'Remote-Groups', 'Remote-Email'],
+      responseHeaders: ['Remote-User', 'Remote-Name', 'Remote-Groups', 'Remote-Email'],
     },
   ],
   [
@@ -67,7 +67,7 @@ const documented: [string, Record<string, string>, Partial<SignIn>][] = [
         'https://app.example.com/outpost.goauthentik.io/start?rd=',
         ...[{ part: 'scheme' }, ...wantedPage],
       ] as SignIn['page'],
-      told: ['Set-Cookie', 'X-authentik-username', 'X-authentik-groups'],
+      responseHeaders: ['Set-Cookie', 'X-authentik-username', 'X-authentik-groups'],
     },
   ],
   [
@@ -80,7 +80,7 @@ const documented: [string, Record<string, string>, Partial<SignIn>][] = [
       server: { at: { here: 443 }, tls: 'unchecked' },
       path: ['/oauth2/auth'],
       page: ['https://', { part: 'host' }, '/oauth2/start?rd=', { part: 'encoded-uri' }],
-      told: [],
+      responseHeaders: [],
     },
   ],
   [
@@ -95,14 +95,14 @@ const documented: [string, Record<string, string>, Partial<SignIn>][] = [
       server: { at: { name: 'vouch.example.com', port: 443 }, host: 'vouch.example.com', tls: 'unchecked' },
       path: ['/validate'],
       page: ['https://vouch.example.com/login?url=', { part: 'scheme' }, '://', { part: 'authority' }, { part: 'uri' }, '&rd='],
-      told: ['X-Vouch-User'],
+      responseHeaders: ['X-Vouch-User'],
     },
   ],
 ];
 for (const [program, annotations, expected] of documented) {
   test(`the annotations that ${program} documents`, () => {
-    const { signIn, sources, told } = found(annotations);
-    assert.equal([sources, told], [undefined, []]);
+    const { signIn, sources, responseHeaders } = found(annotations);
+    assert.equal([sources, responseHeaders], [undefined, []]);
     const common = { returnsTo: [{ part: 'uri' }], cookies: 'unless-error' };
     assert.equal(signIn, { ...common, ...expected } as SignIn);
   });
@@ -126,8 +126,11 @@ const serverCases: [string, SignIn['server']['at'], string?][] = [
 ];
 for (const [address, at, problem] of serverCases) {
   test(`who is asked at ${address}`, () => {
-    const { signIn, told } = found({ 'auth-url': address });
-    assert.equal([signIn?.server.at, told], [at, problem ? [`SignInMissing: External auth is unavailable: ${problem}`] : []]);
+    const { signIn, responseHeaders } = found({ 'auth-url': address });
+    assert.equal(
+      [signIn?.server.at, responseHeaders],
+      [at, problem ? [`SignInMissing: External auth is unavailable: ${problem}`] : []],
+    );
   });
 }
 
@@ -144,9 +147,9 @@ const closed: Record<string, string>[] = [
 ];
 for (const annotations of closed) {
   test(`nobody gets in by what is not understood: ${JSON.stringify(annotations)}`, () => {
-    const { sources, told } = found(annotations);
+    const { sources, responseHeaders } = found(annotations);
     assert.equal(sources, []);
-    assert.match(told.join(), /^AccessClosed: /);
+    assert.match(responseHeaders.join(), /^AccessClosed: /);
   });
 }
 

@@ -1147,8 +1147,8 @@ test('a node reports its bad connections and its slow disk', async () => {
   const { ask, add, troubles } = world();
   await add(r.nodes, nodeNamed('a'), nodeNamed('b'));
   const fix = 'look at the cables';
-  troubles.push({ machines: ['a', 'c'], cause: 'the network between a and c is bad', cure: fix });
-  troubles.push({ machines: 'all', cause: 'so are others', cure: fix });
+  troubles.push({ nodes: ['a', 'c'], cause: 'the network between a and c is bad', fix });
+  troubles.push({ nodes: 'all', cause: 'so are others', fix });
   const { why, cures } = await ask({ of: 'node/a' });
   assert.equal(why.slice(0, 2), ['the network between a and c is bad', 'so are others']);
   assert.is(cures[0], fix);

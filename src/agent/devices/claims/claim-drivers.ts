@@ -60,7 +60,7 @@ export class ClaimDrivers {
   readonly #removals = new Map<string, Timer>();
   readonly #stop = new AbortController();
   /** Keyed by `DRIVER/POOL/DEVICE`, until a monotonic time. */
-  readonly #health = new Map<string, { told: DeviceHealth; untilMs: number }>();
+  readonly #health = new Map<string, { reported: DeviceHealth; untilMs: number }>();
   /** Called when a driver reports device health. */
   onHealth: () => void = () => {};
   /** Called when a driver registers. Pods may be waiting for it. */
@@ -100,7 +100,7 @@ export class ClaimDrivers {
 
   healthOf(driver: string, pool: string, device: string): DeviceHealth {
     const known = this.#health.get(`${driver}/${pool}/${device}`);
-    return known && this.#options.clock.monotonicMs() < known.untilMs ? known.told : { health: 'Unknown' };
+    return known && this.#options.clock.monotonicMs() < known.untilMs ? known.reported : { health: 'Unknown' };
   }
 
   /** Never rejects. */
@@ -121,8 +121,8 @@ export class ClaimDrivers {
               for (const { device = {}, health = 0, healthCheckTimeoutSeconds: seconds = 0, message = '' } of devices) {
                 const untilMs = clock.monotonicMs() + (seconds > 0 ? seconds : healthSeconds) * 1_000;
                 const key = `${driver}/${device.poolName}/${device.deviceName}`;
-                const told = { health: healthNames[health] ?? 'Unknown', ...(message && { message: shortened(message) }) };
-                this.#health.set(key, { told, untilMs });
+                const reported = { health: healthNames[health] ?? 'Unknown', ...(message && { message: shortened(message) }) };
+                this.#health.set(key, { reported, untilMs });
               }
               this.onHealth();
             },

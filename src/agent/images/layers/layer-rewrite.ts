@@ -17,7 +17,7 @@ export interface LayerSummary {
   /** Paths that hide files of lower layers. */
   whiteouts: string[];
   /** Directories that hide all content of lower layers; '' is the root. */
-  opaqueFolders: string[];
+  opaqueDirs: string[];
   /** Symbolic links by path, as of the layer's end. */
   links: Map<string, string>;
   sizeBytes: number;
@@ -90,7 +90,7 @@ export const endMark = Buffer.alloc(1024);
 function noteWhiteout(path: string, name: string, summary: LayerSummary): void {
   const dir = path.slice(0, Math.max(0, path.length - name.length - 1));
   if (name === opaqueMark) {
-    summary.opaqueFolders.push(dir);
+    summary.opaqueDirs.push(dir);
     return;
   }
   // Other names with a double prefix are AUFS metadata.

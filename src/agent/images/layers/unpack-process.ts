@@ -55,7 +55,7 @@ async function unpack(request: UnpackRequest): Promise<UnpackResult> {
   return { diffId: `sha256:${hash.digest('hex')}`, sizeBytes: summary.sizeBytes };
 }
 
-const emptySummary = (): LayerSummary => ({ whiteouts: [], opaqueFolders: [], links: new Map(), sizeBytes: 0 });
+const emptySummary = (): LayerSummary => ({ whiteouts: [], opaqueDirs: [], links: new Map(), sizeBytes: 0 });
 
 /** Needed if the layer contains a path twice: the overwritten content is in no file, so the recipe must contain it. */
 async function writeRecipeAgain(request: UnpackRequest, lost: ReadonlySet<string>): Promise<void> {
@@ -125,7 +125,7 @@ async function extract(chunks: AsyncIterable<Buffer> | Iterable<Buffer>, target:
 async function whiteoutEntries(summary: LayerSummary, target: string): Promise<Buffer[]> {
   const devices: Buffer[] = [];
   const dirs = new Map<string, boolean>();
-  for (const path of summary.opaqueFolders) dirs.set(resolvePath(`${path}/.`, summary.links), true);
+  for (const path of summary.opaqueDirs) dirs.set(resolvePath(`${path}/.`, summary.links), true);
   for (const raw of summary.whiteouts) {
     const path = resolvePath(raw, summary.links);
     const present = await lstatInLayer(target, path);

@@ -81,7 +81,7 @@ export class ImagePeerClient {
     const { own, others } = await this.#nodes(signal, likely);
     const offers = await this.#offersOf(wanted, own, selectPeers(others, likely, this.#options.random), waitMs, signal);
     if (!isLastHope || (digest === undefined ? trustedOffers(offers) : offers).length > 0) return offers;
-    const asked = new Set(offers.map(({ machine }) => machine.id));
+    const asked = new Set(offers.map(({ peer }) => peer.id));
     const more = (await this.#nodes(signal, new Set(), name)).others.filter(({ id }) => !asked.has(id));
     return [...offers, ...(await this.#offersOf(wanted, own, more, waitMs, signal))];
   }
@@ -208,6 +208,6 @@ export function selectPeers(nodes: readonly ImagePeer[], likely: ReadonlySet<str
 }
 
 function shuffled<T>(list: Iterable<T>, random: Random): T[] {
-  const placed = Array.from(list, (item) => ({ item, place: random.float() }));
-  return placed.toSorted((a, b) => a.place - b.place).map(({ item }) => item);
+  const placed = Array.from(list, (item) => ({ item, rank: random.float() }));
+  return placed.toSorted((a, b) => a.rank - b.rank).map(({ item }) => item);
 }

@@ -94,7 +94,7 @@ export class LayerSources {
     file: string,
     waiting: Waiting,
     signal: AbortSignal,
-  ): Promise<{ sizeBytes: number; machines: string[] } | undefined> {
+  ): Promise<{ sizeBytes: number; nodes: string[] } | undefined> {
     const tried = new Set<string>();
     const handle = await open(file, 'w', 0o600);
     let part = new PartialLayer(handle);
@@ -109,7 +109,7 @@ export class LayerSources {
         if (!isResumed) await beginAnew();
         if (!(await this.#receive(node, diffId, part, waiting, signal))) continue;
         const nodes = part.from.map(({ nodeName }) => nodeName);
-        if (part.digest() === diffId) return { sizeBytes: part.bytes, machines: nodes };
+        if (part.digest() === diffId) return { sizeBytes: part.bytes, nodes };
         this.#options.logger.warn({ layer: diffId, machines: nodes }, 'discarded a layer from other nodes: digest mismatch');
         if (part.from.length === 1) this.#wrong.add(node.id);
         else {

@@ -7,7 +7,7 @@ import { chooseManifest, digestOf, layersMax, type Manifest, type ParsedConfig, 
 import type { Access, HeldImage, ImagePeer } from './messages.ts';
 
 export interface Offer {
-  machine: ImagePeer;
+  peer: ImagePeer;
   access: Access;
   config: ParsedConfig;
   /** The registry digest, and the documents that prove it. */
@@ -27,7 +27,7 @@ export async function offerOf(node: ImagePeer, held: HeldImage, wantedDigest: st
     if (known && known.manifest.config.digest !== digestOf(config)) return undefined;
     const parsed = parseConfig(config, known?.manifest.layers.length, refuse);
     if (parsed.diffIds.length > layersMax) return undefined;
-    return { machine: node, access, config: parsed, ...(known && { known }), addedAtMs: Number(addedAtMs) || 0 };
+    return { peer: node, access, config: parsed, ...(known && { known }), addedAtMs: Number(addedAtMs) || 0 };
   } catch (error) {
     if (isAgentError(error, 'ImagePull')) return undefined;
     throw error;
@@ -54,6 +54,6 @@ async function knownOf(documents: readonly string[]): Promise<NonNullable<Offer[
 export function trustedOffers(offers: readonly Offer[]): Offer[] {
   const isShared = (offer: Offer) => offers.some((other) => other !== offer && other.config.id === offer.config.id);
   return offers
-    .filter((offer) => offer.machine.speaksForCluster || isShared(offer))
-    .toSorted((a, b) => Number(b.machine.speaksForCluster) - Number(a.machine.speaksForCluster) || b.addedAtMs - a.addedAtMs);
+    .filter((offer) => offer.peer.speaksForCluster || isShared(offer))
+    .toSorted((a, b) => Number(b.peer.speaksForCluster) - Number(a.peer.speaksForCluster) || b.addedAtMs - a.addedAtMs);
 }

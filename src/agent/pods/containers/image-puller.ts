@@ -195,8 +195,8 @@ export class ImagePuller {
 /** Empty for an image that came only from its registry. */
 function originText({ origin }: PulledImage): string[] {
   if (!origin) return [];
-  const { machines, fromRegistry, away } = origin;
-  const sources = [...machines, ...(fromRegistry ? ['its registry'] : [])];
+  const { nodes, fromRegistry, away } = origin;
+  const sources = [...nodes, ...(fromRegistry ? ['its registry'] : [])];
   const from = sources.length > 0 ? `Pulled from ${listed(sources)}.` : 'The image was already on this node.';
   return away === undefined ? [from] : [from, `Could not check for a newer image: ${withoutPeriod(away)}.`];
 }

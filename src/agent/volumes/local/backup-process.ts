@@ -60,7 +60,7 @@ async function run(task: VolumeBackupTask): Promise<VolumeBackupOutcome> {
   const target = await openTarget(task.place, systemClock);
   if (task.isUndecided) await requireEncryptionChoice(task.place, target);
   const archive = {
-    place: target,
+    target,
     dir,
     id,
     ...(owner && { owner: { recipient: owner.recipient, secret: await secretIn(owner.secretFile) } }),

@@ -15,7 +15,7 @@ import { DetachedProcess, versionOf } from '../../host/detached-process.ts';
 import { loopMounts } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
 import { readLoopDevices } from './loop-devices.ts';
-import { copiesDir, storedVolumes } from './stored-volumes.ts';
+import { replicasDir, storedVolumes } from './stored-volumes.ts';
 
 export interface DiskGuardOptions {
   /** The directory of the volumes' files, in the agent's data directory. */
@@ -60,7 +60,7 @@ export class DiskGuard {
 
   constructor(options: DiskGuardOptions) {
     this.#options = options;
-    this.#replicas = join(dirname(options.dir), copiesDir);
+    this.#replicas = join(dirname(options.dir), replicasDir);
     this.#process = new DetachedProcess({ executor: options.executor, file: `${options.dir}.guard.json` });
   }
 

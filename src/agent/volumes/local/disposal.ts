@@ -7,9 +7,9 @@ import { trashRetentionOf } from '../../../machinery/volumes/trash.ts';
 
 /** The nodes with a file of the volume. */
 export function nodesOf(volume: PersistentVolume): string[] {
-  const [copies, local] = [replicaRecordOf(volume), localVolumeOf(volume)];
+  const [record, local] = [replicaRecordOf(volume), localVolumeOf(volume)];
   if (!local) return [];
-  return copies ? replicaNodesOf(copies) : [local.node];
+  return record ? replicaNodesOf(record) : [local.node];
 }
 
 /** `all`: the volumes of the cluster, of which another one may use the same file. */
@@ -26,11 +26,11 @@ export function disposalOf(volume: PersistentVolume, node: string, all: readonly
   const isUnused = metadata.name === `pvc-${spec.claimRef?.uid}` && status?.phase === 'Pending';
   // Rotating snapshots would push deleted volumes out of the trash.
   if (isUnused || isSnapshot(volume) || trashRetentionOf(volume) === 0) return 'erase';
-  const copies = replicaRecordOf(volume);
+  const record = replicaRecordOf(volume);
   // The newest replica is unknown, so a restore could not choose one.
-  if (copies && isOnHold(copies)) return 'keep';
-  if (!copies || copies.current.includes(node)) return 'trash';
+  if (record && isOnHold(record)) return 'keep';
+  if (!record || record.current.includes(node)) return 'trash';
   // A complete replica stays out of sync only while the others are unreachable, so it may be all that is left. A restore must not take
   // it for the latest.
-  return copies.behind[node]?.mixed ? 'erase' : 'keep';
+  return record.behind[node]?.mixed ? 'erase' : 'keep';
 }

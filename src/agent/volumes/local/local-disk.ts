@@ -85,7 +85,7 @@ export class LocalDisk {
   readonly copies: DiskCopies;
   readonly snapshots: DiskSnapshots;
   readonly devices: RawDevices;
-  readonly room: ThinProvisioner;
+  readonly space: ThinProvisioner;
   readonly trash: VolumeTrash;
   readonly #logger: Logger;
   readonly #options: LocalDiskOptions;
@@ -100,12 +100,12 @@ export class LocalDisk {
     const extend = (file: string, bytes: number) => this.#serialized(() => this.#extend(file, bytes));
     const fileOf = (handle: string) => this.#file(handle);
     const checkFreeSpace = (bytes: number) => this.#checkFreeSpace(bytes);
-    this.room = new ThinProvisioner({ ...options, free: () => this.#free() });
+    this.space = new ThinProvisioner({ ...options, free: () => this.#free() });
     this.trash = new VolumeTrash({
       ...options,
       threshold: keepFree,
       ...trash,
-      volumesInUse: () => this.room.list(),
+      volumesInUse: () => this.space.list(),
       clock,
       logger,
     });
@@ -200,7 +200,7 @@ export class LocalDisk {
         await writeFile(unfinishedGrowth(file), '');
         await this.#extend(file, size);
         // A mounted volume needs the added space at once.
-        if (this.room.list().some((used) => used.file === file)) await this.trash.freeUp(size - before);
+        if (this.space.list().some((used) => used.file === file)) await this.trash.freeUp(size - before);
       } catch (error) {
         // Rolls back the extension. The file system has not grown yet.
         await executor.check('truncate', ['--size', String(before), file]);
@@ -217,7 +217,7 @@ export class LocalDisk {
       const file = await this.#ready(handle, options.includes('ro'));
       const { size } = await stat(file);
       await this.trash.freeUp(initialAllocation(size));
-      await this.room.mount(file, size, target, options).catch((error) => {
+      await this.space.mount(file, size, target, options).catch((error) => {
         throw fullDisk(error);
       });
     });
@@ -232,7 +232,7 @@ export class LocalDisk {
   async giveFile(handle: string, dir: string): Promise<boolean> {
     const file = this.#file(handle);
     if ((await sizeOf(file)) === undefined) return false;
-    await this.room.release();
+    await this.space.release();
     await mkdir(dir, { recursive: true, mode: 0o700 });
     return this.#unlessMounted(giveScript, file, join(dir, basename(file)));
   }
@@ -277,7 +277,7 @@ export class LocalDisk {
     if (isReleased === false) return false;
     await rm(`${file}.new`, { force: true });
     await this.copies.forget(handle, reason);
-    await this.room.forget(file);
+    await this.space.forget(file);
     const size = await sizeOf(file);
     // An empty file is the mount point of a replicated volume.
     if (size === 0) return this.#unlessMounted(removeScript, file);
@@ -304,7 +304,7 @@ export class LocalDisk {
       const found = await statfs(point).catch(ignoreMissing);
       if (found) used.set(basename(file, '.ext4'), (found.blocks - found.bfree) * found.bsize);
     }
-    for (const { handle, used: bytes } of this.room.list()) used.set(handle, bytes);
+    for (const { handle, used: bytes } of this.space.list()) used.set(handle, bytes);
     return used;
   }
 
@@ -389,7 +389,7 @@ export class LocalDisk {
 
   /** Grows the file system to the size of its file. AgentError 'Volume' when that is not possible while it is in use. */
   async #growToFile(file: string): Promise<void> {
-    await this.room.release();
+    await this.space.release();
     const args = [file, 'sh', '-c', isRaw(file) ? growRawScript : growScript, 'sh', file, String(await this.#free())];
     const { exitCode, stdout, stderr } = await this.#options.executor.run('flock', args, { timeoutMs });
     if (exitCode === 3)

@@ -132,8 +132,8 @@ export class LocalVolumes {
     const { disk, clock, logger } = this.#options;
     await disk.snapshots.tidy();
     await disk.devices.release();
-    await disk.room.release();
-    const shared = disk.room.share(clock, logger, signal);
+    await disk.space.release();
+    const shared = disk.space.share(clock, logger, signal);
     const trash = disk.trash.run(signal);
     const watching = this.volumes.start(signal);
     // Two volumes may use the same files, so nothing is removed before all volumes are known.
@@ -195,8 +195,8 @@ export class LocalVolumes {
       try {
         await delay(clock, usageEveryMs, signal);
         await this.#reportUsage();
-        const { room, trash } = this.#options.disk;
-        await this.#filling.check((await room.free()) + trash.bytes(), room.list());
+        const { space, trash } = this.#options.disk;
+        await this.#filling.check((await space.free()) + trash.bytes(), space.list());
       } catch (error) {
         if (!signal.aborted) logger.warn({ error }, 'failed to report volume usage; retrying');
       }
@@ -207,9 +207,9 @@ export class LocalVolumes {
     const used = await this.#options.disk.used();
     for (const volume of this.volumes.list()) {
       const bytes = this.#isOurs(volume) ? used.get(localVolumeOf(volume)!.handle) : undefined;
-      const { [usedSize]: told, [localSize]: size } = volume.metadata.annotations ?? {};
+      const { [usedSize]: reported, [localSize]: size } = volume.metadata.annotations ?? {};
       if (bytes === undefined) continue;
-      if (told && Math.abs(bytes - quantityValue(told)) < Number(size) * usageChange) continue;
+      if (reported && Math.abs(bytes - quantityValue(reported)) < Number(size) * usageChange) continue;
       await this.#reportMeasurement(volume, { [usedSize]: formatBytes(bytes) });
     }
   }
@@ -258,16 +258,16 @@ export class LocalVolumes {
   /** Frees space for a replica that is being built or grown here, and drops the spare trash entries of a restored volume. */
   async #adjustTrash(volume: PersistentVolume): Promise<void> {
     const { disk, nodeName } = this.#options;
-    const copies = replicaRecordOf(volume);
-    if (!copies || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
+    const record = replicaRecordOf(volume);
+    if (!record || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
     const { name, annotations = {} } = volume.metadata;
     const trashed = annotations[fromTrash];
     const superseded = { type: 'superseded', by: `PersistentVolume ${name}` } as const;
-    if (trashed && copies.current.length >= copies.wanted && !isMissing(volume)) await disk.trash.erase(trashed, superseded);
+    if (trashed && record.current.length >= record.wanted && !isMissing(volume)) await disk.trash.erase(trashed, superseded);
     if (!nodesOf(volume).includes(nodeName)) return;
     const { handle } = localVolumeOf(volume)!;
     // Another node has undeleted the volume, and this node's entry must never take the place of newer data.
-    const isRebuilt = copies.current.includes(nodeName) && !isOnHold(copies) && (await disk.trash.has(handle));
+    const isRebuilt = record.current.includes(nodeName) && !isOnHold(record) && (await disk.trash.has(handle));
     if (isRebuilt && (await disk.has(handle))) await disk.trash.erase(handle, superseded);
     // The replication process is unaware of the trash.
     const size = quantityValue(annotations[wantedSize] ?? annotations[localSize] ?? '0');
@@ -290,9 +290,9 @@ export class LocalVolumes {
   async #undelete(volume: PersistentVolume, signal: AbortSignal): Promise<boolean> {
     const { disk, client } = this.#options;
     const { handle } = localVolumeOf(volume)!;
-    const copies = replicaRecordOf(volume);
+    const record = replicaRecordOf(volume);
     // Another node may still have its replica.
-    if ((copies && isOnHold(copies)) || !(await disk.trash.has(handle))) return false;
+    if ((record && isOnHold(record)) || !(await disk.trash.has(handle))) return false;
     const now = await ifFound(client.get(persistentVolumes, volume.metadata.name, { signal }));
     if (!now || now.metadata.deletionTimestamp || localVolumeOf(now)?.handle !== handle) return false;
     await disk.restore(handle, handle, 0);

@@ -22,7 +22,7 @@ export interface StoredVolume {
 /** All relative to the agent's data directory. */
 export const volumesDir = 'volumes';
 /** Replicas of replicated volumes. */
-export const copiesDir = 'volume-copies';
+export const replicasDir = 'volume-copies';
 export const volumeClaims = 'volume-claims.json';
 
 /** The complete copies of a moving volume count too: see disk-copies.ts. */
@@ -31,12 +31,12 @@ const volumeFile = /^([^.].*?)(\.ext4|\.raw)(\.resting|\.copied)?$/;
 export function storedVolumes(agentDir: string): StoredVolume[] {
   const claims = readClaims(agentDir);
   const namesIn = (dir: string) => ifThere(() => readdirSync(join(agentDir, dir))) ?? [];
-  const copies = new Set(namesIn(copiesDir));
+  const replicas = new Set(namesIn(replicasDir));
   // For a replicated volume, the volumes directory has only its mount point, which may not respond.
-  const names = [...copies, ...namesIn(volumesDir).filter((name) => !copies.has(name))];
+  const names = [...replicas, ...namesIn(volumesDir).filter((name) => !replicas.has(name))];
   const live = names.sort().flatMap((name) => {
     const [, start = '', ending = ''] = volumeFile.exec(name) ?? [];
-    const file = join(agentDir, copies.has(name) ? copiesDir : volumesDir, name);
+    const file = join(agentDir, replicas.has(name) ? replicasDir : volumesDir, name);
     const bytes = start === '' ? undefined : ifThere(() => statSync(file).size);
     // An empty file is the mount point of a replicated volume that was used here.
     if (!bytes) return [];

@@ -34,9 +34,9 @@ const batchSizeMax = 100;
 export interface Issue {
   purpose: Purpose;
   /** The issuing node. */
-  machine: string;
+  nodeName: string;
   /** The signing CA's certificate, as PEM. */
-  authority: string;
+  caCert: string;
   namespace?: string | undefined;
 }
 
@@ -114,7 +114,7 @@ export class CertificateRegistry {
   }
 
   /** Records a new certificate (PEM). Do not hand it out before this resolves. Node certificates need no record. */
-  async add(cert: string, { purpose, machine, authority, namespace }: Issue, signal?: AbortSignal): Promise<void> {
+  async add(cert: string, { purpose, nodeName, caCert, namespace }: Issue, signal?: AbortSignal): Promise<void> {
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     const id = user && fingerprintOf(user);
     if (!user || id === undefined) throw new TypeError('a certificate without a user has no record');
@@ -124,8 +124,8 @@ export class CertificateRegistry {
       name,
       groups,
       purpose,
-      machine,
-      authority: caId(authority),
+      machine: nodeName,
+      authority: caId(caCert),
       knownMs: this.#clock.wallMs(),
       untilMs: user.certificate.untilMs,
       ...(namespace !== undefined && { namespace }),

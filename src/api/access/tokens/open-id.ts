@@ -143,7 +143,7 @@ export class OpenId {
     const { protocol, hostname, host, port, pathname, search } = new URL(address);
     if (protocol !== 'https:') throw new Error(`${address} is insecure: https is required`);
     const endpoint = (): Destination => ({ type: 'address', host: hostname, port: Number(port || 443) });
-    const server = { key: `issuer:${host}`, place: endpoint, tls: { serverName: hostname, ...(ca ? { ca: ca() } : {}) } };
+    const server = { key: `issuer:${host}`, destination: endpoint, tls: { serverName: hostname, ...(ca ? { ca: ca() } : {}) } };
     const { code, body } = await this.#around.upstreams.ask(server, {
       method: form ? 'POST' : 'GET',
       path: `${pathname}${search}`,

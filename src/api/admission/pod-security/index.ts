@@ -59,33 +59,33 @@ function policyAround({ target }: AdmissionRequest, store: StoreReader): Policy 
 }
 
 function admitPod(request: AdmissionRequest, policy: Policy): void {
-  const { enforce, audit, warn: told } = policy;
+  const { enforce, audit, warn } = policy;
   const { metadata, spec } = request.object as Pod;
   const before = (request.oldObject as Pod | undefined)?.spec;
   if (before && sameJson(imagesOf(spec as PodSpec), imagesOf(before))) return;
   request.notes.add(`${domain}/enforce-policy`, formatStandard(enforce));
-  if (isFree(enforce) && isFree(audit) && isFree(told)) return;
+  if (isFree(enforce) && isFree(audit) && isFree(warn)) return;
   const subject = { metadata, spec: spec as PodSpec };
   noteOf(request, audit, subject);
   const violations = evaluate(enforce, subject);
   if (violations.length > 0) {
     throw refusal(request, `violates PodSecurity ${named(enforce)}: ${withDetails(violations)}`);
   }
-  warnOf(request, told, subject);
+  warnOf(request, warn, subject);
 }
 
 /** The only parts of a pod that an update can change and that are checked: images and ephemeral containers. */
 const imagesOf = (spec: PodSpec) => everyContainer(spec).map(({ name, image }) => [name, image]);
 
-function admitWorkload(request: AdmissionRequest, { audit, warn: told }: Policy): void {
-  if (isFree(audit) && isFree(told)) return;
+function admitWorkload(request: AdmissionRequest, { audit, warn }: Policy): void {
+  if (isFree(audit) && isFree(warn)) return;
   const path = templatePathOf(request) ?? [];
   const at = (object: unknown, name: string) => (object as Record<string, unknown> | undefined)?.[name];
   const template = path.reduce<unknown>(at, request.object as KubeObject) as PodTemplateSpec | undefined;
   if (!template?.spec) return;
   const subject = { metadata: template.metadata ?? {}, spec: template.spec };
   noteOf(request, audit, subject);
-  warnOf(request, told, subject);
+  warnOf(request, warn, subject);
 }
 
 function warnOf(request: AdmissionRequest, standard: Standard, subject: Subject): void {

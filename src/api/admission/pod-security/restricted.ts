@@ -23,9 +23,9 @@ const harmlessVolumes = new Set([
 
 /** These do not apply to Windows pods since 1.25. */
 const notOnWindows =
-  (look: Check['check']): Check['check'] =>
+  (check: Check['check']): Check['check'] =>
   (subject, version) =>
-    version >= windowsSince && isWindows(subject.spec) ? undefined : look(subject, version);
+    version >= windowsSince && isWindows(subject.spec) ? undefined : check(subject, version);
 
 export const restrictedChecks: Check[] = [
   {

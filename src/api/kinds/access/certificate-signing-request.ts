@@ -72,8 +72,8 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
     }
     next.status = {};
     next.spec ??= {} as Spec;
-    const { extra: _extra, uid: _uid, ...wish } = next.spec;
-    next.spec = { ...wish, ...(user ? { username: user.name, groups: [...user.groups] } : {}) };
+    const { extra: _extra, uid: _uid, ...requested } = next.spec;
+    next.spec = { ...requested, ...(user ? { username: user.name, groups: [...user.groups] } : {}) };
   },
 
   /** Approvals can only be changed through `/approval`, and certificates only through `/status`. */

@@ -64,7 +64,7 @@ function validateRule({ subjects = [], resourceRules = [], nonResourceRules = []
     const texts: [string, string] = ['nonResourceURLs must contain at least one value', 'non-resource URLs'];
     errors.push(...validateVerbs(rule.verbs, at), ...wildcardAlone(`${at}.nonResourceURLs`, urls, texts));
     if (urls?.includes('*')) continue;
-    for (const [place, url] of (urls ?? []).entries()) errors.push(...validatePath(url, `${at}.nonResourceURLs[${place}]`));
+    for (const [index, url] of (urls ?? []).entries()) errors.push(...validatePath(url, `${at}.nonResourceURLs[${index}]`));
   }
   return errors;
 }

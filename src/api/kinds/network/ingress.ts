@@ -103,10 +103,10 @@ function validateSpec({ ingressClassName, defaultBackend, rules = [], tls = [] }
     else if (host) errors.push(...validateHost(host, `${path}.host`));
     if (!http) continue;
     if (!http.paths?.length) errors.push(required(`${path}.http.paths`));
-    for (const [place, one] of (http.paths ?? []).entries()) errors.push(...validatePath(one, `${path}.http.paths[${place}]`));
+    for (const [index, one] of (http.paths ?? []).entries()) errors.push(...validatePath(one, `${path}.http.paths[${index}]`));
   }
   for (const [index, { hosts = [], secretName }] of tls.entries()) {
-    for (const [place, host] of hosts.entries()) errors.push(...validateHost(host, `spec.tls[${index}].hosts[${place}]`));
+    for (const [position, host] of hosts.entries()) errors.push(...validateHost(host, `spec.tls[${index}].hosts[${position}]`));
     if (secretName) errors.push(...invalidWhen(`spec.tls[${index}].secretName`, secretName, isDns1123Subdomain));
   }
   if (ingressClassName != null) errors.push(...invalidWhen('spec.ingressClassName', ingressClassName, isDns1123Subdomain));

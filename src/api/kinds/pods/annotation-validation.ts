@@ -64,10 +64,10 @@ export function validateProfilesMatch(annotations: Annotations | undefined, spec
     const text = annotations[key];
     if (text === undefined || !field) return [];
     const said = what === 'seccomp' ? seccompOf(text) : profileOf(text);
-    const place = `${at}.securityContext.${what === 'seccomp' ? 'seccompProfile' : 'appArmorProfile'}`;
-    if (said?.type !== field.type) return [notPermitted(`${place}.type`, `${what} type in annotation and field must match`)];
+    const path = `${at}.securityContext.${what === 'seccomp' ? 'seccompProfile' : 'appArmorProfile'}`;
+    if (said?.type !== field.type) return [notPermitted(`${path}.type`, `${what} type in annotation and field must match`)];
     if (said.localhostProfile === field.localhostProfile) return [];
-    return [notPermitted(`${place}.localhostProfile`, `${what} profile in annotation and field must match`)];
+    return [notPermitted(`${path}.localhostProfile`, `${what} profile in annotation and field must match`)];
   };
   // In a pod, the annotation of a container overrides the AppArmor profile of the whole pod.
   const inherited = path === 'spec' ? undefined : spec.securityContext?.appArmorProfile;

@@ -125,10 +125,10 @@ function validateHostPorts(containers: readonly Container[], pathOf: (index: num
   const errors: FieldError[] = [];
   const taken = new Set<string>();
   for (const [index, container] of containers.entries()) {
-    for (const [place, port] of (container.ports ?? []).entries()) {
+    for (const [position, port] of (container.ports ?? []).entries()) {
       if (!port.hostPort) continue;
       const key = `${port.protocol}/${port.hostIP ?? ''}/${port.hostPort}`;
-      if (taken.has(key)) errors.push(duplicate(`${pathOf(index)}.ports[${place}].hostPort`, key));
+      if (taken.has(key)) errors.push(duplicate(`${pathOf(index)}.ports[${position}].hostPort`, key));
       taken.add(key);
     }
   }
@@ -140,9 +140,9 @@ function validateHostNetwork(spec: PodSpec, path: string): FieldError[] {
   if (!spec.hostNetwork) return [];
   const errors: FieldError[] = [];
   for (const [index, { ports = [] }] of (spec.containers ?? []).entries()) {
-    for (const [place, { hostPort = 0, containerPort }] of ports.entries()) {
+    for (const [position, { hostPort = 0, containerPort }] of ports.entries()) {
       if (hostPort === containerPort || (hostPort === 0 && path !== 'spec')) continue;
-      const field = `${path}.containers[${index}].ports[${place}].hostPort`;
+      const field = `${path}.containers[${index}].ports[${position}].hostPort`;
       errors.push(invalidValue(field, hostPort, 'must match `containerPort` when `hostNetwork` is true'));
     }
   }

@@ -176,14 +176,14 @@ function variableWarnings({ env = [] }: Container, path: string): string[] {
 
 function nodeAffinityWarnings({ affinity }: PodSpec, path: string): string[] {
   const at = `${path}.affinity.nodeAffinity`;
-  const { requiredDuringSchedulingIgnoredDuringExecution: needed, preferredDuringSchedulingIgnoredDuringExecution: wished } =
+  const { requiredDuringSchedulingIgnoredDuringExecution: needed, preferredDuringSchedulingIgnoredDuringExecution: preferred } =
     affinity?.nodeAffinity ?? {};
 
   return [
     ...(needed?.nodeSelectorTerms ?? []).flatMap((term, index) =>
       termWarnings(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${index}]`),
     ),
-    ...(wished ?? []).flatMap(({ preference }, index) =>
+    ...(preferred ?? []).flatMap(({ preference }, index) =>
       termWarnings(preference, `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}].preference`),
     ),
   ];
@@ -201,14 +201,14 @@ function spreadWarnings({ topologySpreadConstraints = [] }: PodSpec, path: strin
 
 function podAffinityWarnings({ affinity }: PodSpec, path: string): string[] {
   return (['podAffinity', 'podAntiAffinity'] as const).flatMap((name) => {
-    const { requiredDuringSchedulingIgnoredDuringExecution: needed, preferredDuringSchedulingIgnoredDuringExecution: wished } =
+    const { requiredDuringSchedulingIgnoredDuringExecution: needed, preferredDuringSchedulingIgnoredDuringExecution: preferred } =
       affinity?.[name] ?? {};
     const at = `${path}.affinity.${name}`;
     return [
       ...(needed ?? []).flatMap(({ labelSelector }, index) =>
         labelSelector ? [] : [`${at}.requiredDuringSchedulingIgnoredDuringExecution[${index}].labelSelector: ${nullSelector}`],
       ),
-      ...(wished ?? []).flatMap(({ podAffinityTerm }, index) =>
+      ...(preferred ?? []).flatMap(({ podAffinityTerm }, index) =>
         podAffinityTerm?.labelSelector
           ? []
           : [`${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}].podAffinityTerm.labelSelector: ${nullSelector}`],

@@ -175,9 +175,9 @@ function validateDeviceHealth(status: ContainerStatus, container: Container | un
   const { claims = [], requests = {} } = container?.resources ?? {};
   return (status.allocatedResourcesStatus ?? []).flatMap(({ name = '', resources = [] }, index) => {
     const isRepeated = duplicateDetector<string>();
-    const errors = resources.flatMap(({ health = '', resourceID = '' }, place) => [
-      ...checkOptional(`${path}[${index}].resources[${place}].health`, health, ['Healthy', 'Unhealthy', 'Unknown']),
-      ...(isRepeated(resourceID) ? [duplicate(`${path}[${index}].resources[${place}].resourceID`, resourceID)] : []),
+    const errors = resources.flatMap(({ health = '', resourceID = '' }, position) => [
+      ...checkOptional(`${path}[${index}].resources[${position}].health`, health, ['Healthy', 'Unhealthy', 'Unknown']),
+      ...(isRepeated(resourceID) ? [duplicate(`${path}[${index}].resources[${position}].resourceID`, resourceID)] : []),
     ]);
     const names = [
       ...Object.keys(requests),

@@ -50,7 +50,7 @@ export interface NewClusterResult extends StoreRevision {
 /**
  * Makes `self` the only member of a cluster with a new ID. Deletes the old member records, node names and join tokens, and the
  * other members' Node objects, whose pods are then replaced like those of any deleted node. With `discardEncrypted`, for a lost
- * cluster key, it also deletes encrypted values and their keys. These include the CA, which `authority` replaces; all clients
+ * cluster key, it also deletes encrypted values and their keys. These include the CA, which `ca` replaces; all clients
  * then need the new CA certificate. Throws RecoveryError 'NothingToRecover' when the image has no bootstrapped cluster.
  */
 export function forceNewCluster(
@@ -58,7 +58,7 @@ export function forceNewCluster(
   self: MemberRecord,
   clusterId: string,
   nowMs: number,
-  { discardEncrypted = false, authority }: { discardEncrypted?: boolean; authority?: CaRecord | undefined } = {},
+  { discardEncrypted = false, ca }: { discardEncrypted?: boolean; ca?: CaRecord | undefined } = {},
 ): NewClusterResult {
   const members: MemberRecord[] = [];
   const keys = new Set<string>();
@@ -87,7 +87,7 @@ export function forceNewCluster(
       discarded.has(key),
     puts: new Map([
       [settingsKey, encodeRecord({ ...settings, clusterId })],
-      ...(authority && discarded.has(caKey) ? [[caKey, encodeRecord(authority)] as const] : []),
+      ...(ca && discarded.has(caKey) ? [[caKey, encodeRecord(ca)] as const] : []),
       [memberKey(self.id), encodeRecord(self)],
       [`${nodeNamePrefix}${self.nodeName}`, Buffer.from(JSON.stringify(self.id))],
     ]),

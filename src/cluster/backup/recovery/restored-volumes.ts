@@ -31,9 +31,9 @@ export function unverifiedVolumes(image: StoreImage, currency: Freshness): Unver
   const records = image.records.flatMap((chunk) => chunk.filter(({ key }) => key.startsWith(volumePrefix)));
   return records.flatMap(({ key, value }) => {
     const volume = decodeJson<PersistentVolume>(value);
-    const copies = replicaRecordOf(volume);
-    const next = copies && changedReplicaRecord(copies, { type: 'restore' });
-    if (!next || (currency.type === 'minority' && !replicaNodesOf(copies).includes(currency.node))) return [];
+    const record = replicaRecordOf(volume);
+    const next = record && changedReplicaRecord(record, { type: 'restore' });
+    if (!next || (currency.type === 'minority' && !replicaNodesOf(record).includes(currency.node))) return [];
     const { metadata, spec } = volume;
     const annotations = { ...metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(next) };
     const name = spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;

@@ -30,7 +30,7 @@ interface Known {
   config: RepositoryConfig;
   commit?: Commit;
   fetchedMs?: number;
-  trouble?: string;
+  fetchError?: string;
 }
 
 export class Repositories extends Reconciler {
@@ -53,8 +53,8 @@ export class Repositories extends Reconciler {
     return this.#options.configured().map((config) => {
       const name = repositoryName(config);
       const known = this.#known.get(name);
-      const { commit, trouble, fetchedMs } = isDeepStrictEqual(known?.config, config) ? known! : ({} as Partial<Known>);
-      const problemField = trouble && { trouble };
+      const { commit, fetchError, fetchedMs } = isDeepStrictEqual(known?.config, config) ? known! : ({} as Partial<Known>);
+      const problemField = fetchError && { fetchError };
       const read = commit &&
         fetchedMs !== undefined && { wanted: { ...wantedCommit(name, config, commit), ...problemField }, fetchedMs };
       return { id: `git/${name}`, mode: config.prune ?? 'confirm', ...read, ...problemField };
@@ -75,15 +75,16 @@ export class Repositories extends Reconciler {
         const startMs = clock.monotonicMs();
         known.commit = await this.#latest(config, known.commit, AbortSignal.any([signal, late]));
         known.fetchedMs = startMs;
-        delete known.trouble;
+        delete known.fetchError;
       } catch (error) {
         signal.throwIfAborted();
-        known.trouble = late.aborted ? `timed out after ${fetchMsMax / 1_000} s` : errorMessage(error);
-        if (known.trouble !== last?.trouble)
-          logger.warn({ repository: name, trouble: known.trouble }, 'failed to fetch a Git repository');
+        known.fetchError = late.aborted ? `timed out after ${fetchMsMax / 1_000} s` : errorMessage(error);
+        if (known.fetchError !== last?.fetchError)
+          logger.warn({ repository: name, trouble: known.fetchError }, 'failed to fetch a Git repository');
       }
       this.#known.set(name, known);
-      if (known.commit !== last?.commit || known.trouble !== last?.trouble) for (const listener of this.#listeners) listener();
+      if (known.commit !== last?.commit || known.fetchError !== last?.fetchError)
+        for (const listener of this.#listeners) listener();
     }
   }
 

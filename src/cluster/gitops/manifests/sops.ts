@@ -44,7 +44,7 @@ export class Sops {
       await this.#verified(metadata, JSON.stringify(metadata).replaceAll('\\n', '\n'), file, (decrypt) => {
         for (const one of group) {
           const { sops: _, ...rest } = one.value as JsonObject;
-          one.value = walk(rest, one.place, [], decrypt);
+          one.value = walk(rest, one.location, [], decrypt);
         }
       });
     }

@@ -54,7 +54,7 @@ export async function contentsAt(files: Files, path: string, tools: Tools): Prom
     for (const manifest of contents.manifests) refuseCiphertext(manifest);
   } catch (error) {
     if (!(error instanceof ManifestError)) throw error;
-    throw new ManifestError(error.place, redacted(error.why, contents.secrets).slice(0, failureLengthMax));
+    throw new ManifestError(error.location, redacted(error.why, contents.secrets).slice(0, failureLengthMax));
   }
   return contents;
 }
@@ -134,7 +134,9 @@ class Reader {
     }
     const output = await this.#tools.kustomize({ directory, files, usesHelm });
     if ('failure' in output)
-      throw withheld.find(({ place }) => output.failure.includes(place.file)) ?? new ManifestError({ file }, output.failure);
+      throw (
+        withheld.find(({ location }) => output.failure.includes(location.file)) ?? new ManifestError({ file }, output.failure)
+      );
     contents.isBuilt = true;
     // Line numbers in the output mean nothing to the user.
     contents.manifests = contents.manifests.concat(manifestsIn(output, file).map(({ object }) => ({ object, file, line: 1 })));

@@ -32,7 +32,7 @@ export async function decommission({
     logger.warn({ error }, 'a component did not stop cleanly while this node was leaving the cluster');
   });
   // It may contain cluster credentials.
-  host.files.remove(config.placeFile);
+  host.files.remove(config.backupTargetFile);
   await endContainers(config);
   return message;
 }

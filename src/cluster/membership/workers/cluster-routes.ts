@@ -38,14 +38,14 @@ export interface ClusterRoutesOptions {
   applied: () => number;
   asks: AnswersQuestions;
   /** Shared by all parts, and updated in place when the CA changes. */
-  authority: CaRecord;
+  ca: CaRecord;
   settings: () => SettingsUpdate;
   client: () => Client;
   host: PkiHost;
   clock: Clock;
 }
 
-export function clusterRoutes({ store, applied, asks, authority, settings, client, host, clock }: ClusterRoutesOptions) {
+export function clusterRoutes({ store, applied, asks, ca, settings, client, host, clock }: ClusterRoutesOptions) {
   const members = latestMembers(store);
   const common = latestCommonUpdate(store);
   const read = <T>(key: string): T => {
@@ -55,11 +55,11 @@ export function clusterRoutes({ store, applied, asks, authority, settings, clien
   };
   return {
     'GET /cluster': async () => ({ settings: read(settingsKey), authority: read(caKey) }),
-    'GET /cluster/facts': async () => ({ settings: read(settingsKey), ca: acceptedCas(authority) }),
+    'GET /cluster/facts': async () => ({ settings: read(settingsKey), ca: acceptedCas(ca) }),
     'POST /cluster/certificate': async (request, _signal, caller) => {
       if (!caller) throw new NodeError('MemberRefused', 'only a node may request a node certificate');
-      const cert = await signNodeCertificate(authority, request, caller, membersIn(store), host);
-      return { cert, ca: acceptedCas(authority) };
+      const cert = await signNodeCertificate(ca, request, caller, membersIn(store), host);
+      return { cert, ca: acceptedCas(ca) };
     },
     'GET /cluster/members': async ({ worker }, signal) => {
       // Without the barrier, a node could be told to start a log that it was told to drop.

@@ -7,22 +7,22 @@ import { administrator, type KubeconfigRequest, newKubeconfig, type PkiHost } fr
 
 export class KubeconfigIssuer {
   /** It may be renewed or replaced meanwhile. */
-  readonly authority: CaRecord;
+  readonly ca: CaRecord;
   readonly #registry: CertificateRegistry;
   readonly #node: string;
   readonly #host: PkiHost;
 
-  constructor(options: { authority: CaRecord; registry: CertificateRegistry; machine: string; host: PkiHost }) {
-    this.authority = options.authority;
+  constructor(options: { ca: CaRecord; registry: CertificateRegistry; nodeName: string; host: PkiHost }) {
+    this.ca = options.ca;
     this.#registry = options.registry;
-    this.#node = options.machine;
+    this.#node = options.nodeName;
     this.#host = options.host;
   }
 
   async issue(request: KubeconfigRequest, purpose: Purpose, signal?: AbortSignal): Promise<string> {
-    const ca = { ...this.authority };
+    const ca = { ...this.ca };
     const { cert, kubeconfig } = await newKubeconfig(ca, request, this.#host);
-    const issue = { purpose, machine: this.#node, authority: ca.cert, namespace: request.namespace };
+    const issue = { purpose, nodeName: this.#node, caCert: ca.cert, namespace: request.namespace };
     await this.#registry.add(cert, issue, signal);
     return kubeconfig;
   }

@@ -127,7 +127,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     const source = await sourceOf(claim, service, signal);
     const attributes = await attributesOf(claim, service, signal);
     const isReadOnly = can(service, 'publishReadonly') && isOnlyRead(claim);
-    const plan = { claim, storageClass, settings, places: requirements, source, hasMultiWriter, attributes, isReadOnly };
+    const plan = { claim, storageClass, settings, requirements, source, hasMultiWriter, attributes, isReadOnly };
     const about = `External provisioner is provisioning volume for claim "${keyOf(claim)}"`;
     recorder.record(claim, 'Normal', 'Provisioning', about);
     const secrets = await services.secret(settings.provisioner, signal);

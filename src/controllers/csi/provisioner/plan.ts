@@ -106,7 +106,7 @@ export interface VolumePlan {
   storageClass: StorageClass;
   settings: ClassSettings;
   /** Where it must be accessible; undefined: anywhere. */
-  places: Request['accessibilityRequirements'];
+  requirements: Request['accessibilityRequirements'];
   source: Request['volumeContentSource'];
   hasMultiWriter: boolean;
   /** Mutable attributes. */
@@ -128,7 +128,7 @@ export const isOnlyRead = ({ spec }: PersistentVolumeClaim) =>
   spec?.accessModes?.length === 1 && spec.accessModes[0] === 'ReadOnlyMany';
 
 export function requestFor(plan: VolumePlan, secrets: Record<string, string>): Request {
-  const { claim, storageClass, settings, places, source, hasMultiWriter, attributes } = plan;
+  const { claim, storageClass, settings, requirements, source, hasMultiWriter, attributes } = plan;
   const { accessModes = [], volumeMode, resources } = claim.spec ?? {};
   const use = { accessModes, volumeMode, fsType: settings.fsType, mountOptions: storageClass.mountOptions };
   const { storage } = resources?.requests ?? {};
@@ -139,7 +139,7 @@ export function requestFor(plan: VolumePlan, secrets: Record<string, string>): R
     volumeCapabilities: accessModes.map((mode) => capabilityOf({ ...use, accessModes: [mode] }, hasMultiWriter)),
     parameters: settings.parameters,
     secrets,
-    ...(places ? { accessibilityRequirements: places } : {}),
+    ...(requirements ? { accessibilityRequirements: requirements } : {}),
     ...(source ? { volumeContentSource: source } : {}),
     ...(attributes ? { mutableParameters: attributes.parameters ?? {} } : {}),
   };

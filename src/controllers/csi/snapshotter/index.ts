@@ -113,7 +113,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       }
       case 'create':
         return writeContentStatus(content, await create(content, plan.volumeHandle, service, signal), signal);
-      case 'look': {
+      case 'poll': {
         // Without ListSnapshots, assume that the snapshot exists.
         const found = can(service, 'listSnapshots') ? await find(content, plan.handle, service, signal) : { readyToUse: true };
         return writeContentStatus(content, { ...found, snapshotId: plan.handle }, signal);
@@ -229,7 +229,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
         await client.update(s.volumeSnapshotContents, next, { signal });
         return;
       }
-      case 'tell':
+      case 'report':
         return writer.report(snapshot, p.snapshotStatus(plan.content), signal);
       case 'wait':
         queue.addAfter(keyOf(snapshot), claimMs);

@@ -36,7 +36,7 @@ export type SnapshotPlan =
   | ({ step: 'make' } & Source)
   /** A pre-existing content for this snapshot. */
   | { step: 'bind'; content: VolumeSnapshotContent }
-  | { step: 'tell'; content: VolumeSnapshotContent }
+  | { step: 'report'; content: VolumeSnapshotContent }
   /** Deleted, but a PVC still needs it. */
   | { step: 'wait' }
   | { step: 'delete'; content: VolumeSnapshotContent }
@@ -55,7 +55,7 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): SnapshotPl
     if (content.spec.deletionPolicy === 'Retain') return { step: 'release' };
     return content.metadata.deletionTimestamp ? { step: 'none' } : { step: 'delete', content };
   }
-  if (content) return isProtected ? { step: 'tell', content } : { step: 'protect' };
+  if (content) return isProtected ? { step: 'report', content } : { step: 'protect' };
   if (named) return planGiven(snapshot, named, known.contents, isProtected);
   const source = sourceOf(snapshot, known);
   if ('message' in source || source.snapshotClass.driver === localDriver) return { step: 'none' };
@@ -126,7 +126,7 @@ export type ContentPlan =
   | { step: 'protect' }
   | { step: 'create'; volumeHandle: string }
   /** A pre-provisioned snapshot. */
-  | { step: 'look'; handle: string }
+  | { step: 'poll'; handle: string }
   /** The driver is asked for a missing handle first. */
   | { step: 'delete'; handle: string | undefined }
   | { step: 'release' };
@@ -146,7 +146,7 @@ export function planContent(content: VolumeSnapshotContent, snapshot: VolumeSnap
   if (!isProtected) return { step: 'protect' };
   if (status?.readyToUse) return { step: 'none' };
   if (volumeHandle) return { step: 'create', volumeHandle };
-  return snapshotHandle ? { step: 'look', handle: snapshotHandle } : { step: 'none' };
+  return snapshotHandle ? { step: 'poll', handle: snapshotHandle } : { step: 'none' };
 }
 
 /** Deterministic, so a retry finds the first call's snapshot. */

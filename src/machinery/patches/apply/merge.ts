@@ -36,8 +36,8 @@ function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unkno
   for (const [index, step] of steps.entries()) {
     takeLiveUntil(ends[index]! < at ? live.length : ends[index]!);
     // Several live items with one key are all replaced.
-    const place = liveIndexes.get(step) ?? -1;
-    result.push(merge(repeated.has(step) ? undefined : live[place], config[index], item));
+    const position = liveIndexes.get(step) ?? -1;
+    result.push(merge(repeated.has(step) ? undefined : live[position], config[index], item));
   }
   takeLiveUntil(live.length);
   return result;

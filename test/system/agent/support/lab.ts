@@ -131,7 +131,7 @@ export class Lab {
       cgroups,
       images,
       network: withNetDevices({ network: this.#network(), executor, dataDir: options.dataDir, logger: this.#logger }),
-      machine: await readHostInfo({ dataDir: options.dataDir, podsMax: options.podsMax, capacity: options.capacity }),
+      hostInfo: await readHostInfo({ dataDir: options.dataDir, podsMax: options.podsMax, capacity: options.capacity }),
       ...(this.#disk ? { disk: this.#disk } : {}),
       clock: systemClock,
       random: systemRandom,

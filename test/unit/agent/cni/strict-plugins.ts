@@ -40,7 +40,7 @@ export class StrictPlugins {
   constructor(...types: string[]) {
     for (const type of types) writeFileSync(join(this.dir, type), '', { mode: 0o700 });
     const executor = { run: (program: string, _: readonly string[], options?: CommandOptions) => this.#run(program, options) };
-    this.plugins = new Plugins({ executor: executor as Executor, folders: [join(this.dir, 'none'), this.dir] });
+    this.plugins = new Plugins({ executor: executor as Executor, dirs: [join(this.dir, 'none'), this.dir] });
   }
 
   uninstall(type: string): void {

@@ -15,7 +15,7 @@ test('a CDI device is there while a specification defines it, and containers get
   const changed = Promise.withResolvers<void>();
   const configured = new ConfiguredDevices({
     devices: [{ name, paths: [gpu], count: 1 }],
-    cdi: { cdiEdits: (devices) => cdiEdits(devices, [dir]), folders: [dir] },
+    cdi: { cdiEdits: (devices) => cdiEdits(devices, [dir]), dirs: [dir] },
     clock: systemClock,
     onDevices: (_, devices) => {
       updates.push([...devices]);

@@ -60,7 +60,7 @@ class Node {
       claims: { devicesOf: () => [] },
       ...{
         configured: [],
-        cdi: { cdiEdits: async () => [], folders: [] },
+        cdi: { cdiEdits: async () => [], dirs: [] },
         kubelet: '',
         dataDir: `${tmpdir()}/none`,
         clock: new ManualClock(),

@@ -136,7 +136,7 @@ test('a new agent serves nothing before it has synced the Gateways, whose client
     };
     const server = new IngressServer({
       ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }) },
-      ...{ place: () => ({ nodeName: 'm1', zone: undefined }), labels: () => ({}) },
+      ...{ topology: () => ({ nodeName: 'm1', zone: undefined }), labels: () => ({}) },
       ...{ setDatagrams: () => undefined, warn: () => undefined },
       ports: { claim: async (usable) => ({ usable: [...usable], taken: [] }), report: async () => undefined },
       ...{ dataDir: dir, socket: join(dir, 's'), executor: { ...executor, detach } },
@@ -185,7 +185,7 @@ async function edgeIn(dir: string) {
   const synced: string[] = [];
   const server = new IngressServer({
     ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }), executor },
-    ...{ place: () => ({ nodeName: 'm1', zone: undefined }), labels: () => labels, warn: () => undefined },
+    ...{ topology: () => ({ nodeName: 'm1', zone: undefined }), labels: () => labels, warn: () => undefined },
     ...{ dataDir: dir, socket: join(dir, 's'), setDatagrams: () => void synced.push('pods') },
     ports: {
       async claim(usable) {

@@ -52,9 +52,9 @@ for (const [how, damage] of Object.entries(damages)) {
   }
   test(`a file that becomes ${how} while it is open is noticed`, async ({ dir, path }) => {
     const copy = (await FileReplica.open(linuxReplicaDisk, dir, name))!;
-    assert.ok(await copy.isInPlace());
+    assert.ok(await copy.isAtItsPath());
     damage(path);
-    assert.not.ok(await copy.isInPlace());
+    assert.not.ok(await copy.isAtItsPath());
     await copy.close();
   });
 }
@@ -66,10 +66,10 @@ test('an open file that was truncated stays lost when writes extend it again; a 
   const copy = (await FileReplica.open(linuxReplicaDisk, dir, name))!;
   linkSync(path, `${path}.link`);
   rmSync(path);
-  assert.equal([await copy.isInPlace(), isUsable(copy.regions.state)], [false, true]);
+  assert.equal([await copy.isAtItsPath(), isUsable(copy.regions.state)], [false, true]);
   renameSync(`${path}.link`, path);
   truncateSync(path, 0);
-  assert.not.ok(await copy.isInPlace());
+  assert.not.ok(await copy.isAtItsPath());
   await copy.write(3 * regionBytes - 4, Buffer.from('last'));
   await copy.close();
   assert.not.ok(isUsable((await regionsIn(dir)).state));

@@ -23,7 +23,7 @@ async function stops(inInformer: ReplicaRecord, inCluster: ReplicaRecord): Promi
   const mirrors = new Mirrors({
     files: linuxReplicaFiles,
     nodeName: 'a',
-    process: { hasCopies: true, places: '/nonexistent', answer() {}, call, served: async () => served },
+    process: { hasReplicas: true, mountsDir: '/nonexistent', answer() {}, call, served: async () => served },
     client: { get: async () => replicatedVolume('data', inCluster) },
     ...{ clock, logger: silentLogger, signal: stop.signal },
   } as never);

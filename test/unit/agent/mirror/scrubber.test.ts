@@ -59,7 +59,7 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
     while (clock.monotonicMs() < endMs) await clock.next();
   };
   const alerts = () =>
-    unresolvedReplicas([{ claim: 'shop/data', copies: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
+    unresolvedReplicas([{ claim: 'shop/data', record: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
   return { volume, annotations, slices, events, pass, alerts };
 }
 

@@ -135,7 +135,7 @@ class Simulation {
         return this.#finish(names);
       }
       const running = this.#incarnations.get(writer)?.writer;
-      if (running?.copies.term !== term || Object.keys(behind).length > 0 || current.length < 2) continue;
+      if (running?.record.term !== term || Object.keys(behind).length > 0 || current.length < 2) continue;
       const found = await running.scrub(wholeVolume).catch(() => undefined);
       if (!found || this.#record !== record) continue;
       if (Object.values(found.differing).some((bytes) => bytes > 0)) {
@@ -443,26 +443,26 @@ class Simulation {
 
   async #use(name: string, life: Life): Promise<void> {
     const { signal } = life.ended;
-    const copies = await this.#begin(name, signal);
-    if (!copies) return;
+    const record = await this.#begin(name, signal);
+    if (!record) return;
     const disk = this.#disks.get(name)!;
     const decisions = this.#decisions;
     try {
-      if (disk.state.line < copies.line) await disk.regions.setState({ line: copies.line });
-      await life.follower.end(copies.term);
+      if (disk.state.line < record.line) await disk.regions.setState({ line: record.line });
+      await life.follower.end(record.term);
     } catch (error) {
       if (errorCode(error) !== 'EIO') throw error;
-      return this.#apply({ type: 'end', term: copies.term, equal: false });
+      return this.#apply({ type: 'end', term: record.term, equal: false });
     }
     if (!isUsable(disk.state)) throw new Error(`${name} may write, and its replica is not complete`);
     this.outcome.terms++;
     // The term may be over by now; its writes are then never acknowledged.
-    if (this.#record.term === copies.term && decisions === this.#decisions) this.#check(name, copies);
+    if (this.#record.term === record.term && decisions === this.#decisions) this.#check(name, record);
     const writer = new Writer({
       ...{
-        machine: name,
-        copy: disk,
-        copies,
+        nodeName: name,
+        replica: disk,
+        record,
         timeline: `${name}-${this.outcome.terms}`,
         clock: this.#clocks.get(name)!,
         logger: quiet,

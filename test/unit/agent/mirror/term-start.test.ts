@@ -32,7 +32,7 @@ const file = 'pv-data.ext4';
 
 /** Resolves with the state of the replica that is served; undefined when the node refuses. Node b answers, and has no replica. */
 async function start(dir: string, copies: ReplicaRecord, state?: ReplicaState): Promise<ReplicaState | undefined> {
-  const [places, directory] = [join(dir, 'places'), join(dir, 'replicas')];
+  const [mountsDir, directory] = [join(dir, 'places'), join(dir, 'replicas')];
   let served: ReplicaState | undefined;
   const calls: Record<string, (argument: ReplicaState) => unknown> = {
     keep: () => false,
@@ -43,9 +43,9 @@ async function start(dir: string, copies: ReplicaRecord, state?: ReplicaState): 
     serve: () => (served = state),
   };
   const process = {
-    places,
+    mountsDir,
     dir: directory,
-    hasCopies: true,
+    hasReplicas: true,
     call: async (name: string, argument: never) => calls[name]!(argument),
   };
   const records = {
@@ -56,7 +56,7 @@ async function start(dir: string, copies: ReplicaRecord, state?: ReplicaState): 
   const shared = { nodeName: 'a', process: process as never, records: records as never, warn() {}, clock: new ManualClock() };
   const replicas = new Replicas({ files: linuxReplicaFiles, ...shared, logger: silentLogger });
   const takeFile = async () => {
-    renameSync(join(places, file), join(directory, file));
+    renameSync(join(mountsDir, file), join(directory, file));
     return true;
   };
   await startTerm({ ...shared, replicas, takeFile, onBehind() {} }, replicatedVolume('data', copies)).catch((error) => {

@@ -56,10 +56,10 @@ class Pair {
   /** Begins a term, and lets the other replica join if it can. */
   async begin(node: 'a' | 'b', waitMs = 5_000): Promise<Writer> {
     const { clock } = this;
-    const copies = this.change({ type: 'begin', machine: node, at: 'then' });
-    await this.run(this.#followers[node].end(copies.term));
+    const record = this.change({ type: 'begin', machine: node, at: 'then' });
+    await this.run(this.#followers[node].end(record.term));
     const writer = new Writer({
-      ...{ machine: node, copies, copy: this.disks[node], timeline: `t${copies.term}`, clock, logger: silentLogger },
+      ...{ nodeName: node, record, replica: this.disks[node], timeline: `t${record.term}`, clock, logger: silentLogger },
       bytesPerSecond: 1e9,
       change: async (change) => this.change(change),
       connect: async (other, signal) => {

@@ -20,7 +20,7 @@ const cutOff = { isUnavailable: true, reason: 'FirewallDrop', message: 'chain FO
 const statusOf = (network: NodeFacts['network'], nowMs = 0) =>
   nodeStatus({
     options: { nodeIp: '10.0.0.1', nodeName: 'n', systemReserved: { cpuMilli: 0, memoryBytes: 0 } },
-    machine: { capacity: { cpuMilli: 1, memoryBytes: 1, ephemeralStorageBytes: 1, pods: 1 }, hugePages: {} },
+    hostInfo: { capacity: { cpuMilli: 1, memoryBytes: 1, ephemeralStorageBytes: 1, pods: 1 }, hugePages: {} },
     ...{ images: [], handlers: [], pressure: new Set(), devices: new Map(), conditions: [], nowMs, network },
   } as unknown as NodeFacts);
 

@@ -19,7 +19,7 @@ const node = {
 const statusOf = (capacity?: Record<string, string>, devices: NodeFacts['devices'] = new Map()) =>
   nodeStatus({
     options: { nodeIp: '10.0.0.1', nodeName: 'n', systemReserved: { cpuMilli: 500, memoryBytes: gi } },
-    machine: node,
+    hostInfo: node,
     images: [],
     handlers: [],
     notReady: undefined,

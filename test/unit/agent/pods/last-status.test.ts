@@ -48,7 +48,7 @@ function node() {
     network,
     images: { removeRoot: nothing },
     driverVolumes: { release: nothing, hasAttached: () => false },
-    localDisk: { room: { release: nothing } },
+    localDisk: { space: { release: nothing } },
     cgroups: { removePod: nothing },
     sandboxes: { remove: nothing },
     claims: { release: nothing, healthOf: () => undefined },

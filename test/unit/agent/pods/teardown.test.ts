@@ -19,7 +19,7 @@ test("a pod is detached from its networks before the runtime removes the namespa
     cgroups: { removePod: nothing },
     claims: { release: nothing },
     driverVolumes: { release: nothing },
-    localDisk: { room: { release: nothing } },
+    localDisk: { space: { release: nothing } },
   } as unknown as TeardownParts;
   const pod: Pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a', uid: 'u' }, spec: { containers: [{ name: 'main' }] } };
   const record = { version: 1, pod, startTime: '', hadSandbox: true, containers: {}, ended: false } as const;

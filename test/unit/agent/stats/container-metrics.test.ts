@@ -74,8 +74,8 @@ test("a container, its pod and the node have cAdvisor's names and labels", () =>
   const files = { device: '/dev/vda', usedBytes: 10, capacityBytes: 100, availableBytes: 90, inodes: 9, inodesFree: 8 };
   const text = containerMetrics({
     sample: {
-      ...{ wallMs: 9_000, monotonicMs: 0, machine: host, groups: { pods: undefined, monitor: undefined } },
-      pods: [{ place: podInfo, usage: reading(1, v1), containers: [container], interfaces: interfacesOf(dev) }],
+      ...{ wallMs: 9_000, monotonicMs: 0, host, groups: { pods: undefined, monitor: undefined } },
+      pods: [{ statsPod: podInfo, usage: reading(1, v1), containers: [container], interfaces: interfacesOf(dev) }],
     },
     devices: deviceNames('major minor  #blocks  name\n\n 254        0  268435456 vda\n'),
     hostFiles: files,

@@ -16,7 +16,7 @@ async function watched() {
   const open = (view: keyof typeof views, prefix: string, after = store.revision, onEvent = () => {}) => {
     const received: (number | string)[] = [];
     const { cancel } = watches.watch(view, prefix, after, {
-      tells: (event) => {
+      accepts: (event) => {
         counts.asked++;
         return views[view](event);
       },

@@ -34,7 +34,7 @@ async function answerWith(ca: string): Promise<string> {
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: stop.signal });
   const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
   const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: stop.signal };
-  return upstreams.ask({ key: ca, place: serverAddress, tls: { serverName: '127.0.0.1', ca } }, asked).then(
+  return upstreams.ask({ key: ca, destination: serverAddress, tls: { serverName: '127.0.0.1', ca } }, asked).then(
     ({ body }) => String(body),
     (error: { code: string }) => error.code,
   );
@@ -54,7 +54,7 @@ test('hundreds of requests that are given up while their connections begin end n
   const gone = new AbortController();
   const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
   const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: gone.signal };
-  const of = { key: 'many', place: serverAddress, tls: { serverName: '127.0.0.1', ca: root.ca } };
+  const of = { key: 'many', destination: serverAddress, tls: { serverName: '127.0.0.1', ca: root.ca } };
   const all = Array.from({ length: 300 }, () => upstreams.ask(of, asked));
   setImmediate(() => gone.abort(new Error('given up')));
   assert.ok((await Promise.allSettled(all)).some(({ status }) => status === 'rejected'));

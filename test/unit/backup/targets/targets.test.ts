@@ -84,7 +84,7 @@ async function keeps(backupTarget: BackupTarget): Promise<void> {
     { name: 'f', bytes: 12 },
   ]);
   assert.equal(await backupTarget.list('sub'), [{ name: 'e', bytes: 16 }]);
-  assert.equal([await backupTarget.folders(''), await backupTarget.folders('sub')], [['sub'], []]);
+  assert.equal([await backupTarget.dirs(''), await backupTarget.dirs('sub')], [['sub'], []]);
   assert.is((await all(backupTarget.read('sub/e'))).toString(), 'content of sub/e');
   assert.match(await refused(all(backupTarget.read('g'))), /^NoSuchBackup: /);
   const bad = async () => {

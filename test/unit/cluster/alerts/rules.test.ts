@@ -83,7 +83,7 @@ test('rejected or unreadable manifests alert; those deliberately set aside do no
 test('a mirrored volume with a single usable replica', () => {
   const volume = (name: string, wanted: number, ...current: string[]) => ({
     claim: `shop/${name}`,
-    copies: { wanted, step: 1, term: 1, current, behind: {}, line: 1 },
+    record: { wanted, step: 1, term: 1, current, behind: {}, line: 1 },
     volume: { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name } },
   });
   const volumes = [volume('good', 3, 'a', 'b'), volume('one', 2, 'a'), volume('half', 2, 'a', 'dead'), volume('none', 2, 'dead')];

@@ -46,9 +46,9 @@ test('nodes know the active alerts about them', () => {
   });
   const alerts = ['network/all', 'network/a/b', 'slow-disks/a', 'machines/a'].map((id) => alert(id));
   assert.equal(nodeProblems({ alerts: [...alerts, alert('network/c', 5)] }), [
-    { machines: 'all', cause: 'network/all', cure: 'mend it' },
-    { machines: ['a', 'b'], cause: 'network/a/b', cure: 'mend it' },
-    { machines: ['a'], cause: 'slow-disks/a', cure: 'mend it' },
+    { nodes: 'all', cause: 'network/all', fix: 'mend it' },
+    { nodes: ['a', 'b'], cause: 'network/a/b', fix: 'mend it' },
+    { nodes: ['a'], cause: 'slow-disks/a', fix: 'mend it' },
   ]);
 });
 

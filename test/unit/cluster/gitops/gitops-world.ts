@@ -44,7 +44,7 @@ export interface Node {
 /** A Git server. The leader sees `commit` only when it fetches. */
 export interface Remote extends RepositoryConfig {
   commit: Commit;
-  trouble?: string | undefined;
+  fetchError?: string | undefined;
 }
 
 export interface World extends WholeCluster {
@@ -133,9 +133,9 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   let onChange = () => {};
   const fetch = () => {
     fetched = [...remotes].map(([name, remote]): RepositoryState => {
-      const { commit, trouble, prune: mode = 'confirm' } = remote;
+      const { commit, fetchError, prune: mode = 'confirm' } = remote;
       const id = `git/${name}`;
-      if (trouble) return { ...fetched.find((one) => one.id === id), id, mode, trouble };
+      if (fetchError) return { ...fetched.find((one) => one.id === id), id, mode, fetchError };
       return { id, mode, wanted: wantedCommit(name, remote, commit), fetchedMs: clock.monotonicMs() };
     });
     onChange();

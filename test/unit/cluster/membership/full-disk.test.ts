@@ -101,7 +101,7 @@ test('the backup target is saved when there is free space again', async () => {
   backupTargetWriter({ ...context, signal: new AbortController().signal })({ backup: undefined, backupOfFiles: 'mark' });
   disk.isFull = false;
   await clock.advance(60_000);
-  assert.equal(read(config.placeFile), { backupOfFiles: 'mark' });
+  assert.equal(read(config.backupTargetFile), { backupOfFiles: 'mark' });
 });
 
 test('a removed node stops and kills its containers, although it cannot save its identity', async () => {

@@ -52,7 +52,7 @@ test('a thief who signs certificates is refused, whatever comes with them; those
   let present = old;
   const registry = new CertificateRegistry({ store, clock, lostSinceMs: (id) => lostSinceMs(present, id) });
   const [issued, seen] = [await clientOf(old, 'ann'), await clientOf(old, 'bob')];
-  const issue = { purpose: 'access' as const, machine: 'one', authority: old.cert };
+  const issue = { purpose: 'access' as const, nodeName: 'one', caCert: old.cert };
   await registry.add(issued.cert, issue);
   await registry.noteUse(await seenBy(old, seen), signal);
   await clock.advance(60_000);

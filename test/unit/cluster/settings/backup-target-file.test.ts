@@ -24,7 +24,7 @@ test('the backup target is known without the cluster, even after a reset, unless
     writeTarget({ backup, backupOfFiles: backupFingerprint(taken!) });
     assert.equal(knownTargets(), ['s3://new', 's3://new', '/mnt/mine']);
     assert.is(knownBackup(linuxFiles, none!).s3.secretAccessKey, 'secret');
-    assert.is(statSync(none!.placeFile).mode & 0o777, 0o600);
+    assert.is(statSync(none!.backupTargetFile).mode & 0o777, 0o600);
     await resetNode(none!);
     assert.is(knownTargets()[1], 's3://new');
     writeTarget({ backup: undefined, backupOfFiles: backupFingerprint(taken!) });

@@ -139,9 +139,9 @@ test('an address in use by another host is left alone, and taken when that host 
   network.until.stranger = 20_000;
   network.elect('a');
   await network.clock.advance(10_000);
-  assert.equal([network.a.trouble, network.log], [{ type: 'taken', by: 'stranger' }, []]);
+  assert.equal([network.a.problem, network.log], [{ type: 'taken', by: 'stranger' }, []]);
   await network.clock.advance(16_000);
-  assert.equal([network.a.trouble, network.log.length], [undefined, 1]);
+  assert.equal([network.a.problem, network.log.length], [undefined, 1]);
   await network.end();
 });
 

@@ -34,7 +34,7 @@ test('comments, backslashes, quotes, colons and references are read as Compose r
     ...{ WHO: 'ann', URL: 'pg://ann@db', FALLBACK: '#s3cret' },
   });
   assert.equal(
-    found.notes.map(({ place, of }) => `${place.file}:${place.line} ${of}`),
+    found.notes.map(({ location, of }) => `${location.file}:${location.line} ${of}`),
     ['.env:7 Pg8A'],
   );
 });

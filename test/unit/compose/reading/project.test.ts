@@ -56,7 +56,7 @@ test('a later file overrides an earlier one', () => {
   );
   assert.equal(dnsConfig?.searches, ['b.example']);
   assert.equal(namesOf(found), ['Service/web', 'Deployment/web']);
-  assert.match(found.notes[0]?.place.file ?? '', 'more.yaml');
+  assert.match(found.notes[0]?.location.file ?? '', 'more.yaml');
 });
 
 test('a service extends another one, also of another file, whose paths count from there', () => {

@@ -13,7 +13,7 @@ const unused: ReplicaRecord = { ...ended, equal: true };
 function next(copies: ReplicaRecord, { to = 'c', from = 'a', isSwitching = false, isNeeded = true } = {}): string {
   const found = planMove(copies, { to, from, isSwitching }, isNeeded, at);
   if (found.step !== 'record') return found.step;
-  const { writer = '-', current, behind } = found.copies;
+  const { writer = '-', current, behind } = found.record;
   return [writer, current.join(''), Object.keys(behind).join('')].join(' ');
 }
 
@@ -21,7 +21,7 @@ test('the target node gets a replica first, while the pods keep running', () => 
   assert.is(next(used), 'a ab c');
   assert.equal(planMove(used, { to: 'c', from: undefined, isSwitching: false }, true, at), {
     step: 'record',
-    copies: { ...used, step: 5, behind: { c: { since: at, mixed: true } } },
+    record: { ...used, step: 5, behind: { c: { since: at, mixed: true } } },
     from: 'a',
   });
   assert.is(next({ ...used, behind: { c: { since: at } } }), 'moving');

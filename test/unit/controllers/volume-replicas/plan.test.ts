@@ -30,21 +30,21 @@ interface World {
 function plan(current: string, behind: Record<string, { since: string; mixed?: boolean }> = {}, world: World = {}): string {
   const { away = {}, stopped = [], gone = [], machines = 'abcd', wanted = 2, cordoned = '' } = world;
   const names = [...current.replace('.', '')];
-  const copies: ReplicaRecord = { wanted, step: 5, term: 3, current: names, behind, line: 1, ...world.record };
-  if (!current.startsWith('.')) copies.writer = names[0] as string;
+  const record: ReplicaRecord = { wanted, step: 5, term: 3, current: names, behind, line: 1, ...world.record };
+  if (!current.startsWith('.')) record.writer = names[0] as string;
   const volume: ReplicatedVolume = {
     group: 'v',
-    copies,
+    record,
     size: 10,
     used: 5,
     replaceAfterMs: 10 * minuteMs,
-    usedOn: copies.writer ? [copies.writer] : [],
+    usedOn: record.writer ? [record.writer] : [],
     isAwaited: false,
     leaving: [],
     ...world.volume,
   };
   const known: Nodes = {
-    places: () =>
+    candidates: () =>
       [...machines]
         .filter((name) => !gone.includes(name))
         .map((name) => candidateOf(name, { isOpen: !away[name] && !cordoned.includes(name) })),
@@ -164,7 +164,7 @@ test('an evacuated node gives up its replica only when enough others are in sync
 
 test('the volumes of a pending pod go together to a node that can take them all', () => {
   const candidateNodes = [candidateOf('c', { usedBytes: 70 }), candidateOf('d'), candidateOf('e')];
-  const volume = (...holders: string[]) => ({ size: 50, used: 20, holders, places: candidateNodes });
+  const volume = (...holders: string[]) => ({ size: 50, used: 20, holders, candidates: candidateNodes });
   assert.is(siteFor(['c', 'd'], [volume('a')]), 'c');
   assert.is(siteFor(['c', 'd'], [volume('a'), volume('a')]), 'd');
   assert.is(siteFor(['d', 'e'], [volume('a'), volume('a', 'e')]), 'e');

@@ -65,7 +65,7 @@ async function other() {
     store,
     applied: () => 1,
     asks,
-    authority: {} as never,
+    ca: {} as never,
     settings: unused,
     client: unused,
     clock: systemClock,

@@ -114,12 +114,12 @@ test('a lone dot is a string in YAML, such as a build directory', () => {
 });
 
 test('YAML reports source positions on request', () => {
-  const { place } = readYaml('a: &x\n  b: 1\nc: *x\nd:\n  - !reset []\n  - <<: *x\n', { places: true });
-  assert.is(place?.at('a').at('b').line, 2);
-  assert.is(place?.at('c').line, 3);
-  assert.is(place?.at('c').at('b').line, 2);
-  assert.is(place?.at('d').at(0).tag, '!reset');
-  assert.is(place?.at('d').at(1).at('b').line, 6);
+  const { location } = readYaml('a: &x\n  b: 1\nc: *x\nd:\n  - !reset []\n  - <<: *x\n', { locations: true });
+  assert.is(location?.at('a').at('b').line, 2);
+  assert.is(location?.at('c').line, 3);
+  assert.is(location?.at('c').at('b').line, 2);
+  assert.is(location?.at('d').at(0).tag, '!reset');
+  assert.is(location?.at('d').at(1).at('b').line, 6);
 });
 
 test('YAML reports on request how plain values were written', () => {

@@ -158,8 +158,8 @@ test('an index tracks changes of its values', async () => {
 
 test('informers that share a cache list and watch once, and each gets every event, the later one too', async () => {
   const { clock, client, create, stop } = setUp();
-  const copies = new SharedInformerCaches();
-  const options = { client, resource: configMaps, clock, random: seededRandom(1), logger: silentLogger, copies };
+  const caches = new SharedInformerCaches();
+  const options = { client, resource: configMaps, clock, random: seededRandom(1), logger: silentLogger, caches };
   const startInformer = () => {
     const informer = new Informer(options);
     const changes: string[] = [];

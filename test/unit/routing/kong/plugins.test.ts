@@ -46,7 +46,7 @@ function found(names: string, { annotations = {}, ofService, ...view }: World) {
   const { routes, backends, problems, userLists } = routingOf([ingress], findSecret, () => service, { kong });
   const reported = problems.map(({ reason, message }) => `${reason}: ${message}`);
   const named = secretsOf(ingress, { kong }, () => service);
-  return { treatment: backends[0]!.treatment, route: routes[0]!, told: reported, list: userLists[0], secrets: named };
+  return { treatment: backends[0]!.treatment, route: routes[0]!, responseHeaders: reported, list: userLists[0], secrets: named };
 }
 
 const closed: [why: string, plugin: KongPlugin | undefined][] = [
@@ -67,15 +67,15 @@ const closed: [why: string, plugin: KongPlugin | undefined][] = [
 ];
 for (const [why, one] of closed) {
   test(`nobody gets in by a plugin: ${JSON.stringify(one ?? 'missing')}`, () => {
-    const { treatment, told } = found('p', { plugins: one ? [one] : [] });
+    const { treatment, responseHeaders } = found('p', { plugins: one ? [one] : [] });
     assert.equal(treatment.sources, []);
-    assert.match(told.join(), /^AccessClosed: All requests are refused: /);
-    assert.ok(told.join().includes(why), told.join());
+    assert.match(responseHeaders.join(), /^AccessClosed: All requests are refused: /);
+    assert.ok(responseHeaders.join().includes(why), responseHeaders.join());
   });
 }
 
 test('addresses, sizes, headers and origins are handled as plugins specify', () => {
-  const { treatment, told } = found('ips, size,request,response , cors,logs', {
+  const { treatment, responseHeaders } = found('ips, size,request,response , cors,logs', {
     plugins: [
       plugin('ips', 'ip-restriction', { allow: ['10.0.0.0/8'], deny: ['10.1.0.1'] }),
       plugin('size', 'request-size-limiting', { allowed_payload_size: 2, size_unit: 'kilobytes' }),
@@ -92,7 +92,7 @@ test('addresses, sizes, headers and origins are handled as plugins specify', () 
       plugin('logs', 'http-log'),
     ],
   });
-  assert.equal(told, ['FieldIgnored: KongPlugin default/logs has no effect: plugin http-log is not supported']);
+  assert.equal(responseHeaders, ['FieldIgnored: KongPlugin default/logs has no effect: plugin http-log is not supported']);
   assert.equal(treatment, {
     ...{ sources: ['10.0.0.0/8'], denied: ['10.1.0.1'], bodyBytesMax: 2_048, host: 'inner.test' },
     requestHeaders: [
@@ -120,7 +120,7 @@ test('consumers of all namespaces log in with passwords and keys, by the group t
   ];
   const consumers = [consumer('Ann', ['password', 'key', 'staff']), consumer('Bob', ['old', 'missing'])];
   const open = found('auth,keys', { plugins, consumers });
-  assert.equal([open.told, open.treatment.sources], [[], undefined]);
+  assert.equal([open.responseHeaders, open.treatment.sources], [[], undefined]);
   assert.equal(
     open.secrets,
     ['password', 'key', 'staff', 'old', 'missing'].map((name) => `people/${name}`),
@@ -128,7 +128,7 @@ test('consumers of all namespaces log in with passwords and keys, by the group t
   assert.equal(open.treatment.login, {
     ...{ users: 'kong_kontiki', realm: 'service', header: 'X-Credential-Identifier', namesConsumer: true },
   });
-  assert.equal(open.treatment.key, { list: 'kong_kontiki', names: ['x-key'], places: ['header', 'query'] });
+  assert.equal(open.treatment.key, { list: 'kong_kontiki', names: ['x-key'], locations: ['header', 'query'] });
   const { users, owners, keys } = open.list!;
   assert.equal(
     [...users, ...owners!, ...keys!],
@@ -142,7 +142,7 @@ test('consumers of all namespaces log in with passwords and keys, by the group t
   const staff = found('keys,staff', { plugins, consumers });
   assert.is.not(staff.list?.name, open.list?.name);
   assert.equal([...staff.list!.keys!], [['k-1', 'Ann']]);
-  assert.match(found('keys,nobody', { plugins, consumers }).told.join(), /^UsersMissing: No client can authenticate/);
+  assert.match(found('keys,nobody', { plugins, consumers }).responseHeaders.join(), /^UsersMissing: No client can authenticate/);
   assert.equal(found('', { plugins, consumers }).secrets, [], 'no machine reads credentials that nobody asks for');
 });
 
@@ -179,9 +179,9 @@ test('the nearest plugin of a kind counts: of the Ingress, of its Service, of th
 });
 
 test('a Service with an unsupported plugin is reported', () => {
-  const { treatment, told } = found('', { ofService: { 'konghq.com/plugins': 'sign-in' } });
+  const { treatment, responseHeaders } = found('', { ofService: { 'konghq.com/plugins': 'sign-in' } });
   assert.equal(treatment.sources, []);
-  assert.equal(told, ['AccessClosed: All requests to Service web are refused: KongPlugin sign-in does not exist']);
+  assert.equal(responseHeaders, ['AccessClosed: All requests to Service web are refused: KongPlugin sign-in does not exist']);
 });
 
 test('HTTPS alone is served, with the redirect that is asked for', () => {

@@ -34,7 +34,7 @@ function found(annotations: Record<string, string>, middlewares: Middleware[], o
   return {
     treatment: backends[0]!.treatment,
     toTls: routes[0]!.toTls,
-    told: reported,
+    responseHeaders: reported,
     userLists,
     secrets: secretsOf(ingress, { traefik: view }),
   };
@@ -42,12 +42,12 @@ function found(annotations: Record<string, string>, middlewares: Middleware[], o
 
 test('a password of a middleware, also of another namespace, is asked for', () => {
   const auth = object('basic-auth', { basicAuth: { secret: 'users', removeHeader: true, headerField: 'X-User' } }, 'other-ns');
-  const { treatment, told, userLists, secrets } = found({ middlewares: 'other-ns-basic-auth@kubernetescrd' }, [auth]);
+  const { treatment, responseHeaders, userLists, secrets } = found({ middlewares: 'other-ns-basic-auth@kubernetescrd' }, [auth]);
   assert.equal(treatment, {
     login: { users: 'other-ns_users_any', realm: 'traefik', header: 'X-User' },
     requestHeaders: [{ verb: 'del', name: 'Authorization', value: '' }],
   });
-  assert.equal([told, userLists[0]?.users.size, secrets], [[], 1, ['other-ns/users']]);
+  assert.equal([responseHeaders, userLists[0]?.users.size, secrets], [[], 1, ['other-ns/users']]);
 });
 
 const asks = object('asks', { forwardAuth: { address: 'http://sign-in' } });
@@ -74,10 +74,13 @@ const closed: [string, object | undefined][] = [
 ];
 for (const [why, spec] of closed) {
   test(`nobody gets in by a middleware: ${JSON.stringify(spec)}`, () => {
-    const { treatment, told } = found({ middlewares: 'default-m@kubernetescrd' }, spec ? [object('m', spec), asks] : []);
+    const { treatment, responseHeaders } = found(
+      { middlewares: 'default-m@kubernetescrd' },
+      spec ? [object('m', spec), asks] : [],
+    );
     assert.equal(treatment.sources, []);
-    assert.match(told.join(), /^AccessClosed: All requests are refused: /);
-    assert.ok(told.join().includes(why), told.join());
+    assert.match(responseHeaders.join(), /^AccessClosed: All requests are refused: /);
+    assert.ok(responseHeaders.join().includes(why), responseHeaders.join());
   });
 }
 
@@ -105,7 +108,7 @@ test('where client certificates are required, all requests are denied', () => {
 });
 
 test('chains apply all their middlewares', () => {
-  const { treatment, toTls, told } = found({ middlewares: 'default-all@kubernetescrd' }, [
+  const { treatment, toTls, responseHeaders } = found({ middlewares: 'default-all@kubernetescrd' }, [
     object('all', {
       chain: { middlewares: [{ name: 'safe' }, { name: 'office' }, { name: 'home' }, { name: 'strip' }, { name: 'add' }] },
     }),
@@ -115,9 +118,9 @@ test('chains apply all their middlewares', () => {
     object('strip', { stripPrefix: { prefixes: ['/a.b', '/c'] } }),
     object('add', { addPrefix: { prefix: "/it's new" } }),
   ]);
-  assert.equal([toTls, told, treatment.sources], [true, [], ['10.1.0.0/16']]);
+  assert.equal([toTls, responseHeaders, treatment.sources], [true, [], ['10.1.0.0/16']]);
   assert.equal(treatment.paths, [
-    { match: '^(?:/a\\.b|/c)/?', to: '/', tells: true },
+    { match: '^(?:/a\\.b|/c)/?', to: '/', forwardsPrefix: true },
     { match: '^', to: '/it%27s%20new' },
   ]);
 });

@@ -17,8 +17,8 @@ const test = suite('replicas that need a person');
 const at = '2026-12-27T00:00:00Z';
 const inSync: ReplicaRecord = { wanted: 2, step: 1, term: 1, current: ['a', 'b'], behind: {}, line: 1 };
 
-function seen(copies: ReplicaRecord, ready: string[], annotations = {}) {
-  const metadata = { name: 'v', annotations: { [replicaRecordAnnotation]: replicaRecordText(copies), ...annotations } };
+function seen(record: ReplicaRecord, ready: string[], annotations = {}) {
+  const metadata = { name: 'v', annotations: { [replicaRecordAnnotation]: replicaRecordText(record), ...annotations } };
   const volume = {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
@@ -28,10 +28,10 @@ function seen(copies: ReplicaRecord, ready: string[], annotations = {}) {
   const isReady = (node: string) => ready.includes(node);
   return {
     fixes: describeReplicas(volume, isReady, Date.parse(at)).cures.join('\n'),
-    alerts: unresolvedReplicas([{ claim: 'shop/data', copies, volume }]).map(({ name }) => name),
+    alerts: unresolvedReplicas([{ claim: 'shop/data', record, volume }]).map(({ name }) => name),
     listed: listedReplicas(volume)!,
-    choices: choicesOf(volume, copies),
-    offer: lossOffer(copies, isReady),
+    choices: choicesOf(volume, record),
+    offer: lossOffer(record, isReady),
   };
 }
 

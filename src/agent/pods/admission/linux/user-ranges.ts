@@ -21,12 +21,12 @@ export class UserRanges {
   readonly #firstSlot: number;
 
   /**
-   * `foreign` returns IDs in use elsewhere, and is called each time. `place`, the data directory, seeds the start of the search:
+   * `foreign` returns IDs in use elsewhere, and is called each time. `seed`, the data directory, seeds the start of the search:
    * agents on one host do not see each other's new pods, so they start at different offsets.
    */
-  constructor({ foreign = othersIds, place }: { foreign?: () => Promise<readonly IdRange[]>; place?: string } = {}) {
+  constructor({ foreign = othersIds, seed }: { foreign?: () => Promise<readonly IdRange[]>; seed?: string } = {}) {
     this.#foreign = foreign;
-    this.#firstSlot = place === undefined ? 0 : createHash('sha256').update(place).digest().readUInt32BE() % slots;
+    this.#firstSlot = seed === undefined ? 0 : createHash('sha256').update(seed).digest().readUInt32BE() % slots;
   }
 
   /** The first id of the pod's range, constant until `release`. AgentError 'Sandbox' when none is left. */

@@ -15,11 +15,11 @@ export type NodeFacts = Pick<LaunchParts, 'bounding' | 'seccomp' | 'appArmor' | 
 export async function nodeFacts(parts: {
   executor: Executor;
   cgroups: Cgroups;
-  machine: HostInfo;
+  hostInfo: HostInfo;
   dataDir: string;
   logger: Logger;
 }): Promise<NodeFacts> {
-  const { executor, cgroups, machine, dataDir, logger } = parts;
+  const { executor, cgroups, hostInfo, dataDir, logger } = parts;
   const appArmor = new AppArmor({ executor, logger });
   await appArmor.defaultProfile();
   return {
@@ -27,7 +27,7 @@ export async function nodeFacts(parts: {
     seccomp: new SeccompProfiles({ dir: join(dataDir, 'seccomp') }),
     appArmor,
     hostDevices: () => readHostDevices(),
-    nodeMemoryBytes: machine.capacity.memoryBytes,
-    hugePages: cgroups.limitsHugePages ? Object.keys(machine.hugePages) : [],
+    nodeMemoryBytes: hostInfo.capacity.memoryBytes,
+    hugePages: cgroups.limitsHugePages ? Object.keys(hostInfo.hugePages) : [],
   };
 }

@@ -112,7 +112,7 @@ export async function becomeSingleMember(options: {
   const ca = encrypted.discard ? await createCa({ ...linuxHost(), clock }, 'kontiki-ca') : undefined;
   const refounding: NewClusterResult = forceNewCluster(image, self, clusterId, Math.max(clock.wallMs(), passedMs), {
     discardEncrypted: encrypted.discard,
-    authority: ca,
+    ca,
   });
   const unverified = unverifiedVolumes(image, options.currency);
   const puts = new Map([...refounding.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);

@@ -58,7 +58,7 @@ test('a node that becomes slow is dropped, and the next one is asked only for th
     await clock.advance(9_000);
     assert.is(asked.length, 1);
     await clock.advance(2_000);
-    assert.equal(await download, { sizeBytes: layer.length, machines: ['slow', 'busy'] });
+    assert.equal(await download, { sizeBytes: layer.length, nodes: ['slow', 'busy'] });
     assert.ok(readFileSync(file).equals(layer));
     assert.equal([asked[0], asked[1]?.[0]], [['slow', 0], 'busy']);
     assert.ok((asked[1]?.[1] ?? 0) >= 1_000_000, 'the rest only');

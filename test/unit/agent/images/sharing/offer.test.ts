@@ -42,7 +42,7 @@ test('a digest is proved by the chain of documents from it to the config', async
 });
 
 test('while no registry can be asked, the control plane is believed, or two others that agree', () => {
-  const offer = (from: ImagePeer, id: string, addedAtMs: number) => ({ machine: from, config: { id }, addedAtMs }) as Offer;
+  const offer = (from: ImagePeer, id: string, addedAtMs: number) => ({ peer: from, config: { id }, addedAtMs }) as Offer;
   const ids = (...offers: Offer[]) => trustedOffers(offers).map(({ config }) => config.id);
   const thief = offer(node('thief'), 'bad', 100);
   assert.equal(ids(thief), []);

@@ -49,11 +49,11 @@ test("an image's source is reported, unless it came from its registry alone", as
     return messages.at(-1)?.replace(/^.* bytes\./, '');
   };
   assert.is(await reported(undefined), '');
-  assert.is(await reported({ machines: ['one', 'two'] }), ' Pulled from one and two.');
-  assert.is(await reported({ machines: ['one'], fromRegistry: true }), ' Pulled from one and its registry.');
+  assert.is(await reported({ nodes: ['one', 'two'] }), ' Pulled from one and two.');
+  assert.is(await reported({ nodes: ['one'], fromRegistry: true }), ' Pulled from one and its registry.');
   const unknown = ' Could not check for a newer image: it is away.';
-  assert.is(await reported({ machines: ['one'], away: 'it is away' }), ` Pulled from one.${unknown}`);
-  assert.is(await reported({ machines: [], away: 'it is away' }), ` The image was already on this node.${unknown}`);
+  assert.is(await reported({ nodes: ['one'], away: 'it is away' }), ` Pulled from one.${unknown}`);
+  assert.is(await reported({ nodes: [], away: 'it is away' }), ` The image was already on this node.${unknown}`);
 });
 
 test('only those who could pull an image may run it', async () => {

@@ -56,7 +56,7 @@ async function withVolumes(
     snapshots: { tidy: async () => {} },
     devices: { release: async () => {} },
     // The disk and the volume db fill up within 12 hours.
-    room: { release: async () => {}, share: async () => {}, free: async () => left(), list: () => [volume()] },
+    space: { release: async () => {}, share: async () => {}, free: async () => left(), list: () => [volume()] },
   };
   const add = (name: string, annotations: Record<string, string>, phase: string, kind: string) =>
     client.create<PersistentVolume>(persistentVolumes, {

@@ -88,7 +88,7 @@ test('a new certificate works at once, also where its record has not arrived and
   const [issued, unknown] = [await made(), await made()];
   // Issued by another node.
   const elsewhere = new CertificateRegistry({ store: await store.copy(), clock });
-  await elsewhere.add(issued.cert, { purpose: 'access', machine: 'two', authority: ca.cert });
+  await elsewhere.add(issued.cert, { purpose: 'access', nodeName: 'two', caCert: ca.cert });
   const record = elsewhere.find(fingerprintOf(issued.user) ?? '');
   assert.ok(record);
   const { id, ...value } = record;

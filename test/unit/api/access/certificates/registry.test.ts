@@ -18,7 +18,7 @@ async function setUp() {
   const store = await MemoryCluster.open();
   const registry = new CertificateRegistry({ store, clock });
   const ca = await createCa(hostWith(clock), 'ca');
-  const from = { purpose: 'access' as const, machine: 'one', authority: ca.cert };
+  const from = { purpose: 'access' as const, nodeName: 'one', caCert: ca.cert };
   /** An unrecorded certificate, and the user that the API derives from it. */
   const made = async (commonName: string, organizations: string[] = []) => {
     const { cert } = await issueCertificate(ca, { commonName, organizations, usage: 'client', days: 365 }, hostWith(clock));
@@ -28,10 +28,10 @@ async function setUp() {
   };
   const issued = async (name: string, node = 'one') => {
     const one = await made(name);
-    await registry.add(one.cert, { ...from, machine: node });
+    await registry.add(one.cert, { ...from, nodeName: node });
     return one;
   };
-  return { clock, store, registry, authority: ca, from, made, issued };
+  return { clock, store, registry, caCert: ca, from, made, issued };
 }
 
 test('a revoked certificate is refused, on other nodes too, and later ones of the same name are not', async () => {
@@ -126,17 +126,17 @@ test('a certificate is flagged as copied when three hosts use it within an hour'
 });
 
 test('after a theft, it lists what a node has issued and what a CA has signed', async () => {
-  const { registry, clock, authority, made, issued } = await setUp();
+  const { registry, clock, caCert, made, issued } = await setUp();
   const [here, there] = [await issued('ann'), await issued('bob', 'two')];
   await clock.advance(2_000);
   const forged = await made('ann');
   await registry.noteUse(forged.user, signal);
-  const id = caId(authority.cert);
+  const id = caId(caCert.cert);
   assert.equal(
     registry.live(id).map(({ name }) => name),
     ['ann', 'bob'],
   );
-  assert.is(caId((await renewCa(authority, hostWith(clock))).cert), id, 'a renewed certificate is of the same authority');
+  assert.is(caId((await renewCa(caCert, hostWith(clock))).cert), id, 'a renewed certificate is of the same authority');
   assert.is(await registry.revokeIssuedOn('two'), 1);
   assert.equal(
     [here, there].map(({ user }) => registry.refuses(user)),
@@ -145,10 +145,10 @@ test('after a theft, it lists what a node has issued and what a CA has signed', 
 });
 
 test('records of long-expired certificates are deleted, and node certificates are not recorded', async () => {
-  const { registry, clock, authority, from, issued } = await setUp();
+  const { registry, clock, caCert, from, issued } = await setUp();
   const { id } = await issued('ann');
   const node = { commonName: 'system:node:one', organizations: ['system:nodes'], usage: 'client' as const, days: 365 };
-  await registry.add((await issueCertificate(authority, node, hostWith(clock))).cert, from);
+  await registry.add((await issueCertificate(caCert, node, hostWith(clock))).cert, from);
   assert.equal(
     registry.list().map(({ name }) => name),
     ['ann'],

@@ -113,8 +113,8 @@ test('the latest commit of a branch, as manifests or as a kustomization', async 
     assert.is(changed[0]?.wanted?.title, `test ${second} (Change)`);
     rmSync(join(root, 'home'), { recursive: true });
     const [gone] = await next();
-    assert.ok(gone?.trouble?.includes('fatal: '));
-    assert.is(gone?.wanted?.trouble, gone?.trouble);
+    assert.ok(gone?.fetchError?.includes('fatal: '));
+    assert.is(gone?.wanted?.fetchError, gone?.fetchError);
     assert.is(gone?.wanted?.title, `test ${second} (Change)`, 'what was read still counts');
   });
 });
@@ -135,7 +135,7 @@ test('a tag or a commit pins the version', async () => {
       assert.is(state?.wanted?.title, `${shown ?? branch} ${first} (One)`);
       assert.is((await read(state)).manifests[0]?.object.metadata.name, 'one');
     }
-    assert.match((await at(first))?.trouble ?? '', 'all 40 digits');
+    assert.match((await at(first))?.fetchError ?? '', 'all 40 digits');
   });
 });
 
@@ -181,14 +181,14 @@ test('read errors are reported, without the password', async () => {
   const configs: RepositoryConfig[] = [{ git: 'http://127.0.0.1/a.git', path: '', secret: 'default/word' }];
   await withRepositories(configs, async (root, next) => {
     mkdirSync(join(root, 'own'));
-    assert.equal(await next(), [{ id: 'git/a', mode: 'confirm', trouble: 'password authentication requires an https URL' }]);
+    assert.equal(await next(), [{ id: 'git/a', mode: 'confirm', fetchError: 'password authentication requires an https URL' }]);
     repositoryAt(join(root, 'empty'));
     const git = `file://${join(root, 'empty')}`;
     assert.equal(await next(() => configs.splice(0, 1, { git, path: '' })), [
-      { id: 'git/empty', mode: 'confirm', trouble: 'the repository is empty' },
+      { id: 'git/empty', mode: 'confirm', fetchError: 'the repository is empty' },
     ]);
     const branch = await next(() => configs.splice(0, 1, { git, path: '', branch: 'none' }));
-    assert.equal(branch, [{ id: 'git/empty', mode: 'confirm', trouble: 'branch none not found' }]);
+    assert.equal(branch, [{ id: 'git/empty', mode: 'confirm', fetchError: 'branch none not found' }]);
   });
 });
 

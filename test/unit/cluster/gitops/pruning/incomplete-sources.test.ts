@@ -140,10 +140,10 @@ test('an entry of a commit that is not read, or a failed fetch, stops pruning in
     await world.settle();
     assert.is(await world.maps(), `${all} new`, 'the rest is applied');
     assert.equal(manifestStatus(world.store).find(({ name }) => name === 'home')?.unread, ['apps is a submodule']);
-    home.trouble = 'no route to host';
+    home.fetchError = 'no route to host';
     await world.settle();
     assert.is(await world.maps(), `${all} new`);
-    home.trouble = undefined;
+    home.fetchError = undefined;
     home.commit = commitOf(
       { 'g.yaml': maps('g h new'), 'apps.skip': '' },
       { apps: { why: 'is a submodule', mayBeDirectory: true } },

@@ -87,7 +87,7 @@ class User {
 
   /** Whether every source is reachable and intact. */
   get isComplete(): boolean {
-    const isReachable = !this.#isUnmounted && !this.#home.trouble && this.#symlinks.size === 0;
+    const isReachable = !this.#isUnmounted && !this.#home.fetchError && this.#symlinks.size === 0;
     return isReachable && [...this.files.values()].every((text) => namesIn(text) !== undefined);
   }
 
@@ -105,7 +105,7 @@ class User {
     const { dir } = this.#world.machines.a;
     if (this.#isUnmounted) renameSync(`${dir}-disk`, dir);
     this.#isUnmounted = false;
-    this.#home.trouble = undefined;
+    this.#home.fetchError = undefined;
     this.#symlinks.clear();
     for (const [path, text] of this.#intact) this.#write(path, text);
     this.#intact.clear();
@@ -160,7 +160,7 @@ class User {
         this.#push();
       },
       'lose the Git server': () => {
-        this.#home.trouble = 'no route to host';
+        this.#home.fetchError = 'no route to host';
       },
       unmount: () => {
         const { dir } = this.#world.machines.a;

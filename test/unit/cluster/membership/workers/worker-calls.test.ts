@@ -44,14 +44,14 @@ async function calls() {
   );
   const asked: unknown[] = [];
   routes['POST /cluster/backup-settings'] = async (body?: unknown) => asked.push(body);
-  const signing = clusterRoutes({ store, authority: ca, host: linuxHost() } as never)['POST /cluster/certificate'];
+  const signing = clusterRoutes({ store, ca, host: linuxHost() } as never)['POST /cluster/certificate'];
   const worker = { ...record('w', '10.0.0.9'), log: 'none', ownKeysOnly: true } as const;
   const call = (name: string, body?: unknown) => {
     const route = authorize({ ...routes, 'POST /cluster/certificate': signing }, name, worker);
     if (!route) throw new Error(`not offered: ${name}`);
     return route.handle(body, AbortSignal.timeout(240_000));
   };
-  return { call, made, asked, authority: ca };
+  return { call, made, asked, ca };
 }
 
 const fails = (answer: Promise<unknown>, why: RegExp) =>
@@ -126,7 +126,7 @@ test('it gets backup keys only for PVCs on its own disk that request backups, wh
 });
 
 test('its certificate is for its own name and addresses, whatever it asks for', async () => {
-  const { call, authority } = await calls();
+  const { call, ca: authority } = await calls();
   const { question } = await askedCertificate('kubernetes', ['10.0.0.9'], linuxHost());
   const { cert, ca } = (await call('POST /cluster/certificate', question)) as SignedCertificate;
   assert.is(ca, authority.cert);

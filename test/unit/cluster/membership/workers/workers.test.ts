@@ -249,7 +249,7 @@ test('members are watched line by line, starting from a consistent read, and aga
     store,
     applied: () => index,
     asks: {} as MemberQuestions,
-    authority: {} as never,
+    ca: {} as never,
     settings,
     client,
     clock: systemClock,
@@ -293,7 +293,7 @@ test('members can be watched while a diverged state is replaced, and again after
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   const routes = clusterRoutes({
     host: linuxHost(),
-    ...{ store, applied: () => 1, asks: {} as MemberQuestions, authority: {} as never, clock: systemClock },
+    ...{ store, applied: () => 1, asks: {} as MemberQuestions, ca: {} as never, clock: systemClock },
     settings: () => ({ held: [], loadBalancer: { addresses: [] } }),
     client: () => new MemoryClient({ clock: systemClock, random: seededRandom(1) }),
   });

@@ -25,7 +25,7 @@ const config = { nodeIp: '127.0.0.1', api: { port: 6443 } } as NodeConfig;
 async function setUp() {
   const context = { config, people: () => userAdmin, server: () => 'https://127.0.0.1:6443' } as OwnPathsContext;
   const it = await listeningApi({ own: ownPathsOf(context) });
-  const issuer = new KubeconfigIssuer({ authority: ca, registry: it.api.certificates, machine: 'one', host: linuxHost() });
+  const issuer = new KubeconfigIssuer({ ca, registry: it.api.certificates, nodeName: 'one', host: linuxHost() });
   const userAdmin = new UserAdministration({ api: it.api, issuer, clock: systemClock });
   const server = { commonName: 'one', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
   const tls = { ca: ca.cert, ...(await issueCertificate(ca, server, linuxHost())) };
