@@ -65,7 +65,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/streams/attach-input.pl',
     'agent/streams/pod-connection.pl',
     'agent/volumes/local/disk-guard.pl',
-    'agent/volumes/local/volume-room.pl',
+    'agent/volumes/local/volume-space.pl',
     'daemon/witness/linux/return-pages.pl',
     'agent/ingress/body-limit.lua',
     'agent/ingress/error-pages.lua',

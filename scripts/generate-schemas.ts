@@ -7,7 +7,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ProtoField, ProtoMessage } from '../src/machinery/bodies/protobuf-types.ts';
+import type { ProtoField, ProtoMessage } from '../src/api/protobuf/types.ts';
 import type { FieldSchema, ListType, Schema, ValueType } from '../src/machinery/schemas.ts';
 import { apiExceptions } from './api-compare/exceptions.ts';
 import { type GoField, GoTypes, homeOf, packageAliases, table } from './go-types.ts';

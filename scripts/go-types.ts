@@ -1,7 +1,7 @@
 /** The Go types of the Kubernetes API and their Protobuf messages, from data/pbfields.tsv. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ProtoField, ProtoMessage } from '../src/machinery/bodies/protobuf-types.ts';
+import type { ProtoField, ProtoMessage } from '../src/api/protobuf/types.ts';
 
 /** The rows of a table in data/, without its header. */
 export function table(file: string): string[][] {

@@ -3,9 +3,9 @@ import { Discovery } from '../../src/api/http/discovery.ts';
 import { commandHeader } from '../../src/api/http/old-versions.ts';
 import { kinds } from '../../src/api/kinds/index.ts';
 import { KindTable } from '../../src/api/objects/kind-table.ts';
+import { openApiV3Document, openApiV3Index } from '../../src/api/openapi/openapi.ts';
+import { openApiV2Part } from '../../src/api/openapi/v2.ts';
 import type { Exchange } from '../../src/api/requests/exchange.ts';
-import { openApiV3Document, openApiV3Index } from '../../src/machinery/openapi/openapi.ts';
-import { openApiV2Part } from '../../src/machinery/openapi/v2.ts';
 import { type ApiDescription, type DocumentForm, describeApi, joinDescriptions } from './description.ts';
 
 type Json = Record<string, unknown>;

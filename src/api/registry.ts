@@ -6,7 +6,6 @@
 import { TimeSlicer } from '../lib/time-slicer.ts';
 import type { PatchType } from '../machinery/client/client.ts';
 import { failure } from '../machinery/status.ts';
-import { subresourceOf } from '../machinery/subresources.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import { answerReview, isReview, type ReviewContext } from './access/reviews.ts';
 import { admissionRequest } from './admission/request.ts';
@@ -21,6 +20,7 @@ import { SharedWatches } from './reads/shared-watches.ts';
 import { type PreparedWatch, prepareWatch, type WatchContext, type WatchRequest } from './reads/watch.ts';
 import { SharedWrites } from './requests/shared-writes.ts';
 import type { DeletionOptions, NamedTarget, Outcome, Target, WriteOptions } from './requests/types.ts';
+import { subresourceOf } from './subresource-table.ts';
 import { finalizeNamespace } from './subresources/namespace-finalize.ts';
 import { bindPod } from './subresources/pod-binding.ts';
 import { evictPod } from './subresources/pod-eviction.ts';

@@ -1,5 +1,5 @@
 import { kubernetesMinor } from '../lib/version.ts';
-import { documentInfo } from '../machinery/openapi/openapi.ts';
+import { documentInfo } from './openapi/openapi.ts';
 
 /** The version that this server reports. Clients compare it with their own and check that the commit is hexadecimal. */
 export const versionInfo = {

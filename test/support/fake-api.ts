@@ -1,4 +1,7 @@
 /** An in-memory cluster behind the Client interface: objects, revisions, watches, patches, graceful pod deletion. */
+
+import { applyMergePatch } from '../../src/api/patches/merge-patch.ts';
+import { applyStrategicMerge } from '../../src/api/patches/strategic-merge.ts';
 import type {
   Client,
   DeleteOptions,
@@ -7,8 +10,6 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '../../src/machinery/client/client.ts';
-import { applyMergePatch } from '../../src/machinery/patches/merge-patch.ts';
-import { applyStrategicMerge } from '../../src/machinery/patches/strategic-merge.ts';
 import type { Resource } from '../../src/machinery/resources.ts';
 import { parseFieldSelector } from '../../src/machinery/selectors.ts';
 import { alreadyExists, conflict, invalid, notFound, serviceUnavailable } from '../../src/machinery/status.ts';

@@ -1,6 +1,6 @@
 /**
  * Preallocated space guarantees a write only if the file system overwrites in place. This module detects whether it does, and
- * enables that where possible (docs/adr/0023-room-of-volumes.md). The ioctls are in copy-on-write.pl.
+ * enables that where possible (docs/adr/0023-volume-space.md). The ioctls are in copy-on-write.pl.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';

@@ -6,10 +6,10 @@ import { atomicPathsOf } from '../../machinery/patches/apply/atomic-paths.ts';
 import { problemsOf } from '../../machinery/patches/apply/configuration.ts';
 import { merge } from '../../machinery/patches/apply/merge.ts';
 import { shapeOf } from '../../machinery/patches/apply/shapes.ts';
-import { applyJsonPatch, FailedTest, PatchError } from '../../machinery/patches/json-patch.ts';
 import { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { MutationSpec } from '../expressions/mutations.ts';
+import { applyJsonPatch, FailedTest, PatchError } from '../patches/json-patch.ts';
 import { failureText, Variables } from './evaluate.ts';
 
 type Mutation = NonNullable<MutationSpec['mutations']>[number];

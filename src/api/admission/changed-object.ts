@@ -2,10 +2,10 @@
 import type { KindVersion } from '../../machinery/kind.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { pruneUnknown, schema } from '../../machinery/schemas.ts';
-import { subresourceForm } from '../../machinery/subresources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { toStorage } from '../objects/stored-objects.ts';
 import { dropNulls } from '../requests/object-input.ts';
+import { subresourceForm } from '../subresource-table.ts';
 import type { AdmissionRequest } from './types.ts';
 import { objectFrom } from './versions.ts';
 

@@ -5,7 +5,6 @@
 
 import { isObject, type JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
-import { defaultCustom } from '../../machinery/custom/defaulting.ts';
 import {
   type CustomResourceDefinition,
   compareVersions,
@@ -15,18 +14,19 @@ import {
   type ScalePaths,
   storageVersionOf,
 } from '../../machinery/custom/definition.ts';
-import { parseJsonPath, simplePath } from '../../machinery/custom/json-path.ts';
 import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
-import { pruneCustom } from '../../machinery/custom/pruning.ts';
-import { customShape } from '../../machinery/custom/shapes.ts';
 import { ageOf } from '../../machinery/duration.ts';
 import type { Cell, Column, KindDefinition, KindVersion, ScaleMapping, StoredForm } from '../../machinery/kind.ts';
-import { isShortFinalizer } from '../../machinery/metadata.ts';
 import { checkObject, pruneUnknown } from '../../machinery/schemas.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { KubeObject, Scale } from '../../machinery/types.ts';
+import { defaultCustom } from '../custom-schemas/defaulting.ts';
+import { parseJsonPath, simplePath } from '../custom-schemas/json-path.ts';
+import { pruneCustom } from '../custom-schemas/pruning.ts';
+import { customShape } from '../custom-schemas/shapes.ts';
 import { nameColumn } from '../objects/columns.ts';
 import { invalidValue } from '../objects/field-errors.ts';
+import { isShortFinalizer } from '../objects/metadata-validation.ts';
 import { type ConversionClient, convertThrough } from './conversion.ts';
 import { embeddedErrors } from './embedded.ts';
 import { compileRules, type RuleCheck } from './rules.ts';

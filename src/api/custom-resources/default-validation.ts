@@ -2,11 +2,11 @@
 
 import { isObject, type JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
-import { defaultCustom } from '../../machinery/custom/defaulting.ts';
 import { type JsonSchema, parts } from '../../machinery/custom/json-schema.ts';
-import { pruneCustom } from '../../machinery/custom/pruning.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
+import { defaultCustom } from '../custom-schemas/defaulting.ts';
+import { pruneCustom } from '../custom-schemas/pruning.ts';
 import { invalidValue } from '../objects/field-errors.ts';
 import { embeddedErrorsAt } from './embedded.ts';
 import { compileValueRules } from './rules.ts';

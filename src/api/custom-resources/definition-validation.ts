@@ -13,11 +13,11 @@ import {
   type PrinterColumn,
   type ScalePaths,
 } from '../../machinery/custom/definition.ts';
-import { simplePath } from '../../machinery/custom/json-path.ts';
 import { itemSchema, type JsonSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { isDns1035Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
+import { simplePath } from '../custom-schemas/json-path.ts';
 import {
   checkImmutable,
   checkOneOf,

@@ -4,12 +4,12 @@
  */
 import { isObject, type JsonObject } from '../../lib/json.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
-import { validateMetadata } from '../../machinery/metadata.ts';
 import { isDns1035Label } from '../../machinery/names.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { ObjectMeta } from '../../machinery/types.ts';
 import { invalidValue, required } from '../objects/field-errors.ts';
+import { validateMetadata } from '../objects/metadata-validation.ts';
 import { badName } from '../objects/refused-object.ts';
 
 export function embeddedErrors(object: JsonObject, schema: JsonSchema): FieldError[] {

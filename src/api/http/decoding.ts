@@ -7,11 +7,11 @@ import { isObject } from '../../lib/json.ts';
 import { isDeep, jsonDepthMax } from '../../machinery/bodies/depth.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { duplicateKeys, jsonProblem } from '../../machinery/bodies/json-text.ts';
-import { decodeProtobuf } from '../../machinery/bodies/protobuf.ts';
 import { readYaml, YamlProblem } from '../../machinery/bodies/yaml-text.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { goShape } from '../../machinery/go-format.ts';
 import { badRequest, invalid } from '../../machinery/status.ts';
+import { decodeProtobuf } from '../protobuf/decoding.ts';
 import type { WriteOptions } from '../requests/types.ts';
 import { mediaType, unsupportedMediaType } from './body.ts';
 

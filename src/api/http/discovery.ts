@@ -5,10 +5,10 @@
 
 import { hash } from 'node:crypto';
 import { groupOf } from '../../machinery/kind.ts';
-import { subresourceForm, subresourcesOf } from '../../machinery/subresources.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import { type GroupVersions, type KindTable, type ResolvedKind, verbsOf } from '../objects/kind-table.ts';
 import type { Exchange } from '../requests/exchange.ts';
+import { subresourceForm, subresourcesOf } from '../subresource-table.ts';
 import { parseAccept } from './negotiation.ts';
 import { commandHeader, findsOldVersions, isOldKind, isOldVersion } from './old-versions.ts';
 

@@ -1,13 +1,13 @@
 /** Content negotiation by the Accept header. */
 
-import { protobufType } from '../../machinery/bodies/protobuf.ts';
-import { hasProtobuf } from '../../machinery/bodies/protobuf-encoding.ts';
-import { hasNetworkPart } from '../../machinery/network/network-part.ts';
 import { failure } from '../../machinery/status.ts';
 import { dashboardHeader } from '../access/page-request.ts';
 import type { ResolvedKind } from '../objects/kind-table.ts';
+import { protobufType } from '../protobuf/decoding.ts';
+import { hasProtobuf } from '../protobuf/encoding.ts';
 import type { IncludeObject } from '../reads/table.ts';
 import type { Exchange } from '../requests/exchange.ts';
+import { hasNetworkPart } from './network-part.ts';
 
 export type View =
   | { type: 'plain' }

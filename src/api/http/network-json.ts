@@ -1,7 +1,6 @@
 /** The network view of stored objects and their changes, as JSON. Every node lists the same objects, so each is encoded once. */
 
 import { listChange } from '../../machinery/network/list-changes.ts';
-import { networkPart } from '../../machinery/network/network-part.ts';
 import { podAddresses } from '../../machinery/pods/addresses.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
@@ -9,6 +8,7 @@ import type { StoreRecord } from '../../store/types.ts';
 import { objectAt, objectOf } from '../objects/stored-objects.ts';
 import type { Entry } from '../reads/read.ts';
 import type { ObjectNotice } from '../reads/watch.ts';
+import { networkPart } from './network-part.ts';
 
 /** The encodings are cached on the record: see `parsed` in stored-objects.ts. */
 const encoded = { network: Symbol('network'), names: Symbol('names') };

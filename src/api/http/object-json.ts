@@ -1,6 +1,5 @@
 /** The JSON of one object for one reader: see `Reader` in negotiation.ts. */
 import { asBuffer } from '../../lib/bytes.ts';
-import { messageName } from '../../machinery/bodies/protobuf.ts';
 import { type Edit, edited, goForm, goJson } from '../../machinery/go-form/go-json.ts';
 import type { ControllerRevision } from '../../machinery/kind-types.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -10,6 +9,7 @@ import { revisionDataJson } from '../kinds/workloads/revision-data.ts';
 import { editsOf } from '../objects/go-records.ts';
 import { isStorageVersion, type ResolvedKind } from '../objects/kind-table.ts';
 import { metadataStart, revisionMember, withRevision } from '../objects/stored-objects.ts';
+import { messageName } from '../protobuf/decoding.ts';
 import type { Reader } from './negotiation.ts';
 
 const isRevisionKind = ({ kind }: ResolvedKind) => kind.versions === controllerRevisionKind.versions;

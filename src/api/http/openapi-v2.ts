@@ -3,13 +3,9 @@
 import { createHash } from 'node:crypto';
 import type { JsonObject } from '../../lib/json.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import { documentInfo, type OpenApiIndex, openApiV3Document, openApiV3Index } from '../../machinery/openapi/openapi.ts';
-import { type OpenApiV2Part, openApiV2Part } from '../../machinery/openapi/v2.ts';
-import {
-  openApiV2ProtobufDefinitions,
-  openApiV2ProtobufHead,
-  openApiV2ProtobufPaths,
-} from '../../machinery/openapi/v2-protobuf.ts';
+import { documentInfo, type OpenApiIndex, openApiV3Document, openApiV3Index } from '../openapi/openapi.ts';
+import { type OpenApiV2Part, openApiV2Part } from '../openapi/v2.ts';
+import { openApiV2ProtobufDefinitions, openApiV2ProtobufHead, openApiV2ProtobufPaths } from '../openapi/v2-protobuf.ts';
 import type { MediaRange } from './negotiation.ts';
 
 /** Changes with the document or its format. `paths` are the local v3 documents with their hashes. */

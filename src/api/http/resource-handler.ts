@@ -7,7 +7,6 @@ import { TimeSlicer } from '../../lib/time-slicer.ts';
 import type { DeleteOptions, PatchType } from '../../machinery/client/client.ts';
 import type { Verb } from '../../machinery/kind.ts';
 import { badRequest, notFound } from '../../machinery/status.ts';
-import { subresourceOf } from '../../machinery/subresources.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
 import { groupResource, type ResolvedKind, verbsOf } from '../objects/kind-table.ts';
@@ -24,6 +23,7 @@ import type { NamedTarget, Outcome, Target, WriteOptions } from '../requests/typ
 import type { User } from '../requests/user.ts';
 import type { AgentConnector } from '../streams/agent-link.ts';
 import { checkLogRequest, openPodLog } from '../streams/index.ts';
+import { subresourceOf } from '../subresource-table.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import { isUnclaimed } from '../writes/unclaimed-definitions.ts';
 import { mediaType, readBody, unsupportedMediaType } from './body.ts';

@@ -4,13 +4,12 @@ import { stringify as stringifyYaml } from 'yaml';
 import { asBuffer } from '../../lib/bytes.ts';
 import type { TimeSlicer } from '../../lib/time-slicer.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
-import { protobufType } from '../../machinery/bodies/protobuf.ts';
-import { encodeProtobuf, encodeProtobufItem, encodeProtobufList } from '../../machinery/bodies/protobuf-encoding.ts';
-import { networkPart } from '../../machinery/network/network-part.ts';
 import type { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { apiVersionOf, type ResolvedKind } from '../objects/kind-table.ts';
 import { fromStorage, metadataEnd, metadataStart, revisionMember } from '../objects/stored-objects.ts';
+import { protobufType } from '../protobuf/decoding.ts';
+import { encodeProtobuf, encodeProtobufItem, encodeProtobufList } from '../protobuf/encoding.ts';
 import type { Entry, ListResponse } from '../reads/read.ts';
 import { columnDefinitions, type IncludeObject, partialObject, rowCells, shownAs, table, tableRow } from '../reads/table.ts';
 import type { Exchange } from '../requests/exchange.ts';
@@ -18,6 +17,7 @@ import type { Outcome } from '../requests/types.ts';
 import { ByteBuilder } from './byte-builder.ts';
 import { acceptsOnlyProtobuf, type Form, type Reader } from './negotiation.ts';
 import { networkJson } from './network-json.ts';
+import { networkPart } from './network-part.ts';
 import { copiesStored, editsFor, objectJson, storedJson } from './object-json.ts';
 
 /** Lists up to this size are sent in one piece, with a Content-Length. */

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
-import { protobufType } from '../../machinery/bodies/protobuf.ts';
+import { protobufType } from '../protobuf/decoding.ts';
 import type { RequestLine } from '../requests/exchange.ts';
 import { tokenProtocolPrefix } from '../requests/user.ts';
 import { acceptWebSocket, normalClosure, offeredProtocols } from '../streams/websocket.ts';

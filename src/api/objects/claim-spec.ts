@@ -1,7 +1,6 @@
 /** Validates a PVC spec, also in StatefulSets. Source: API reference, "PersistentVolumeClaimSpec v1 core". */
 
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
-import { validateLabelSelector } from '../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../machinery/pods/pod-defaults.ts';
 import { isQuantity, quantityMilli, quantityProblem } from '../../machinery/quantity.ts';
@@ -9,6 +8,7 @@ import { sameJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { LabelSelector } from '../../machinery/types.ts';
 import { checkOptional, externalOnly, invalidValue, invalidWhen, notPermitted, required, unsupported } from './field-errors.ts';
+import { validateLabelSelector } from './metadata-validation.ts';
 
 export type ClaimSpec = NonNullable<PersistentVolumeClaim['spec']>;
 

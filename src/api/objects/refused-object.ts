@@ -1,10 +1,10 @@
 /** Prepares field errors for the caller. */
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import { validateMetadata } from '../../machinery/metadata.ts';
 import { isDns1123Subdomain } from '../../machinery/names.ts';
 import { type FieldError, invalid, type StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
+import { validateMetadata } from './metadata-validation.ts';
 
 export function invalidObject(kind: KindDefinition, name: string, errors: readonly FieldError[]): StatusError {
   return invalid(kind.group, kind.kind, name, errors);

@@ -2,15 +2,15 @@
 
 import { isObject } from '../../lib/json.ts';
 import { groupOf, type KindVersion } from '../../machinery/kind.ts';
-import type { GroupVersionKind } from '../../machinery/openapi/schemas.ts';
 import { failure, type Status, type StatusError } from '../../machinery/status.ts';
-import { subresourceForm } from '../../machinery/subresources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { hasOwnForm } from '../admission/changed-object.ts';
 import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
 import type { AdmissionRequest } from '../admission/types.ts';
 import { ApiError } from '../errors.ts';
 import { fromStorage } from '../objects/stored-objects.ts';
+import type { GroupVersionKind } from '../openapi/schemas.ts';
+import { subresourceForm } from '../subresource-table.ts';
 import type { GroupVersionResource, Hook, Phase, ReviewRequest, ReviewResponse } from './types.ts';
 
 const group = 'admission.k8s.io';

@@ -3,13 +3,13 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { copyJson } from '../../machinery/copy.ts';
-import { applyJsonPatch } from '../../machinery/patches/json-patch.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { internalError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { hasOwnForm, takeChanged } from '../admission/changed-object.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from '../admission/types.ts';
 import { fromStorage } from '../objects/stored-objects.ts';
+import { applyJsonPatch } from '../patches/json-patch.ts';
 import { noteMutation, notePatch } from './audit-notes.ts';
 import type { HookCaller, HookInput } from './hook-caller.ts';
 import type { HookIndex } from './hook-index.ts';

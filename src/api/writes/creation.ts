@@ -1,11 +1,11 @@
 /** Plans the write that creates an object, for every verb that can. */
 
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
-import { respell } from '../../machinery/go-form/spelling.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
 import { admitIntoNamespace } from '../admission/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
+import { respell } from '../objects/go-spelling.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { stampNew } from '../objects/object-metadata.ts';
 import { objectErrors, refuseInvalid, uniqueErrors, withEarlier } from '../objects/refused-object.ts';

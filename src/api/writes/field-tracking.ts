@@ -9,7 +9,6 @@ import { decodeEntries, type ManagedEntry, managerProblem, type Owner } from '..
 import { type Form, type Forms, trackUpdate, type WriteFacts } from '../../machinery/patches/apply/ownership.ts';
 import { shapeOf } from '../../machinery/patches/apply/shapes.ts';
 import { type FieldError, invalid } from '../../machinery/status.ts';
-import { statusSubresourcesOf } from '../../machinery/subresources.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { AdmissionChain } from '../admission/chain.ts';
@@ -17,6 +16,7 @@ import type { AdmissionContext, AdmissionRequest } from '../admission/types.ts';
 import { apiVersionOf } from '../objects/kind-table.ts';
 import { fromStorage, toStorage } from '../objects/stored-objects.ts';
 import type { Change, NamedTarget, WriteOptions } from '../requests/types.ts';
+import { statusSubresourcesOf } from '../subresource-table.ts';
 
 /**
  * Computes the managedFields of `next`, which is in the storage version and not yet stored. `current` is undefined for a new object;

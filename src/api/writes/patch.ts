@@ -6,15 +6,15 @@
 import { isObject } from '../../lib/json.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { goForm } from '../../machinery/go-form/go-json.ts';
-import { applyJsonPatch, PatchError } from '../../machinery/patches/json-patch.ts';
-import { applyMergePatch } from '../../machinery/patches/merge-patch.ts';
-import { applyStrategicMerge } from '../../machinery/patches/strategic-merge.ts';
 import { failure, notFound } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { repairedObjectOf } from '../objects/go-records.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { checkSameUid, dropRepeatedOwners } from '../objects/object-metadata.ts';
 import { fromStorage, objectOf, withoutManaged } from '../objects/stored-objects.ts';
+import { applyJsonPatch, PatchError } from '../patches/json-patch.ts';
+import { applyMergePatch } from '../patches/merge-patch.ts';
+import { applyStrategicMerge } from '../patches/strategic-merge.ts';
 import { checkNamed, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';

@@ -2,17 +2,16 @@
 
 import { copyJson } from '../../machinery/copy.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
-import { respell } from '../../machinery/go-form/spelling.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import { validateMetadata, validateMetadataUpdate } from '../../machinery/metadata.ts';
 import { notFound } from '../../machinery/status.ts';
-import { statusSubresourcesOf } from '../../machinery/subresources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
 import { isNamespaceKind, namespaceFinalizers } from '../admission/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
+import { respell } from '../objects/go-spelling.ts';
 import { groupResource } from '../objects/kind-table.ts';
+import { validateMetadata, validateMetadataUpdate } from '../objects/metadata-validation.ts';
 import {
   checkPreconditions,
   countGeneration,
@@ -34,6 +33,7 @@ import { objectOf, withoutManaged } from '../objects/stored-objects.ts';
 import { checkNamed, decodeInput } from '../requests/object-input.ts';
 import { outcomeOf } from '../requests/outcome.ts';
 import type { Change, NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
+import { statusSubresourcesOf } from '../subresource-table.ts';
 import { authorizeCreate, planCreation } from './creation.ts';
 import { mutateTracked, setManaged, type Track, updateTracker } from './field-tracking.ts';
 import { planEphemeral } from './pod-ephemeral.ts';

@@ -2,8 +2,9 @@
  * The differences from kube-apiserver 1.34 that the test accepts. Each has a pattern for the line of a finding, and most also a condition on
  * the requests that led to it. docs/reference/kubernetes.md gives the reasons for those that are not version skew.
  */
+
+import { messageName } from '../../../src/api/protobuf/decoding.ts';
 import { isObject } from '../../../src/lib/json.ts';
-import { messageName } from '../../../src/machinery/bodies/protobuf.ts';
 import { goForm } from '../../../src/machinery/go-form/go-json.ts';
 import { sameJson } from '../../../src/machinery/same-json.ts';
 import type { Answer, Json, Request } from './servers.ts';

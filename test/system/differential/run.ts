@@ -3,9 +3,9 @@
  * differ. Objects that both servers accept seed later stories, so they grow.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { messageName, protobufType } from '../../../src/api/protobuf/decoding.ts';
+import { encodeProtobuf } from '../../../src/api/protobuf/encoding.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { messageName, protobufType } from '../../../src/machinery/bodies/protobuf.ts';
-import { encodeProtobuf } from '../../../src/machinery/bodies/protobuf-encoding.ts';
 import { planStatus } from '../../../src/machinery/custom/definition-status.ts';
 import { checkObject } from '../../../src/machinery/schemas.ts';
 import { differences } from './compare.ts';

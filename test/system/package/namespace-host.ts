@@ -67,7 +67,7 @@ export class NamespaceHost {
     if (!existsSync(join(top, 'bin/bash'))) this.#shell = 'sh';
     const first = hasSystemd ? 'systemd' : 'sh';
     const ready = hasSystemd ? 'systemctl is-system-running --wait' : 'echo running';
-    const script = join(import.meta.dirname, 'machine.sh');
+    const script = join(import.meta.dirname, 'namespace-host.sh');
     const words = ['bash', script, this.name, root, this.#dir, this.#namespace];
     const console = openSync(join(this.#dir, 'console'), 'a');
     const command = [`--net=/run/netns/${this.#namespace}`, ...words];

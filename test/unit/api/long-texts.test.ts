@@ -6,6 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ruleAllowsPath } from '../../../src/api/access/rbac/rules.ts';
 import { fitsFormat } from '../../../src/api/custom-resources/formats.ts';
+import { parseJsonPath } from '../../../src/api/custom-schemas/json-path.ts';
 import { certificateSigningRequestKind } from '../../../src/api/kinds/access/certificate-signing-request.ts';
 import { resourceQuotaKind } from '../../../src/api/kinds/cluster/resource-quota.ts';
 import { validateResourceReference } from '../../../src/api/kinds/pods/env-validation.ts';
@@ -13,7 +14,6 @@ import { CelBudget, CelEnvironment, celTypes } from '../../../src/cel/index.ts';
 import { rolesOf } from '../../../src/controllers/csi/side-cars.ts';
 import { trimTrailingSlashes } from '../../../src/lib/slashes.ts';
 import { readYaml } from '../../../src/machinery/bodies/yaml-text.ts';
-import { parseJsonPath } from '../../../src/machinery/custom/json-path.ts';
 import { pathOf } from '../../../src/routing/paths.ts';
 
 const long = (part: string) => part.repeat(1_000_000 / part.length);

@@ -88,7 +88,7 @@ sub update {
   my ($name, $device, $free) = @_;
   my $marker = "$paused/$name";
   my @points = $device ? mount_points($device) : ();
-  # The mounts of volume-room.pl have no writers.
+  # The mounts of volume-space.pl have no writers.
   my @of_pods = grep { dirname($_) ne "$volumes.held" } @points;
   if (@of_pods && $free < (-d $marker ? $resume : $pause) && needs_free_space($name)) {
     pause($marker, open_on($device, @of_pods) // return);

@@ -1,5 +1,5 @@
 /**
- * Thin provisioning. Volume files are sparse, and volume-room.pl prevents writes to unallocated blocks. This module decides how
+ * Thin provisioning. Volume files are sparse, and volume-space.pl prevents writes to unallocated blocks. This module decides how
  * much each volume may write until the next check. That space is preallocated, so volumes keep working while no agent runs.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
@@ -28,7 +28,7 @@ export interface ThinProvisionerOptions {
 }
 
 /** The script is next to this file in the sources, and next to the bundle in a build. */
-const program = fileURLToPath(new URL('./volume-room.pl', import.meta.url));
+const program = fileURLToPath(new URL('./volume-space.pl', import.meta.url));
 const timeoutMs = 10 * 60_000;
 const releaseEveryMs = 10_000;
 const failedMs = 5_000;

@@ -3,10 +3,10 @@
  * enforced. A warning says so and names the replacement.
  */
 import type { JsonSchema } from '../../../machinery/custom/json-schema.ts';
-import { customShape } from '../../../machinery/custom/shapes.ts';
 import type { KindDefinition, KindVersion } from '../../../machinery/kind.ts';
 import { checkObject } from '../../../machinery/schemas.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
+import { customShape } from '../../custom-schemas/shapes.ts';
 import { ageColumn, nameColumn } from '../../objects/columns.ts';
 
 const openApi: JsonSchema = {

@@ -1,12 +1,12 @@
 /** Role and ClusterRole: permissions in one namespace or cluster-wide. */
 
 import type { Column, KindDefinition } from '../../../machinery/kind.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isPathSegment } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { ClusterRole, KubeObject, Role } from '../../../machinery/types.ts';
 import { nameColumn } from '../../objects/columns.ts';
 import { required } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { firstRbac, rbacGroup, validateRules } from './rbac-validation.ts';
 
 const columns: Column<KubeObject>[] = [

@@ -3,7 +3,6 @@
  * configuration files.
  */
 import type { JsonSchema } from '../../../machinery/custom/json-schema.ts';
-import { customShape } from '../../../machinery/custom/shapes.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { checkObject, pruneUnknown } from '../../../machinery/schemas.ts';
 import {
@@ -16,6 +15,7 @@ import {
 import type { JsonSchema as FileSchema } from '../../../machinery/settings/schema-check.ts';
 import { type FieldError, omitted } from '../../../machinery/status.ts';
 import type { ClusterSettings } from '../../../machinery/types.ts';
+import { customShape } from '../../custom-schemas/shapes.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { notPermitted } from '../../objects/field-errors.ts';
 

@@ -2,11 +2,11 @@
 
 import { copyJson } from '../../../machinery/copy.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { isShortFinalizer } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isQualifiedName } from '../../../machinery/names.ts';
 import type { Namespace } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { invalidValue, invalidWhen } from '../../objects/field-errors.ts';
+import { isShortFinalizer } from '../../objects/metadata-validation.ts';
 
 const nameLabel = 'kubernetes.io/metadata.name';
 const contentFinalizer = 'kubernetes';

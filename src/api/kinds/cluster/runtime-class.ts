@@ -2,11 +2,11 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { RuntimeClass } from '../../../machinery/kind-types.ts';
-import { validateLabels } from '../../../machinery/metadata.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { checkImmutable, checkName, duplicate, duplicateDetector } from '../../objects/field-errors.ts';
+import { validateLabels } from '../../objects/metadata-validation.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateTolerations } from '../pods/placement-validation.ts';
 import { labelWarnings } from '../pods/pod-warnings.ts';

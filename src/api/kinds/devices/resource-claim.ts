@@ -2,11 +2,11 @@
 
 import type { DeviceClaim, ResourceClaim, ResourceClaimTemplate } from '../../../machinery/device-types.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { validateTemplateMetadata } from '../../../machinery/metadata.ts';
 import { devicesGroup } from '../../../machinery/resources.ts';
 import type { ObjectMeta } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { checkImmutable } from '../../objects/field-errors.ts';
+import { validateTemplateMetadata } from '../../objects/metadata-validation.ts';
 import { validateClaimStatus } from './allocation-validation.ts';
 import { setRequestDefaults, validateDeviceClaim } from './request-validation.ts';
 

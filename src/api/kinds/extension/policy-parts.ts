@@ -1,7 +1,6 @@
 /** What validating and mutating admission policies and their bindings have in common. */
 
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding } from '../../../machinery/kind-types.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isDns1035Label, isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -16,6 +15,7 @@ import {
   notPermitted,
   required,
 } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { validateMatchConditions, validateOperations } from './admission-rules.ts';
 
 type Spec = Omit<NonNullable<ValidatingAdmissionPolicy['spec']>, 'validations' | 'auditAnnotations'>;

@@ -2,12 +2,12 @@
 
 import type { KindDefinition, KindVersion } from '../../../machinery/kind.ts';
 import type { MutatingWebhookConfiguration, ValidatingWebhookConfiguration } from '../../../machinery/kind-types.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isDns1035Label, isDns1123Subdomain } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { KubeObject, LabelSelector } from '../../../machinery/types.ts';
 import { ageColumn, integerColumn, nameColumn } from '../../objects/columns.ts';
 import { checkOneOf, duplicate, duplicateDetector, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { isReview } from '../../objects/reviews.ts';
 import { validateClient } from '../../objects/webhook-client.ts';
 import { oldVersion } from '../old-versions.ts';

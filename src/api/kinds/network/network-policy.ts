@@ -7,7 +7,6 @@ import type {
   NetworkPolicyPeer,
   NetworkPolicyPort,
 } from '../../../machinery/kind-types.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isPortName } from '../../../machinery/names.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -23,6 +22,7 @@ import {
   notPermitted,
   required,
 } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { oldVersion } from '../old-versions.ts';
 
 type Spec = NonNullable<NetworkPolicy['spec']>;

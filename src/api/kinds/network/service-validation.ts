@@ -1,7 +1,6 @@
 /** Validates a Service's spec. Source: API reference, "ServiceSpec v1 core"; messages are Kubernetes'. */
 
 import { isIP } from 'node:net';
-import { validateLabels } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Service } from '../../../machinery/types.ts';
@@ -17,6 +16,7 @@ import {
   notPermitted,
   required,
 } from '../../objects/field-errors.ts';
+import { validateLabels } from '../../objects/metadata-validation.ts';
 import { validatePort } from '../pods/probe-validation.ts';
 import { validateReachableIp } from './endpoints.ts';
 

@@ -1,6 +1,5 @@
 /** Where a pod may run: tolerations, taints, affinity, spread. Source: Kubernetes documentation, "Scheduling and Eviction". */
 
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector, PodSpec, Taint, Toleration } from '../../../machinery/types.ts';
@@ -14,6 +13,7 @@ import {
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 
 type Affinity = NonNullable<PodSpec['affinity']>;
 type NodeTerm = NonNullable<

@@ -1,10 +1,10 @@
 /** PodPreset: settings that admission adds to pods. Kubernetes has removed it, but tutorials still use it. */
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, KubeObject, LabelSelector, PodSpec } from '../../../machinery/types.ts';
 import { ageColumn, nameColumn } from '../../objects/columns.ts';
 import { required } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateEnv, validateEnvFrom } from './env-validation.ts';
 import { validateVolumes } from './volume-validation.ts';

@@ -1,6 +1,5 @@
 /** Validates a pod's spec, in pods and templates. Source: API reference, "PodSpec v1 core"; paths and messages are Kubernetes'. */
 
-import { validateLabelSelector, validateLabels, validateMetadata } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName, isSearchPath } from '../../../machinery/names.ts';
 import { labelSelectorMatches } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -16,6 +15,7 @@ import {
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
+import { validateLabelSelector, validateLabels, validateMetadata } from '../../objects/metadata-validation.ts';
 import { validatePodAnnotations, validateProfilesMatch } from './annotation-validation.ts';
 import { validatePodClaims } from './claim-validation.ts';
 import { validateContainers, validateImageName } from './container-validation.ts';

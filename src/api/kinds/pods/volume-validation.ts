@@ -1,6 +1,5 @@
 /** Validates a pod's volumes: names, exactly one source for each, and the sources' fields. Source: API reference, "Volume v1 core". */
 
-import { validateLabelSelector, validateTemplateMetadata } from '../../../machinery/metadata.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -17,6 +16,7 @@ import {
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
+import { validateLabelSelector, validateTemplateMetadata } from '../../objects/metadata-validation.ts';
 import { validateDescendingPath, validateSharedSource } from '../../objects/volume-sources.ts';
 import { validateSignerName } from '../access/signer-name.ts';
 import { validateFieldReference, validateResourceReference } from './env-validation.ts';

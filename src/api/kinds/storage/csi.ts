@@ -2,7 +2,6 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { CsiDriver, CsiNode, CsiStorageCapacity } from '../../../machinery/kind-types.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import { canonicalQuantity, isQuantity } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -21,6 +20,7 @@ import {
   invalidWhen,
   required,
 } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { oldVersion } from '../old-versions.ts';
 
 const group = 'storage.k8s.io';

@@ -9,7 +9,6 @@ import type { FieldError } from '../../../machinery/status.ts';
 import { storageClassOf } from '../../../machinery/storage-classes.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import { usedSize } from '../../../machinery/volumes/local.ts';
-import { invalidReplicaAnnotation } from '../../../machinery/volumes/replica-record-validation.ts';
 import { checkPositive, formatAccessModes, validateAccessModes, volumeModes } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import {
@@ -23,6 +22,7 @@ import {
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
+import { invalidReplicaAnnotation } from '../../objects/replica-record-validation.ts';
 import { sourceWarnings, validateNoBacksteps, validateSharedSource } from '../../objects/volume-sources.ts';
 import { validateNodeSelector } from '../pods/placement-validation.ts';
 import { termWarnings } from '../pods/pod-warnings.ts';

@@ -4,13 +4,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { humanDuration } from '../../../machinery/duration.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { Job, JobSpec } from '../../../machinery/kind-types.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import { formatLabelSelector, labelSelectorMatches } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodTemplateSpec } from '../../../machinery/types.ts';
 import { ageColumn, column, containerImages, containerNames, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { checkImmutable, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { validateJobStatus } from './job-status.ts';
 import { jobWarnings, setJobSpecDefaults, validateJobSpec } from './job-template.ts';
 

@@ -3,7 +3,6 @@
 import { copyJson } from '../../../machinery/copy.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PodDisruptionBudget } from '../../../machinery/kind-types.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { isPathSegment } from '../../../machinery/names.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
@@ -11,6 +10,7 @@ import type { KubeObject, LabelSelector } from '../../../machinery/types.ts';
 import { ageColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
 import { validateConditions } from '../../objects/conditions.ts';
 import { checkNotNegative, checkOptional, invalidValue } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
 

@@ -1,13 +1,13 @@
 /** ReplicaSet: keeps a number of identical pods running. */
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import { validateLabelSelector } from '../../../machinery/metadata.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector, ReplicaSet } from '../../../machinery/types.ts';
 import { ageColumn, containerImages, containerNames, integerColumn, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { checkImmutable, checkNotNegative, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
+import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
 import { workloadWarnings } from '../pods/pod-warnings.ts';

@@ -1,7 +1,6 @@
 /** ReplicationController: the predecessor of ReplicaSet; its selector is a plain map. */
 import type { KindDefinition, ScaleMapping } from '../../../machinery/kind.ts';
 import type { ReplicationController } from '../../../machinery/kind-types.ts';
-import { validateLabels } from '../../../machinery/metadata.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import {
@@ -14,6 +13,7 @@ import {
   wideColumn,
 } from '../../objects/columns.ts';
 import { checkNotNegative, required } from '../../objects/field-errors.ts';
+import { validateLabels } from '../../objects/metadata-validation.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
 import { workloadWarnings } from '../pods/pod-warnings.ts';
 import { notMoreThan } from './replica-set.ts';

@@ -8,9 +8,9 @@ import {
   statusPatch,
   withoutNetworkCondition,
 } from '../../../../src/agent/node-status/node-object.ts';
+import { networkPart } from '../../../../src/api/http/network-part.ts';
 import { brokenPodNetworks } from '../../../../src/cluster/alerts/pod-network-rules.ts';
 import { planTaints, withoutStaleProbe } from '../../../../src/controllers/node-lifecycle/plan.ts';
-import { networkPart } from '../../../../src/machinery/network/network-part.ts';
 import { probeAnnotation } from '../../../../src/machinery/network-probe.ts';
 import type { Node, NodeCondition } from '../../../../src/machinery/types.ts';
 

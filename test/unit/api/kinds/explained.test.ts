@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import { KindTable } from '../../../../src/api/objects/kind-table.ts';
-import { openApiV3Document } from '../../../../src/machinery/openapi/openapi.ts';
+import { openApiV3Document } from '../../../../src/api/openapi/openapi.ts';
 
 interface Described {
   description?: string;

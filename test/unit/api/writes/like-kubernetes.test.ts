@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import { encodeObject } from '../../../../src/api/objects/stored-objects.ts';
-import { applyMergePatch } from '../../../../src/machinery/patches/merge-patch.ts';
+import { applyMergePatch } from '../../../../src/api/patches/merge-patch.ts';
 import { examples } from '../kinds/examples.ts';
 import { kindOf } from '../kinds/support.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';

@@ -4,6 +4,7 @@
  * and calls can be made to fail.
  */
 import { replicasScale } from '../../../../src/api/kinds/workloads/scale.ts';
+import { applyJsonPatch } from '../../../../src/api/patches/json-patch.ts';
 import { deferred } from '../../../../src/lib/deferred.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 import type {
@@ -20,7 +21,6 @@ import type {
 } from '../../../../src/machinery/client/client.ts';
 import { copyJson } from '../../../../src/machinery/copy.ts';
 import type { PodMetrics } from '../../../../src/machinery/kind-types.ts';
-import { applyJsonPatch } from '../../../../src/machinery/patches/json-patch.ts';
 import { apiVersionOf, namespaces, podMetrics, type Resource } from '../../../../src/machinery/resources.ts';
 import { sameJson } from '../../../../src/machinery/same-json.ts';
 import { parseFieldSelector, parseLabelSelector } from '../../../../src/machinery/selectors.ts';

@@ -1,7 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { applyJsonPatch, PatchError } from '../../../../src/machinery/patches/json-patch.ts';
-import { applyMergePatch } from '../../../../src/machinery/patches/merge-patch.ts';
+import { applyJsonPatch, PatchError } from '../../../../src/api/patches/json-patch.ts';
+import { applyMergePatch } from '../../../../src/api/patches/merge-patch.ts';
 import { StatusError } from '../../../../src/machinery/status.ts';
 
 function codeOf(apply: () => unknown): number {

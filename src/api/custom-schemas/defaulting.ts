@@ -3,8 +3,8 @@
  * Kubernetes page "Extend the Kubernetes API with CustomResourceDefinitions", sections "Defaulting" and "Defaulting and Nullable".
  */
 import { isObject, type JsonObject } from '../../lib/json.ts';
-import { copyJson } from '../copy.ts';
-import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
+import { copyJson } from '../../machinery/copy.ts';
+import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 
 /** True when something changed. */
 export function defaultCustom(value: unknown, schema: JsonSchema): boolean {

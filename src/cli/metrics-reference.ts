@@ -8,7 +8,7 @@ import {
   type Metric,
   probeMetrics,
   resourceMetrics,
-} from './declarations.ts';
+} from '../machinery/metrics/declarations.ts';
 
 export function metricsPage(): string {
   return `# Metrics

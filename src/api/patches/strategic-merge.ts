@@ -6,11 +6,11 @@
  */
 
 import { isObject, type JsonObject } from '../../lib/json.ts';
-import { checkDepth } from '../bodies/depth.ts';
-import { copyJson } from '../copy.ts';
-import { goShape } from '../go-format.ts';
-import { type FieldSchema, fieldOf, type Schema, schema } from '../schemas.ts';
-import { badRequest, failure, unexpected } from '../status.ts';
+import { checkDepth } from '../../machinery/bodies/depth.ts';
+import { copyJson } from '../../machinery/copy.ts';
+import { goShape } from '../../machinery/go-format.ts';
+import { type FieldSchema, fieldOf, type Schema, schema } from '../../machinery/schemas.ts';
+import { badRequest, failure, unexpected } from '../../machinery/status.ts';
 
 const deleteFromPrefix = '$deleteFromPrimitiveList/';
 const orderPrefix = '$setElementOrder/';

@@ -1,8 +1,12 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { validateLabelSelector, validateMetadata, validateMetadataUpdate } from '../../../src/machinery/metadata.ts';
-import { isDns1123Subdomain } from '../../../src/machinery/names.ts';
-import { type FieldError, fieldErrorBody } from '../../../src/machinery/status.ts';
+import {
+  validateLabelSelector,
+  validateMetadata,
+  validateMetadataUpdate,
+} from '../../../../src/api/objects/metadata-validation.ts';
+import { isDns1123Subdomain } from '../../../../src/machinery/names.ts';
+import { type FieldError, fieldErrorBody } from '../../../../src/machinery/status.ts';
 
 const rules = { namespaced: true, nameCheck: isDns1123Subdomain };
 const texts = (errors: FieldError[]) => errors.map((error) => `${error.field}: ${fieldErrorBody(error)}`);

@@ -1,9 +1,9 @@
 /** The OpenAPI v3 paths of a kind: operations with their parameters and bodies. */
 
 import type { JsonObject } from '../../lib/json.ts';
-import type { KindDefinition, KindVersion, Verb } from '../kind.ts';
-import { schema } from '../schemas.ts';
-import { type Subresource, subresourceOf, subresourcesOf } from '../subresources.ts';
+import type { KindDefinition, KindVersion, Verb } from '../../machinery/kind.ts';
+import { schema } from '../../machinery/schemas.ts';
+import { type Subresource, subresourceOf, subresourcesOf } from '../subresource-table.ts';
 import { type Components, type GroupVersionKind, reference } from './schemas.ts';
 
 const metaPatch = 'io.k8s.apimachinery.pkg.apis.meta.v1.Patch';

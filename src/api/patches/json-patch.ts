@@ -4,10 +4,10 @@
  * may exhaust the server.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { checkDepth } from '../bodies/depth.ts';
-import { copyJson } from '../copy.ts';
-import { badRequest, failure } from '../status.ts';
-import { decoderWords } from '../type-errors.ts';
+import { checkDepth } from '../../machinery/bodies/depth.ts';
+import { copyJson } from '../../machinery/copy.ts';
+import { badRequest, failure } from '../../machinery/status.ts';
+import { decoderWords } from '../../machinery/type-errors.ts';
 
 /** A longer patch gets 413. */
 const operationsMax = 10_000;

@@ -1,9 +1,9 @@
 /** Validates the PV annotations that replica-record.ts and mirrored.ts read. Anyone who may write PVs can set them. Pure. */
 import { isObject, tryParse } from '../../lib/json.ts';
-import type { PersistentVolume } from '../kind-types.ts';
-import { localDriver } from './local.ts';
-import { resyncProgressAnnotation } from './mirrored.ts';
-import { replicaRecordAnnotation } from './replica-record.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { localDriver } from '../../machinery/volumes/local.ts';
+import { resyncProgressAnnotation } from '../../machinery/volumes/mirrored.ts';
+import { replicaRecordAnnotation } from '../../machinery/volumes/replica-record.ts';
 
 /** The malformed annotation, and why. */
 export function invalidReplicaAnnotation({ metadata, spec }: PersistentVolume): { name: string; why: string } | undefined {

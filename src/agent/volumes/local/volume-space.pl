@@ -1,9 +1,9 @@
 # Controls how much of a volume is allocated on the node's disk. FILE holds the volume's ext4 and may be sparse. Run it under FILE's
 # lock.
-#   volume-room.pl mount FILE HELD BYTES FALLOCATE OPTIONS TARGET   mounts it with BYTES free
-#   volume-room.pl lend FILE HELD BYTES FALLOCATE MOST              while mounted: makes BYTES free, adding at most MOST,
+#   volume-space.pl mount FILE HELD BYTES FALLOCATE OPTIONS TARGET   mounts it with BYTES free
+#   volume-space.pl lend FILE HELD BYTES FALLOCATE MOST              while mounted: makes BYTES free, adding at most MOST,
 #                                                                   however much is written meanwhile
-#   volume-room.pl release FILE HELD BYTES FALLOCATE                once unused; BYTES stay for the next mount
+#   volume-space.pl release FILE HELD BYTES FALLOCATE                once unused; BYTES stay for the next mount
 # All unallocated blocks belong to HELD, a balloon file in the volume, so the kernel gives them to no writer. Whatever fills the disk
 # and whichever process dies, writers get ENOSPC and no write fails below the file system. HELD is unlinked, and its own mount keeps it
 # alive. After a crash it is gone with all mounts, and is recreated before any write. FALLOCATE: the syscall number on this host.

@@ -1,7 +1,7 @@
-import '../generated.ts';
+import '../../machinery/generated.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decodeProtobuf } from '../../../../src/machinery/bodies/protobuf.ts';
+import { decodeProtobuf } from '../../../../src/api/protobuf/decoding.ts';
 import { checkObject } from '../../../../src/machinery/schemas.ts';
 import { StatusError } from '../../../../src/machinery/status.ts';
 

@@ -7,13 +7,13 @@
  */
 
 import type { JsonObject } from '../../lib/json.ts';
-import { goDuration } from '../duration.ts';
-import { failure } from '../status.ts';
-import { TypeFile } from '../type-file.ts';
-import type { KubeObject } from '../types.ts';
-import { jsonInteger, readJson } from './exact-json.ts';
-import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
-import { fieldsOf, malformed, packedVarints, type Wire } from './protobuf-wire.ts';
+import { jsonInteger, readJson } from '../../machinery/bodies/exact-json.ts';
+import { fieldsOf, malformed, packedVarints, type Wire } from '../../machinery/bodies/protobuf-wire.ts';
+import { goDuration } from '../../machinery/duration.ts';
+import { failure } from '../../machinery/status.ts';
+import { TypeFile } from '../../machinery/type-file.ts';
+import type { KubeObject } from '../../machinery/types.ts';
+import type { ProtoField, ProtoMessage } from './types.ts';
 
 export const messages = new TypeFile<ProtoMessage>('protobuf.json');
 export const protobufType = 'application/vnd.kubernetes.protobuf';

@@ -1,4 +1,6 @@
 /** Derives the field ownership of custom resources from their schema: see machinery/patches/apply/shapes.ts. */
+
+import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import {
   atomicList,
   atomicMap,
@@ -8,8 +10,7 @@ import {
   type Shape,
   type StructShape,
   shapeOf,
-} from '../patches/apply/shapes.ts';
-import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
+} from '../../machinery/patches/apply/shapes.ts';
 
 const scalar: FieldShape = { shape: leaf };
 

@@ -4,7 +4,7 @@
  */
 
 import { isObject, type JsonObject } from '../../lib/json.ts';
-import { varint, wireType } from '../bodies/protobuf-wire.ts';
+import { varint, wireType } from '../../machinery/bodies/protobuf-wire.ts';
 import type { OpenApiV2Part } from './v2.ts';
 
 type Write = (into: ReverseWriter, value: unknown) => void;

@@ -1,9 +1,9 @@
 /**
  * Validation that all kinds share: metadata, labels and label selectors, with Kubernetes' messages. Source: API conventions, "Metadata".
  */
-import { isDns1123Label, isLabelValue, isQualifiedName } from './names.ts';
-import type { FieldError } from './status.ts';
-import type { LabelSelector, ObjectMeta, OwnerReference } from './types.ts';
+import { isDns1123Label, isLabelValue, isQualifiedName } from '../../machinery/names.ts';
+import type { FieldError } from '../../machinery/status.ts';
+import type { LabelSelector, ObjectMeta, OwnerReference } from '../../machinery/types.ts';
 
 const annotationsBytesMax = 256 * 1024;
 const immutable = 'field is immutable';

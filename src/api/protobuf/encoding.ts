@@ -4,12 +4,12 @@
  */
 
 import { isObject, type JsonObject } from '../../lib/json.ts';
-import { parseGoDuration } from '../duration.ts';
-import { canonicalTime } from '../timestamps.ts';
-import { goEscaped } from './exact-json.ts';
-import { magic, messageName, messages } from './protobuf.ts';
-import type { ProtoField, ProtoMessage } from './protobuf-types.ts';
-import { bytesField, doubleField, integerField } from './protobuf-wire.ts';
+import { goEscaped } from '../../machinery/bodies/exact-json.ts';
+import { bytesField, doubleField, integerField } from '../../machinery/bodies/protobuf-wire.ts';
+import { parseGoDuration } from '../../machinery/duration.ts';
+import { canonicalTime } from '../../machinery/timestamps.ts';
+import { magic, messageName, messages } from './decoding.ts';
+import type { ProtoField, ProtoMessage } from './types.ts';
 
 const nothing = Buffer.alloc(0);
 const schemaMessage = 'apiextensions.v1.JSONSchemaProps';

@@ -1,5 +1,5 @@
 #!/bin/bash
-# machine.sh NAME ROOT FOLDER CGROUP: becomes a separate host with the distribution in ROOT, and its systemd if it has one. FOLDER
+# namespace-host.sh NAME ROOT FOLDER CGROUP: becomes a separate host with the distribution in ROOT, and its systemd if it has one. FOLDER
 # holds its changes. Must be started in that host's network namespace. It sees no other files of the outer host.
 set -e
 name=$1 root=$2 folder=$3 cgroup=$4

@@ -1,9 +1,9 @@
 /** JSON merge patch (RFC 7396): maps are merged, null deletes, everything else is replaced. */
 
 import { isObject } from '../../lib/json.ts';
-import { checkDepth } from '../bodies/depth.ts';
-import { copyJson } from '../copy.ts';
-import { badRequest } from '../status.ts';
+import { checkDepth } from '../../machinery/bodies/depth.ts';
+import { copyJson } from '../../machinery/copy.ts';
+import { badRequest } from '../../machinery/status.ts';
 
 function merge(target: unknown, patch: unknown): unknown {
   // Beyond the RFC, Kubernetes also removes the nulls from objects in a list.

@@ -3,9 +3,9 @@
  * CustomResourceDefinitions", section "Field pruning".
  */
 import { isObject, type JsonObject } from '../../lib/json.ts';
-import { respell } from '../go-form/spelling.ts';
-import { checkObject, pruneUnknown } from '../schemas.ts';
-import { itemSchema, type JsonSchema, memberSchema, propertyOf } from './json-schema.ts';
+import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
+import { checkObject, pruneUnknown } from '../../machinery/schemas.ts';
+import { respell } from '../objects/go-spelling.ts';
 
 /** All objects have these, regardless of their schema. */
 const ofEveryObject = new Set(['apiVersion', 'kind', 'metadata']);

@@ -1,7 +1,7 @@
-import '../generated.ts';
+import '../../machinery/generated.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { applyStrategicMerge } from '../../../../src/machinery/patches/strategic-merge.ts';
+import { applyStrategicMerge } from '../../../../src/api/patches/strategic-merge.ts';
 import { StatusError } from '../../../../src/machinery/status.ts';
 
 const pod = (spec: object) => ({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'p' }, spec });

@@ -1,11 +1,11 @@
-import '../generated.ts';
+import '../../machinery/generated.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GoTypes } from '../../../../scripts/go-types.ts';
 import { kinds } from '../../../../src/api/kinds/index.ts';
+import { decodeProtobuf } from '../../../../src/api/protobuf/decoding.ts';
+import { encodeProtobuf, hasProtobuf } from '../../../../src/api/protobuf/encoding.ts';
 import { type Random, seededRandom } from '../../../../src/lib/random.ts';
-import { decodeProtobuf } from '../../../../src/machinery/bodies/protobuf.ts';
-import { encodeProtobuf, hasProtobuf } from '../../../../src/machinery/bodies/protobuf-encoding.ts';
 import { goForm } from '../../../../src/machinery/go-form/go-json.ts';
 import { groupOf } from '../../../../src/machinery/kind.ts';
 import { checkObject, type FieldSchema, pruneUnknown, schema, type ValueType } from '../../../../src/machinery/schemas.ts';
