@@ -1,12 +1,11 @@
-/** Exponential backoff. Callers add jitter where many of them fail together. */
-import type { Random } from './random.ts';
+/** Exponential backoff. Callers add jitter where many of them fail together. It imports nothing, since browsers run it too. */
 
 export function backoffMs(retries: number, minMs: number, maxMs = Number.POSITIVE_INFINITY): number {
   return Math.min(maxMs, minMs * 2 ** retries);
 }
 
 /** A time between half of `ms` and all of it. */
-export function jittered(ms: number, random: Random): number {
+export function jittered(ms: number, random: { float(): number }): number {
   return (ms * (1 + random.float())) / 2;
 }
 
