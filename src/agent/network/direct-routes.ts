@@ -5,11 +5,12 @@
  */
 import { formatAddress } from '../../lib/addresses.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { socketAddress } from '../host/socket-address.ts';
 import type { Executor } from '../host/types.ts';
 import { gatewayOf, parseRange } from './address.ts';
 import type { IpTool } from './ip-tool.ts';
 import type { Peer } from './tunnel.ts';
-import { uplinkOf } from './uplink.ts';
+import { type Uplink, uplinkOf } from './uplink.ts';
 
 /** Marks these routes and the probe packets, and is the id of the probes' routing table. */
 const number = 242;
@@ -17,31 +18,30 @@ const number = 242;
 const metric = 2_000;
 /** A neighbor that does not answer in time is reached through the tunnel until the next check. */
 const answerSeconds = 1;
+/** Nothing listens on the `discard` port. */
+const probePort = 9;
 
 /**
- * Prints the addresses that answer, even with a refusal: nothing listens on the `discard` port. The hop limit is 1, because a
- * neighbor with the same IP address as a node of another site would forward the packet.
+ * Prints the sockaddrs that answer, even with a refusal. The hop limit is 1, because a neighbor with the same IP address as a node of
+ * another site would forward the packet. It loads no module: Socket and IO::Select took ten times as long as the check.
  */
-const probeScript = `use strict; use IO::Select; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6);
-$| = 1;
-my ($mark, $seconds, $from, @to) = @ARGV;
-sub place { $_[1] =~ /:/ ? pack_sockaddr_in6($_[0], inet_pton(AF_INET6, $_[1])) : pack_sockaddr_in($_[0], inet_aton($_[1])) }
-my ($waiting, %asked) = (IO::Select->new);
+const probeScript = `my ($mark, $seconds, $from, @to) = @ARGV;
+my ($family, %waiting) = unpack 'S', pack 'H*', $from;
 for my $to (@to) {
-  socket(my $socket, $to =~ /:/ ? AF_INET6 : AF_INET, SOCK_STREAM, 0) or die "socket: $!";
-  setsockopt($socket, SOL_SOCKET, 36, pack('I', $mark)) or die "mark: $!";
-  setsockopt($socket, $to =~ /:/ ? 41 : 0, $to =~ /:/ ? 16 : 2, pack('I', 1)) or die "hop limit: $!";
-  bind($socket, place(0, $from)) or die "bind: $!";
-  $socket->blocking(0);
-  connect($socket, place(9, $to));
-  $asked{$socket} = $to;
-  $waiting->add($socket);
+  socket(my $socket, $family, 1 | 2048, 0) or die "socket: $!";    # SOCK_STREAM, SOCK_NONBLOCK
+  setsockopt($socket, 1, 36, pack('I', $mark)) or die "mark: $!";
+  setsockopt($socket, $family == 2 ? 0 : 41, $family == 2 ? 2 : 16, pack('I', 1)) or die "hop limit: $!";
+  bind($socket, pack 'H*', $from) or die "bind: $!";
+  connect($socket, pack 'H*', $to);
+  $waiting{$to} = $socket;
 }
-while (my @answered = $waiting->can_write($seconds)) {
-  for my $socket (@answered) {
-    my $error = unpack('I', getsockopt($socket, SOL_SOCKET, SO_ERROR));
-    print "$asked{$socket}\\n" if $error == 0 || $error == 111;
-    $waiting->remove($socket);
+while (%waiting) {
+  my $writable = '';
+  vec($writable, fileno $_, 1) = 1 for values %waiting;
+  select(undef, $writable, undef, $seconds) > 0 or last;
+  for my $to (grep { vec($writable, fileno $waiting{$_}, 1) } keys %waiting) {
+    my $error = unpack 'I', getsockopt(delete $waiting{$to}, 1, 4);    # SO_ERROR
+    print "$to\\n" if $error == 0 || $error == 111;
   }
 }`;
 
@@ -52,6 +52,8 @@ export class DirectRoutes {
   /** The peers' pod CIDRs that have a direct route in the kernel. */
   #applied = new Map<string, string>();
   #asked = '';
+  /** The interface of the last check, if all neighbors answered. `start` follows each change to it. */
+  #working: { uplink?: Uplink } = {};
 
   constructor({ ip, executor, logger }: { ip: IpTool; executor: Executor; logger: Logger }) {
     this.#ip = ip;
@@ -62,6 +64,7 @@ export class DirectRoutes {
   /** `own` is this node. Without it the routes are removed. */
   async start(own?: Pick<Peer, 'podCidr'>): Promise<void> {
     this.#asked = '';
+    this.#working = {};
     const routes = await this.#ip.routes(['proto', String(number)]);
     const source = own && sourceOf(own);
     // The routes of earlier releases have another source.
@@ -77,11 +80,22 @@ export class DirectRoutes {
     return this.#applied.get(podCidr) === (device ?? nodeIp);
   }
 
-  /** The peers that answer without the tunnel; undefined while the interface is down. Takes up to a second. */
+  /** The peers that answer without the tunnel; undefined while the interface is down. Takes up to two seconds. */
   async find(peers: readonly Peer[], own: Peer): Promise<Peer[] | undefined> {
-    const device = uplinkOf(await this.#ip.links(), own.nodeIp);
+    // Listing the interfaces, one for each pod, costs more than the check.
+    const working = this.#working;
+    const known = working.uplink;
+    delete working.uplink;
+    const device = known ?? uplinkOf(await this.#ip.links(), own.nodeIp);
     if (!device?.hasCarrier) return undefined;
     const near = device.hasNeighbours ? peers.filter(({ nodeIp }) => device.hasInSubnet(nodeIp)) : [];
+    const found = await this.#answering(near, own, device);
+    if (found.length === near.length) working.uplink = device;
+    // The link may have gone down a moment ago.
+    return known && !working.uplink ? this.find(peers, own) : found;
+  }
+
+  async #answering(near: readonly Peer[], own: Peer, device: Uplink): Promise<Peer[]> {
     if (near.length === 0) return [];
     const from = tunnelAddress(own);
     const routes = near.map(
@@ -100,9 +114,10 @@ export class DirectRoutes {
         throw error;
       }
     }
-    const asked = [String(number), String(answerSeconds), from, ...near.map(tunnelAddress)];
+    const targetOf = (peer: Peer) => socketAddress(tunnelAddress(peer), probePort);
+    const asked = [String(number), String(answerSeconds), socketAddress(from, 0), ...near.map(targetOf)];
     const answers = new Set((await this.#executor.check('perl', ['-e', probeScript, ...asked])).split('\n'));
-    return near.filter((peer) => answers.has(tunnelAddress(peer)));
+    return near.filter((peer) => answers.has(targetOf(peer)));
   }
 
   /** Must be called before the tunnel gives up its routes to these peers. Returns the devices of new routes. */

@@ -137,7 +137,7 @@ export class FamilyNetwork {
     if (!this.#pluginRanges) await this.#routeAsBefore();
   }
 
-  /** The peers whose pods can be reached without the tunnel. Takes up to a second, and changes nothing. Undefined: unknown. */
+  /** The peers whose pods can be reached without the tunnel. Takes up to two seconds, and changes nothing. Undefined: unknown. */
   async findDirect(): Promise<readonly Peer[] | undefined> {
     if (!this.#findsDirect) return [];
     // A direct route uses the node IP, so only that IP family has them.

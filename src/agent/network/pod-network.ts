@@ -235,10 +235,7 @@ class NodePodNetwork implements PodNetwork {
   }
 
   async repair(): Promise<void> {
-    await this.#serializer.run('node', async () => {
-      for (const family of this.#families) await family.restoreTable();
-      await this.#mesh.repair(() => this.#route());
-    });
+    await this.#serializer.run('node', () => this.#mesh.repair(() => this.#route()));
     await this.#findDirect();
   }
 

@@ -81,8 +81,8 @@ test("a firewall reload deletes Kontiki's table only until the next resync, and 
   const before = own();
   one!.run('nft', 'flush ruleset; add table inet filter');
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), '');
-  await one!.network.repair();
-  await one!.network.repair();
+  await one!.network.restore!(new Set(['unknown']));
+  await one!.network.restore!(new Set(['unknown']));
   assert.is(own(), before);
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), 'hello');
   assert.is(ask(web, one!.netnsFile, service.ip, service.port), 'hello', 'a service');
@@ -93,7 +93,7 @@ test("a firewall reload deletes Kontiki's table only until the next resync, and 
   await one!.network.setHostPorts([{ protocol: 'tcp', hostPort: 8082, podIp: ip, port: 80 }]);
   one!.run('nft', '-f', `${nodes.dir}/saved`);
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8082), '');
-  await one!.network.repair();
+  await one!.network.restore!(new Set(['unknown']));
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8082), 'hello', 'what came after the rules were saved');
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), '', 'what had gone');
 });

@@ -167,7 +167,7 @@ test('a new agent takes over what stands; rules that another program has deleted
   assert.equal(await ask(podOf('z/a'), target), ['ECONNREFUSED'], 'before the new agent knows of any policy');
   await enforce(closed);
   node.run('nft', 'delete', 'table', 'ip', 'kontiki');
-  await node.network.repair();
+  await node.network.restore!(new Set(['unknown']));
   assert.equal(await ask(podOf('z/a'), target), ['ECONNREFUSED']);
 });
 
