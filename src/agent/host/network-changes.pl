@@ -6,7 +6,7 @@ use strict;
 my $settle = 0.2;    # Seconds for the rest of a burst.
 my $poll = 2;        # Seconds between reads of what has no notification: most sysctls, and proxy neighbour entries.
 
-my ($executor, $waiting, $requests, @sockets, @paths, %changed, %link_flags, %polled);
+my ($executor, $waiting, $requests, @sockets, @paths, %changed, %link_flags, %polled, %files);
 
 sub wait_for_changes {
   ($executor, my ($id, undef, $wait_ms, @watched)) = @_;
@@ -108,14 +108,23 @@ sub nftables_change {
 
 sub poll_state {
   my %now = (proxies => proxy_entries());
-  for my $path (@paths) {
-    my ($file, $value);
-    $now{$path} = open($file, '<', $path) && sysread($file, $value, 64) ? $value : '';
-  }
+  $now{$_} = read_sysctl($_) for @paths;
+  delete @files{ grep { !exists $now{$_} } keys %files };
   # A sysctl that is read for the first time may have changed since it was written.
   note_change($_ eq 'proxies' ? 'routes' : 'sysctls') for grep { !exists $polled{$_} || $polled{$_} ne $now{$_} } keys %now;
   %polled = %now;
   $executor->{timers}{poll} = [now() + $poll, \&poll_state];
+}
+
+# The file stays open, since opening it costs more than reading. That of a deleted or renamed device can no longer be read.
+sub read_sysctl {
+  my ($path) = @_;
+  my $value;
+  return $value if $files{$path} && sysseek($files{$path}, 0, 0) && sysread($files{$path}, $value, 64);
+  delete $files{$path};
+  open(my $file, '<', $path) or return '';
+  $files{$path} = $file;
+  return sysread($file, $value, 64) ? $value : '';
 }
 
 # RTM_GETNEIGH with NLM_F_DUMP and NTF_PROXY. The answer is only compared with the previous one.
