@@ -3,7 +3,9 @@
  * own monotonic clock from the moment of the request, so the lease also expires if the daemon hangs, is paused or dies. Other
  * nodes may then start this node's pods.
  */
-import { Agent, request } from 'node:http';
+import { request } from 'node:http';
+import type { Sockets } from '../host/host.ts';
+import { jsonPoller } from '../host/json-poller.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
@@ -27,7 +29,6 @@ const stallMs = 2_000;
  */
 const afterStallMs = 200;
 const answerTimeoutMs = 1_000;
-const answerBytesMax = 4_096;
 
 export interface LeaseWatchOptions {
   /** The remaining time of the lease; undefined: no answer. */
@@ -152,30 +153,13 @@ function about({ metadata }: Pick<Node, 'metadata'>): Node {
   return { apiVersion: 'v1', kind: 'Node', metadata } as Node;
 }
 
-/** Asks the peer thread through its socket. A persistent connection costs both sides much less than one per poll. */
-export function leaseReader(socketPath: string): LeaseWatchOptions['ask'] {
-  const connections = new Agent({ keepAlive: true, maxSockets: 1 });
-  return () => askLease(socketPath, connections);
-}
-
-function askLease(socketPath: string, connections: Agent): Promise<number | undefined> {
-  return new Promise((resolve) => {
-    const call = request({ socketPath, path: '/lease', timeout: answerTimeoutMs, agent: connections }, (response) => {
-      let text = '';
-      response.setEncoding('utf8');
-      response.on('data', (chunk: string) => {
-        text += chunk;
-        if (text.length > answerBytesMax) call.destroy();
-      });
-      response.on('error', () => resolve(undefined));
-      response.on('close', () => resolve(undefined));
-      response.on('end', () => resolve(response.statusCode === 200 ? remainingIn(text) : undefined));
-    });
-    call.on('timeout', () => call.destroy());
-    // Without an answer the lease simply expires.
-    call.on('error', () => resolve(undefined));
-    call.end();
-  });
+/** Asks the peer thread through its socket. */
+export function leaseReader(sockets: Sockets, socketPath: string, clock: Clock): LeaseWatchOptions['ask'] {
+  const poll = jsonPoller({ sockets, socketPath, url: '/lease', clock, timeoutMs: answerTimeoutMs });
+  return async () => {
+    const { remainingMs } = ((await poll()) ?? {}) as { remainingMs?: unknown };
+    return typeof remainingMs === 'number' && Number.isFinite(remainingMs) ? remainingMs : undefined;
+  };
 }
 
 /** Resolves once all live nodes route by the EndpointSlices as of this revision. Rejects if the daemon cannot confirm it. */
@@ -189,13 +173,4 @@ export function awaitEndpointSync(socketPath: string, revision: number, signal: 
     call.on('error', reject);
     call.end();
   });
-}
-
-function remainingIn(text: string): number | undefined {
-  try {
-    const { remainingMs } = JSON.parse(text) as { remainingMs?: unknown };
-    return typeof remainingMs === 'number' && Number.isFinite(remainingMs) ? remainingMs : undefined;
-  } catch {
-    return undefined;
-  }
 }

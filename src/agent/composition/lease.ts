@@ -1,5 +1,7 @@
 /** Stops pods and releases addresses when this node loses contact with the quorum. */
 import { existsSync } from 'node:fs';
+import type { Sockets } from '../../host/host.ts';
+import { linuxSockets } from '../../host/linux/sockets.ts';
 import { type Clock, includingSuspend } from '../../lib/clock.ts';
 import { LeaseGuard, type LeaseGuardOptions } from '../host/lease-guard.ts';
 import { LeaseWatch, leaseReader } from '../lease-watch.ts';
@@ -16,11 +18,13 @@ export type LeaseParts = ReturnType<typeof composeLease>;
 export interface LeaseSystem {
   /** Its monotonic time advances during suspend. */
   bootClock: Clock;
+  sockets: Sockets;
   newGuard(options: LeaseGuardOptions): LeaseGuard;
 }
 
 export const linuxLease = ({ clock }: AgentContext): LeaseSystem => ({
   bootClock: includingSuspend(clock),
+  sockets: linuxSockets,
   newGuard: (options) => new LeaseGuard(options),
 });
 
@@ -53,7 +57,7 @@ export function composeLease(
     leaseSocket === undefined
       ? undefined
       : new LeaseWatch({
-          ask: leaseReader(leaseSocket),
+          ask: leaseReader(system.sockets, leaseSocket, aligned),
           isAlone: () => aloneFile !== undefined && existsSync(aloneFile),
           events,
           node,

@@ -14,10 +14,10 @@ import { keepThreadRealTime } from '../../lib/real-time.ts';
 import { ThreadRpc } from '../../lib/thread-rpc.ts';
 import { mainThreadStack } from '../../lib/thread-stack.ts';
 import { createTransport } from '../../transport/index.ts';
+import { summaryReader } from '../ask-summary.ts';
 import { watchMainThread } from '../main-watch.ts';
 import { runNodePeer } from '../node-peer.ts';
 import type { PeerThreadData } from '../peer-protocol.ts';
-import { askSummary } from './ask-summary.ts';
 import { tcpStats } from './tcp-stats.ts';
 
 // Each connection keeps a few small buffers for life, and each pins its whole Buffer pool: 64 KiB by default.
@@ -43,7 +43,7 @@ assert(transport.id === options.id, "the transport must use this node's identity
 const { peer, port } = await runNodePeer(host, options, {
   transport,
   openLog: (directory, mayBlock) => FileLogStorage.open(directory, { mayBlock }),
-  askAgent: (signal) => askSummary(options.agentSocket, signal),
+  askAgent: summaryReader(host, options.agentSocket),
   counts: () => tcpStats(options.peerPort),
   connect: (handlers, unhurried) => new ThreadRpc(parentPort!, handlers, unhurried),
   onStarted: () =>

@@ -48,6 +48,7 @@ export async function composeAgent(
   const volumes = volumesOf(claims);
   const lease = composeLease(basis, node, networking, {
     bootClock: agent.host.bootClock,
+    sockets: agent.host.sockets,
     newGuard: (given) => new SimLeaseGuard(agent.computer, given),
   });
   return agentOf(basis, stopping, {

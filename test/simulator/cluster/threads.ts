@@ -7,7 +7,7 @@ import { startControllerManager } from '../../../src/daemon/leader/controller-ma
 import type { ControllerRunner } from '../../../src/daemon/leader/controller-protocol.ts';
 import { peerAddress } from '../../../src/lib/addresses.ts';
 import { ThreadRpc } from '../../../src/lib/thread-rpc.ts';
-import { askSummary } from '../../../src/peer/linux/ask-summary.ts';
+import { summaryReader } from '../../../src/peer/ask-summary.ts';
 import { runNodePeer } from '../../../src/peer/node-peer.ts';
 import type { PeerRunner } from '../../../src/peer/peer-protocol.ts';
 import type { SimProcess } from '../kernel/index.ts';
@@ -61,7 +61,7 @@ export function peerRunner(daemon: SimProcess, network: Network): PeerRunner {
       void runNodePeer(thread.host, options, {
         transport: new SimTransport(network, thread, options.id, peerAddress(options.nodeIp, options.peerPort)),
         openLog: (directory, mayBlock) => FileLogStorage.open(directory, { mayBlock }),
-        askAgent: (signal) => askSummary(options.agentSocket, signal),
+        askAgent: summaryReader(thread.host, options.agentSocket),
         connect: (served, unhurried) => new ThreadRpc(far, served, unhurried),
         logger: thread.logger,
       });
