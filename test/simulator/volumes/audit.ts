@@ -24,12 +24,13 @@ export interface Session {
 export class VolumeAudit {
   readonly handle: string;
   latest: Session | undefined;
+  /** A fault has deleted a replica's file, which may have been open. */
+  hasLostFile = false;
   readonly #cluster: SimCluster;
   readonly #isDeleted: () => boolean;
   /** The writes that a container must find, and those that some disk must have. */
   readonly #expected = new Ledger(blocks);
   readonly #kept = new Ledger(blocks);
-  #hasLostFile = false;
 
   /** `isDeleted`: whether a user has asked to delete it. */
   constructor(cluster: SimCluster, handle: string, isDeleted: () => boolean) {
@@ -82,13 +83,13 @@ export class VolumeAudit {
     world.count('volumes: acknowledged writes');
     this.#expected.acknowledge(write, { isGivenUp, nowMs: world.nowMs });
     // The only replica goes on in a file that was deleted under it.
-    if (this.#hasLostFile && !this.files().some((file) => file.isUsable && numbersIn(file).includes(write))) return;
+    if (this.hasLostFile && !this.files().some((file) => file.isUsable && numbersIn(file).includes(write))) return;
     this.#kept.acknowledge(write, { isGivenUp, nowMs: world.nowMs });
   }
 
   /** Call after a fault has destroyed files. */
   onDestroyed({ isOpen }: { isOpen: boolean }): void {
-    this.#hasLostFile ||= isOpen;
+    this.hasLostFile ||= isOpen;
     this.#kept.destroyed(this.#usable().map(syncedNumbersIn));
   }
 
