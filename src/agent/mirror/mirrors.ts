@@ -186,7 +186,10 @@ export class Mirrors {
 
   /** The local replica's on-disk state, for another node to compare with its own. */
   async stateOf(name: string): Promise<ReplicaState | undefined> {
-    return this.#replicas.stateOf(fileOf(await this.#records.latest(name)));
+    const file = fileOf(await this.#records.latest(name));
+    const state = await this.#replicas.stateOf(file);
+    // A writer keeps a deleted file open until its term ends. Another node must not give up its replica for that one.
+    return !state || (await this.#replicas.hasData(file)) ? state : { term: state.term, line: state.line, common: 0 };
   }
 
   #usedBy(pod: Pod): PersistentVolume[] {

@@ -2,6 +2,7 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { isUsable } from '../../../../src/agent/mirror/history.ts';
 import { linuxReplicaFiles } from '../../../../src/agent/mirror/linux/replica-files.ts';
 import { Mirrors } from '../../../../src/agent/mirror/mirrors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -44,6 +45,18 @@ test('a writer goes on while the informer lags', async () => {
 test('a writer is stopped when the cluster was restored under it, also if both records have the same step', async () => {
   const restored = changedReplicaRecord(saved, { type: 'restore' })!;
   for (const record of [restored, { ...restored, step: 2 }]) assert.ok(await stops(record, record));
+});
+
+test('other nodes are told that a replica is lost while only the writer has its deleted file open', async () => {
+  const isOffered = async (size: number | undefined) => {
+    const mirrors = new Mirrors({
+      files: { sizeOf: async () => size },
+      process: { hasCopies: true, dir: '/replicas', answer() {}, call: async () => ({ term: 1, line: 1, common: 1 }) },
+      client: { get: async () => replicatedVolume('data', saved) },
+    } as never);
+    return isUsable(await mirrors.stateOf('data'));
+  };
+  assert.equal([await isOffered(1 << 20), await isOffered(undefined)], [true, false]);
 });
 
 test.run();
