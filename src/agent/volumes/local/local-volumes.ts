@@ -194,6 +194,8 @@ export class LocalVolumes {
     while (!signal.aborted) {
       try {
         await delay(clock, usageEveryMs, signal);
+        // A file may be lost while its PersistentVolume does not change.
+        for (const volume of this.volumes.list()) if (this.#isOurs(volume)) this.#queue.add(volume.metadata.name);
         await this.#reportUsage();
         const { space, trash } = this.#options.disk;
         await this.#filling.check((await space.free()) + trash.bytes(), space.list());
