@@ -28,7 +28,7 @@ export class SimNode {
   /** Why the daemon last exited by itself. */
   lastExit: string | undefined;
   readonly #cluster: SimCluster;
-  #running: { stop(): Promise<void> } | undefined;
+  #running: { stop(): Promise<void>; endPods?(): Promise<void> } | undefined;
 
   constructor(cluster: SimCluster, number: number, isWitness: boolean) {
     this.#cluster = cluster;
@@ -73,6 +73,22 @@ export class SimNode {
     this.#cluster.world.schedule(running ? stopTimeoutMs : 0, () => daemon.kill());
     if (running) daemon.post(() => this.#shutDown(daemon, 'stopped'));
     await ended;
+  }
+
+  /** `systemctl poweroff`: the pods stop first, and nothing unsynced is lost. */
+  async shutDownHost(): Promise<void> {
+    const [daemon, running, { boots }] = [this.daemon, this.#running, this.host];
+    if (!daemon || !running) return;
+    const ended = new Promise((resolve) => daemon.onEnd.add(resolve));
+    this.#cluster.world.schedule(this.config.agent.shutdownGracePeriodSeconds * 1_000 + stopTimeoutMs, () => daemon.kill());
+    void daemon.run(async () => {
+      await running.endPods?.();
+      this.#shutDown(daemon, 'host shutdown');
+    });
+    await ended;
+    if (this.host.boots !== boots) return;
+    if (this.host.isOn) this.host.disk.syncAll();
+    this.host.powerOff();
   }
 
   boot(): void {

@@ -139,6 +139,10 @@ export class SimDisk {
     this.#dirty.delete(node);
   }
 
+  syncAll(): void {
+    for (const node of [this.root, ...this.#dirty]) this.sync(node);
+  }
+
   losePower(): void {
     const nowMs = this.#world.nowMs;
     const open = this.#journal.filter(({ atMs }) => nowMs - atMs < commitMs);
