@@ -8,7 +8,7 @@ import { restoreSnapshot } from '../../../src/cluster/backup/recovery/linux/rest
 import { recordReset } from '../../../src/cluster/membership/membership-file.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { timeoutSignal } from '../../../src/lib/clock.ts';
-import { errorMessage } from '../../../src/lib/errors.ts';
+import { errorCode } from '../../../src/lib/errors.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { isReady } from '../../../src/machinery/conditions.ts';
 import { clusterSettings, nodes } from '../../../src/machinery/resources.ts';
@@ -82,7 +82,9 @@ export const operators = defineAspect(weights, (cluster) => {
       const killed = new Promise((resolve) => shell.onEnd.add(() => resolve(false)));
       const done = shell.run(work).then(
         () => true,
-        (error: unknown) => cluster.note(`it fails: ${errorMessage(error)}`),
+        (error: unknown) => {
+ if (node.host.disk.freeBytes === undefined && errorCode(error) !== 'ENOSPC') world.fail('commands work', `${what}: ${(error as Error).stack}`);
+},
       );
       return Promise.race([killed, done]).finally(() => shell.kill());
     });

@@ -23,6 +23,12 @@ const isReadable = ({ key, value }: StoreRecord) => key.startsWith('/registry/')
 /** A restore derives its revision from the time, so it is far ahead. */
 const restoreGap = 1e9;
 
+function differences(before: unknown, after: unknown, path = ''): string[] {
+  if (/managedFields|resourceVersion|Time$/.test(path) || before === after) return [];
+  if (!(before instanceof Object && after instanceof Object)) return [`${path}=${JSON.stringify(after)?.replaceAll('"', '')}`];
+  return Object.keys({ ...before, ...after }).flatMap((key) => differences(Reflect.get(before, key), Reflect.get(after, key), `${path}.${key}`));
+}
+
 export class CommittedState {
   revision = 0;
   /** Counts restores and recoveries, which may lose acknowledged writes. */
@@ -90,8 +96,10 @@ export class CommittedState {
       const before = this.records.get(record.key);
       if (type === 'put') this.#put(record);
       else this.records.delete(record.key);
-      this.#world.log('state', 'debug', { revision }, `${type} ${record.key}`);
-      return { key: record.key, revision, before, object: this.records.get(record.key) };
+      const object = this.records.get(record.key);
+      const changed = { toJSON: () => (before && object ? differences(before, object).join(' ') : undefined) };
+      this.#world.log('state', 'debug', { revision, changed }, `${type} ${record.key}`);
+      return { key: record.key, revision, before, object };
     });
     for (const change of changes) {
       for (const { prefix, listener } of this.#listeners) if (change.key.startsWith(prefix)) listener(change);

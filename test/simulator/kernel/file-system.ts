@@ -177,6 +177,14 @@ export function makeDurable(target: string | number): void {
   disk.sync(entry);
 }
 
+function cp(from: string, to: string): void {
+  const { entry } = existing(from);
+  if (entry instanceof Map) {
+    mkdir(to, { recursive: true });
+    for (const name of entry.keys()) cp(`${from}/${name}`, `${to}/${name}`);
+  } else writeFile(to, readFile(from));
+}
+
 const exists = (path: string) => void existing(path);
 
 export const operations = {
@@ -201,7 +209,8 @@ export const operations = {
   fstat: (descriptor: number) => statsOf(opened(descriptor)),
   ftruncate: (descriptor: number, size = 0) => opened(descriptor).disk.resize(fileOf(opened(descriptor).entry), size),
   truncate: (path: string, size = 0) => diskOf(path).resize(fileOf(existing(path).entry), size),
-  copyFile: (from: string, to: string) => writeFile(to, readFile(from)),
+  cp,
+  copyFile: cp,
   realpath(path: string) {
     existing(path);
     return resolve(path);

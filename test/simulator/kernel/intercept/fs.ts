@@ -30,7 +30,7 @@ function callBlocking(process: SimProcess, name: Name, args: unknown[]): unknown
   return result;
 }
 
-function callLater(process: SimProcess, name: Name, args: unknown[], done: (error: unknown, result?: unknown) => void): void {
+function callLater(process: SimProcess, name: Name, args: unknown[], done: (error: unknown, ...results: unknown[]) => void): void {
   try {
     const isSync = syncs(name, args);
     const latencyMs = isSync ? diskOf(args[0] as Target).latencyMs(true) : 0;
@@ -39,7 +39,7 @@ function callLater(process: SimProcess, name: Name, args: unknown[], done: (erro
     process.post(() => {
       if (isSync && open) open.disk.sync(open.entry);
       else if (isSync) makeDurable(args[0] as Target);
-      done(null, result);
+      done(null, result, args[1]);
     }, latencyMs);
   } catch (error) {
     process.post(() => done(error));

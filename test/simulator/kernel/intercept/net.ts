@@ -6,6 +6,7 @@ import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import { clearInterval } from 'node:timers';
 import { operations } from '../file-system.ts';
+import type { SimProcess } from '../process.ts';
 import { dial, listen } from '../socket.ts';
 import { replace } from './replace.ts';
 
@@ -40,6 +41,12 @@ replace(http.Agent.prototype, 'createConnection', (process, { socketPath = '' }:
   const socket = dial(process, socketPath);
   socket.allowHalfOpen = false;
   return socket;
+});
+
+const agents = new WeakMap<SimProcess, http.Agent>();
+replace(http.globalAgent, 'addRequest', (process, ...args) => {
+  if (!agents.has(process)) agents.set(process, new http.Agent({ keepAlive: true, timeout: 5_000 }));
+  Reflect.get(agents.get(process)!, 'addRequest').apply(agents.get(process), args);
 });
 
 // HTTP/2 is native code with real timers. Its refusal makes a worker's relay fall back to HTTP/1.1.
