@@ -47,6 +47,7 @@ const order = [
     .concat('tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery')
     .map((name) => `test/system/${name}`),
   ...[
+    'simulator',
     'api',
     'controllers',
     'cluster',

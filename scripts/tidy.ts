@@ -226,7 +226,7 @@ for (const file of ['src', 'test', 'bench', 'scripts']
 }
 
 /** Directories of test/unit that test several modules of src, or scripts. */
-const otherTests = ['test/unit/simulation', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs'];
+const otherTests = ['test/unit/simulation', 'test/unit/simulator', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs'];
 
 for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test.ts'))) {
   const tested = dirname(file).replace('test/unit', 'src');

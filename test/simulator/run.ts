@@ -5,6 +5,7 @@ import { seededRandom } from '../../src/lib/random.ts';
 import type { Aspect } from './aspects/aspect.ts';
 import { aspects } from './aspects/index.ts';
 import { SimCluster } from './cluster/cluster.ts';
+import { descriptors } from './kernel/file-system.ts';
 import { type LogLine, Violation, World } from './kernel/index.ts';
 import type { Plan } from './plan.ts';
 
@@ -40,6 +41,7 @@ export async function runPlan(plan: Plan, onLog?: (line: LogLine) => void): Prom
   const [store] = cluster.state.stores.values();
   const digest = `${(world.digest >>> 0).toString(16).padStart(8, '0')}-${store?.stateHash().slice(0, 8)}`;
   for (const host of world.hosts.values()) host.powerOff();
+  descriptors.clear();
   return { violation, digest, virtualMs: world.nowMs, events: world.events, reached: world.reached };
 }
 

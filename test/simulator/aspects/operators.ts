@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { buffer } from 'node:stream/consumers';
+import { Readable } from 'node:stream';
 import { recover } from '../../../src/cluster/backup/recovery/linux/recover.ts';
 import { restoreSnapshot } from '../../../src/cluster/backup/recovery/linux/restore.ts';
 import { recordReset } from '../../../src/cluster/membership/membership-file.ts';
@@ -83,8 +83,9 @@ export const operators = defineAspect(weights, (cluster) => {
       const done = shell.run(work).then(
         () => true,
         (error: unknown) => {
- if (node.host.disk.freeBytes === undefined && errorCode(error) !== 'ENOSPC') world.fail('commands work', `${what}: ${(error as Error).stack}`);
-},
+          if (node.host.disk.freeBytes === undefined && errorCode(error) !== 'ENOSPC')
+            world.fail('commands work', `${what}: ${(error as Error).stack}`);
+        },
       );
       return Promise.race([killed, done]).finally(() => shell.kill());
     });
@@ -164,10 +165,15 @@ export const operators = defineAspect(weights, (cluster) => {
     if (!node) return false;
     cluster.note(`kontiki backup create on ${node.name}`);
     const signal = timeoutSignal(user.host.clock, 60_000);
-    const content = await attempt(cluster.root(node).stream('POST /snapshot', undefined, signal).then(buffer));
+    const content = await attempt(
+      cluster
+        .root(node)
+        .stream('POST /snapshot', undefined, signal)
+        .then((stream) => Readable.from(stream).toArray()),
+    );
     const key = user.host.files.read(pathsOf(node.config.dataDir).clusterKey);
     if (!content || !key || !node.isReady) return false;
-    await Promise.all([writeFile(backup.file, content), writeFile(backup.key, key)]);
+    await Promise.all([writeFile(backup.file, Buffer.concat(content)), writeFile(backup.key, key)]);
     return true;
   }
 

@@ -26,7 +26,9 @@ const restoreGap = 1e9;
 function differences(before: unknown, after: unknown, path = ''): string[] {
   if (/managedFields|resourceVersion|Time$/.test(path) || before === after) return [];
   if (!(before instanceof Object && after instanceof Object)) return [`${path}=${JSON.stringify(after)?.replaceAll('"', '')}`];
-  return Object.keys({ ...before, ...after }).flatMap((key) => differences(Reflect.get(before, key), Reflect.get(after, key), `${path}.${key}`));
+  return Object.keys({ ...before, ...after }).flatMap((key) =>
+    differences(Reflect.get(before, key), Reflect.get(after, key), `${path}.${key}`),
+  );
 }
 
 export class CommittedState {

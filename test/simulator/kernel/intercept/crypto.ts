@@ -1,6 +1,6 @@
 /** Keys, nonces and signatures come from the seed, since they are stored in the state. */
 import crypto, { type KeyObject } from 'node:crypto';
-import { type Random, randomBytes, randomUuid } from '../../../../src/lib/random.ts';
+import { type Random, randomBytes, randomUuid, systemRandom } from '../../../../src/lib/random.ts';
 import { replace } from './replace.ts';
 
 /** The order of P-256. */
@@ -31,7 +31,8 @@ function derInteger(value: bigint): Buffer {
 replace(Math, 'random', ({ random }) => random.float());
 replace(crypto, 'randomBytes', ({ random }, length: number) => randomBytes(random, length));
 replace(crypto, 'randomUUID', ({ random }) => randomUuid(random));
-replace(crypto, 'randomFillSync', ({ random }, target: Buffer) => target.fill(randomBytes(random, target.length)));
+replace(systemRandom, 'float', ({ random }) => random.float());
+replace(systemRandom, 'int', ({ random }, bound: number) => random.int(bound));
 replace(crypto, 'generateKeyPairSync', ({ random }) => {
   const parts = Object.entries(newKey(random)).map(([name, bytes]) => [name, bytes.toString('base64url')]);
   const privateKey = crypto.createPrivateKey({ format: 'jwk', key: { kty: 'EC', crv: 'P-256', ...Object.fromEntries(parts) } });

@@ -30,7 +30,12 @@ function callBlocking(process: SimProcess, name: Name, args: unknown[]): unknown
   return result;
 }
 
-function callLater(process: SimProcess, name: Name, args: unknown[], done: (error: unknown, ...results: unknown[]) => void): void {
+function callLater(
+  process: SimProcess,
+  name: Name,
+  args: unknown[],
+  done: (error: unknown, ...results: unknown[]) => void,
+): void {
   try {
     const isSync = syncs(name, args);
     const latencyMs = isSync ? diskOf(args[0] as Target).latencyMs(true) : 0;

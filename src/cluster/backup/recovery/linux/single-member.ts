@@ -6,10 +6,12 @@ import { type NodeConfig, pathsOf } from '../../../../config/config.ts';
 import { writeFreshLog } from '../../../../consensus/index.ts';
 import { readClusterKeys, writeClusterKeys } from '../../../../data-dir/cluster-key-file.ts';
 import type { Identity } from '../../../../data-dir/identity.ts';
+import { newPeerKey } from '../../../../data-dir/identity.ts';
 import { writeDurably } from '../../../../host/linux/durable-file.ts';
 import { linuxFiles, linuxHost } from '../../../../host/linux/index.ts';
 import { peerAddress } from '../../../../lib/addresses.ts';
 import type { Clock } from '../../../../lib/clock.ts';
+import { systemRandom } from '../../../../lib/random.ts';
 import type { MemberRecord } from '../../../../records/cluster-records.ts';
 import { createCa } from '../../../../records/pki.ts';
 import {
@@ -20,7 +22,6 @@ import {
   type StoreImage,
   writeImage,
 } from '../../../../store/index.ts';
-import { generateIdentity } from '../../../../transport/identity.ts';
 import { RecoveryError } from '../errors.ts';
 import { forceNewCluster, type NewClusterResult } from '../force-new-cluster.ts';
 import { type Freshness, unverifiedVolumes } from '../restored-volumes.ts';
@@ -76,9 +77,7 @@ function clusterKeysFor(
 }
 
 export async function newIdentity(nodeName: string): Promise<Identity> {
-  const { id, privateKey } = await generateIdentity();
-  const key = Buffer.from(privateKey).toString('base64');
-  return { id, privateKey: key, incarnation: 0, nodeName, member: false, founder: false };
+  return { ...(await newPeerKey(systemRandom)), incarnation: 0, nodeName, member: false, founder: false };
 }
 
 /**
