@@ -52,9 +52,9 @@ const listens = Promise.all(ports.map(Number).flatMap((port) => [
     socket.bind(port, done);
   }),
 ]));
-const connect = ({ host, port, patienceMs }) => new Promise((resolve) => {
+const connect = ({ host, port, timeoutMs }) => new Promise((resolve) => {
   let text = '';
-  const socket = net.connect({ host, port }).setTimeout(patienceMs, () => socket.destroy(new Error('silence')));
+  const socket = net.connect({ host, port }).setTimeout(timeoutMs, () => socket.destroy(new Error('silence')));
   socket.on('data', (data) => { text += data; }).on('error', (error) => resolve(error.code ?? error.message)).on('end', () => resolve(text));
 });
 const send = ({ host, port }) => new Promise((resolve) => {
