@@ -9,6 +9,7 @@ export function masqueradePart(podCidr: string | undefined, ranges: Iterable<str
   return {
     lines: [
       `add set ${table} pod_ranges { type ipv4_addr; flags interval; }`,
+      `add set ${table} own_pods { type ipv4_addr; flags interval; }`,
       `add chain ${table} pod_masquerade { type nat hook postrouting priority srcnat; }`,
       `flush chain ${table} pod_masquerade`,
       ...(podCidr === undefined
@@ -17,6 +18,9 @@ export function masqueradePart(podCidr: string | undefined, ranges: Iterable<str
             `add rule ${table} pod_masquerade ip saddr ${podCidr} ip daddr != @pod_ranges ip daddr != 224.0.0.0/4 counter masquerade`,
           ]),
     ],
-    sets: new Map([['pod_ranges', setOf(ranges)]]),
+    sets: new Map([
+      ['pod_ranges', setOf(ranges)],
+      ['own_pods', setOf(podCidr === undefined ? [] : [podCidr])],
+    ]),
   };
 }

@@ -28,6 +28,7 @@ const target = 'ipv4_addr . inet_service';
 
 const declarations = [
   `add set ${table} pod_ranges { type ipv4_addr; flags interval; }`,
+  `add set ${table} own_pods { type ipv4_addr; flags interval; }`,
   `add set ${table} other_machines { type ipv4_addr; }`,
   `add map ${table} service_ports { type ipv4_addr . inet_proto . inet_service : verdict; }`,
   `add map ${table} service_ports_outside { type ipv4_addr . inet_proto . inet_service : verdict; }`,
@@ -54,13 +55,15 @@ const declarations = [
   `add set ${table} guarded_for { type ipv4_addr . inet_proto . inet_service . ipv4_addr; flags interval; }`,
 ];
 const maps = declarations
-  .slice(2)
+  .slice(3)
   .map((line) => line.split(' ')[4] as string)
   .filter((name) => !/^sticky(_nodes)?$/.test(name));
 
 const sets = new Set(maps.filter((name) => declarations.some((line) => line.startsWith(`add set ${table} ${name} `))));
 
 const foreign = 'ip saddr != @pod_ranges fib saddr type != local';
+/** With the policy Local, this node's pods keep their address too. Replies to them return through this node anyway. */
+const keepPodAddress = `ip saddr @own_pods meta mark set meta mark & ${~masqueradeMark >>> 0}`;
 const ofNode = `ip daddr != ${programsOnly} fib daddr type local`;
 
 const chains: Record<string, { hook?: string; rules: string[] }> = {
@@ -243,55 +246,69 @@ function putElements(
 
   /** Fills the map for the chain, and returns the chain. */
   function chainFor(
-    { ip, stickySeconds }: ServiceFrontend,
+    { ip, stickySeconds, outside }: ServiceFrontend,
     kind: Kind,
     backends: readonly ServiceBackend[],
     key: string,
   ): string {
-    if (stickySeconds === undefined) return spread(kind, backends, key);
+    const keepsPods = kind.masquerade && outside !== undefined;
+    if (stickySeconds === undefined) return spread(kind, backends, key, keepsPods);
     const prefix = ip ? 'sticky' : 'sticky_node';
     const suffix = kind === kinds.outside || kind === kinds.nodeOutside ? '_outside' : '';
     for (const [index, backend] of backends.entries()) {
       const id = (ids.get(backend.ip) as number) | (kind.masquerade ? masqueradeMark : 0);
       put(`${prefix}_slots${suffix}`, `${key} . ${index}`, String(id));
-      put(`${prefix}_targets${suffix}`, `${key} . ${id}`, `${backend.ip} . ${backend.port}`);
+      for (const mark of marksOf(id, keepsPods))
+        put(`${prefix}_targets${suffix}`, `${key} . ${mark}`, `${backend.ip} . ${backend.port}`);
     }
-    const name = `stick${ip ? '' : '_node'}${suffix}_${backends.length}_${stickySeconds}`;
-    chainsNeeded.set(name, stickyRules(ip !== undefined, suffix, backends.length, stickySeconds));
+    const name = `stick${ip ? '' : '_node'}${suffix}${keepsPods ? '_local' : ''}_${backends.length}_${stickySeconds}`;
+    chainsNeeded.set(name, stickyRules(ip !== undefined, suffix, backends.length, stickySeconds, keepsPods));
     return name;
   }
 
-  function spread({ name, slots, key: fields, masquerade }: Kind, backends: readonly ServiceBackend[], key: string): string {
+  function spread(
+    { name, slots, key: fields, masquerade }: Kind,
+    backends: readonly ServiceBackend[],
+    key: string,
+    keepsPods: boolean,
+  ): string {
     const first = masquerade ? masqueradeMark : 0;
-    for (const [index, { ip, port }] of backends.entries()) put(slots, `${key} . ${first + index}`, `${ip} . ${port}`);
-    const chain = `${name}_${backends.length}`;
+    for (const [index, { ip, port }] of backends.entries()) {
+      for (const mark of marksOf(first + index, keepsPods)) put(slots, `${key} . ${mark}`, `${ip} . ${port}`);
+    }
+    const chain = `${name}${keepsPods ? '_local' : ''}_${backends.length}`;
     chainsNeeded.set(chain, [
       `meta mark set ${chance(backends.length, first)}`,
+      ...(keepsPods ? [keepPodAddress] : []),
       `dnat ip to ${fields} . meta mark map @${slots}`,
     ]);
     return chain;
   }
 }
 
+/** The marks that select one backend: `keepPodAddress` removes the masquerade bit. */
+const marksOf = (mark: number, keepsPods: boolean) => (keepsPods ? [mark, mark & ~masqueradeMark] : [mark]);
+
 const chance = (count: number, first = 0) => `numgen random mod ${count}${first ? ` offset ${first}` : ''}`;
 
 /** A recent client gets the same pod. A new client, or one whose pod is gone, gets a random one. */
-function stickyRules(ofService: boolean, suffix: string, count: number, seconds: number): string[] {
+function stickyRules(ofService: boolean, suffix: string, count: number, seconds: number, keepsPods: boolean): string[] {
   const [memory, client] = ofService ? ['sticky', 'ip saddr . ip daddr'] : ['sticky_nodes', `ip saddr . ${nodePort}`];
   const [prefix, key] = ofService ? ['sticky', service] : ['sticky_node', nodePort];
   const remember = `update @${memory} { ${client} timeout ${seconds}s : meta mark }`;
-  const go = `dnat ip to ${key} . meta mark map @${prefix}_targets${suffix}`;
+  // The memory keeps the masquerade bit, so it also fits another Service with this address.
+  const go = [...(keepsPods ? [keepPodAddress] : []), `dnat ip to ${key} . meta mark map @${prefix}_targets${suffix}`];
   return [
     'meta mark set 0',
     `meta mark set ${client} map @${memory}`,
     `meta mark != 0 ${remember}`,
-    go,
+    ...go,
     `meta mark set ${chance(count)}`,
     `meta mark set ${key} . meta mark map @${prefix}_slots${suffix}`,
     // An update alone would only extend the entry for the pod that is gone.
     `delete @${memory} { ${client} : meta mark }`,
     remember,
-    go,
+    ...go,
   ];
 }
 

@@ -94,6 +94,29 @@ test("node ports route to all pods; with the policy Local only to local ones, wh
   assert.is(names(await ask(pods[2]!.netnsFile, two!.nodeIp, 30080, 20)), 'ab', 'from inside all count');
 });
 
+test('with the policy Local, pods keep their address too; with the policy Cluster they do not', async () => {
+  const client = pods[0]!;
+  const seen = async (host: string, port: number) => {
+    const answers = await ask(client.netnsFile, host, port, 30);
+    assert.match(names(answers), /^(b|c|bc)$/);
+    return [...new Set(answers.map((answer) => answer.split(' ')[1]))];
+  };
+  for (const sticky of [{}, { stickySeconds: 60 }]) {
+    const open = { protocol: 'tcp', public: true, backends: backends('bc'), ...sticky } as const;
+    const local = { ...open, outside: backends('b') };
+    const ip = '198.51.100.7';
+    await setServices([
+      { ...local, ip, port: 80 },
+      { ...local, port: 30081 },
+      { ...open, ip, port: 81 },
+    ]);
+    assert.equal(await seen(ip, 80), [client.ip]);
+    assert.equal(await seen(one!.nodeIp, 30081), [client.ip]);
+    assert.not((await seen(ip, 81)).includes(client.ip));
+    assert.match(names(await ask(one!.netnsFile, one!.nodeIp, 30081, 30)), /^(b|c|bc)$/, 'the node reaches them too');
+  }
+});
+
 test("a node's address routes to pods on that node only, unless a host process listens", async () => {
   const on = ({ nodeIp }: TestNode, port: number) =>
     ({ ip: nodeIp, protocol: 'tcp', port, public: true, backends: backends('ac') }) as const;

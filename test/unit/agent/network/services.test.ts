@@ -42,7 +42,7 @@ test('an external client sticks to its pod among those on the node that it reach
     assert.equal([...(maps?.get(`${prefix}_ports_outside`)?.values() ?? [])], [`goto ${chain}`]);
     assert.ok(lines.some((line) => line.includes(` ${chain} update @sticky`)));
     assert.equal([...(maps?.get(`sticky${node}_targets_outside`)?.values() ?? [])], ['10.42.0.5 . 80']);
-    assert.is(maps?.get(`sticky${node}_targets`)?.size, 2);
+    assert.equal([...new Set(maps?.get(`sticky${node}_targets`)?.values())], ['10.42.0.5 . 80', '10.42.1.6 . 80']);
   }
 });
 
