@@ -19,8 +19,10 @@ import { AgentError, isAgentError } from '../../errors.ts';
 import { linkAt } from '../../host/links.ts';
 import type { Executor } from '../../host/types.ts';
 import { containersOf } from '../../pod-facts/pod-context.ts';
+import type { PodPaths } from '../../pod-facts/record.ts';
 import type { DriverVolumes } from '../csi/driver-volumes.ts';
 import { persistentRequest } from '../csi/volume-request.ts';
+import { takeIfExclusive } from '../exclusive-use.ts';
 import type { LocalDisk } from '../local/local-disk.ts';
 import { applyFsGroup } from '../ownership.ts';
 import type { VolumeContext, VolumeType } from '../volume-type.ts';
@@ -29,6 +31,7 @@ import { mountNfs } from './nfs.ts';
 
 export interface ClaimVolumesOptions {
   nodeName: string;
+  paths: Pick<PodPaths, 'dir' | 'volumes'>;
   executor: Executor;
   disk: LocalDisk;
   driverVolumes: DriverVolumes;
@@ -39,7 +42,7 @@ export interface ClaimVolumesOptions {
 }
 
 export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
-  const { nodeName, executor, disk, driverVolumes } = options;
+  const { nodeName, paths, executor, disk, driverVolumes } = options;
   const boundVolume = ({ pod, volume }: VolumeContext) => boundVolumeOf(pod, volume, options);
 
   async function mountByDriver(
@@ -83,6 +86,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       if ((await isUsable(volumeContext)) && !existsSync(fsGroupPendingFile(dir))) return;
       const volume = await boundVolume(volumeContext);
       if (!volume) throw new AgentError('Volume', 'PVC is not bound');
+      takeIfExclusive(volume, paths);
       const { hostPath, local, mountOptions } = volume.spec ?? {};
       const { fsGroup, fsGroupChangePolicy } = pod.spec?.securityContext ?? {};
       const group =

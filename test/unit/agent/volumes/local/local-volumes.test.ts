@@ -253,6 +253,7 @@ test('a volume whose files were not all given to the group of the pod is not lef
   const claim = { metadata: { name: 'db', uid: '1' }, spec: { volumeName: 'db' }, status: { phase: 'Bound' } };
   const volume = { metadata: { name: 'db' }, spec: { csi: localSource('db', 'one'), claimRef: { uid: '1' } } };
   const type = claimVolumes({
+    paths: { dir: dirname(dir), volumes: dirname(dir) },
     nodeName: 'one',
     disk: { mount: async () => void done.push('mounted') } as never,
     executor: {
