@@ -15,7 +15,7 @@ import { writeStatus } from '../same.ts';
 import { contentFor, contentNameOf, type Plan, planSnapshot, readiness } from './plan.ts';
 import type { SnapshotKinds } from './snapshot-kinds.ts';
 import { SnapshotWriter } from './snapshot-writer.ts';
-import { defaultClass } from './source.ts';
+import { defaultClass, driverOf, isDefault } from './source.ts';
 
 const retryMs = 5_000;
 
@@ -67,9 +67,10 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
     await take(snapshot, plan, signal);
   }
 
-  /** Creates a class, so that users need not name one. A no-op if any class of this driver exists. */
+  /** Creates a class, so that users need not name one. A no-op if a class has the driver's own name, or is its default. */
   async function provideClass(signal: AbortSignal): Promise<boolean> {
-    if (kinds.all(s.volumeSnapshotClasses).some(({ driver }) => driver === localDriver)) return false;
+    const classes = kinds.all(s.volumeSnapshotClasses).filter((each) => driverOf(each) === localDriver);
+    if (classes.some((each) => each.driver === localDriver || isDefault(each))) return false;
     const metadata = { name: localClassName, annotations: { [defaultClass]: 'true' } };
     const snapshotClass = { metadata, driver: localDriver, deletionPolicy: 'Delete' as const };
     await unless('AlreadyExists', client.create<s.VolumeSnapshotClass>(s.volumeSnapshotClasses, snapshotClass, { signal }));

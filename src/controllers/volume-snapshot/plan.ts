@@ -13,7 +13,7 @@ import {
   onNode,
 } from '../../machinery/volumes/local.ts';
 import { copyOf, type VolumeSnapshot, type VolumeSnapshotContent, volumeSnapshots } from '../../machinery/volumes/snapshots.ts';
-import { boundFinalizer, defaultClass, isNeeded, isOf, type Known, type Source, sourceOf } from './source.ts';
+import { boundFinalizer, driverOf, isDefault, isNeeded, isOf, type Known, type Source, sourceOf } from './source.ts';
 
 export type Plan =
   | { step: 'none' }
@@ -46,14 +46,14 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
   }
   const source = sourceOf(snapshot, known);
   if ('message' in source) return { step: 'refuse', message: source.message };
-  if (source.snapshotClass.driver !== localDriver) return { step: 'none' };
+  if (driverOf(source.snapshotClass) !== localDriver) return { step: 'none' };
   return isProtected ? { step: 'take', ...source } : { step: 'protect' };
 }
 
 /** If the content is missing, the data is deleted only if the class is known to require it. */
 function isDeletedByClass({ spec: { volumeSnapshotClassName: name } }: VolumeSnapshot, { classes }: Known): boolean {
-  const possible = classes.filter(({ metadata, driver }) =>
-    name ? metadata.name === name : driver === localDriver && metadata.annotations?.[defaultClass] === 'true',
+  const possible = classes.filter((each) =>
+    name ? each.metadata.name === name : driverOf(each) === localDriver && isDefault(each),
   );
   return possible.length > 0 && possible.every(({ deletionPolicy }) => deletionPolicy === 'Delete');
 }

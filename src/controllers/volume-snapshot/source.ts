@@ -1,5 +1,6 @@
 /** Resolves a VolumeSnapshot's source and class. Pure. Source: Kubernetes documentation, "Volume Snapshots". */
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import { localDriver, localProvisioner } from '../../machinery/volumes/local.ts';
 import {
   dataSourceOf,
   type VolumeSnapshot,
@@ -25,6 +26,11 @@ export interface Source {
   /** The PVC's volume. */
   original: PersistentVolume;
 }
+
+/** A class may name the built-in driver as StorageClasses do, since the two names are the same for CSI drivers. */
+export const driverOf = ({ driver }: VolumeSnapshotClass): string => (driver === localProvisioner ? localDriver : driver);
+
+export const isDefault = ({ metadata }: VolumeSnapshotClass): boolean => metadata.annotations?.[defaultClass] === 'true';
 
 /** Whether the content is bound to the snapshot. */
 export const isOf = ({ spec }: VolumeSnapshotContent, { metadata }: VolumeSnapshot): boolean =>
@@ -52,10 +58,10 @@ export function sourceOf({ spec }: VolumeSnapshot, { classes, claims, volumes }:
     return { message: `Failed to create snapshot content with error ${why}` };
   }
   const driver = original.spec?.csi?.driver;
-  const isDefault = ({ metadata }: VolumeSnapshotClass) => metadata.annotations?.[defaultClass] === 'true';
-  const snapshotClass = named ?? classes.find((each) => each.driver === driver && isDefault(each));
+  const defaults = classes.filter((each) => driverOf(each) === driver && isDefault(each));
+  const snapshotClass = named ?? defaults.find((each) => each.driver === driver) ?? defaults[0];
   if (!snapshotClass) return { message: 'cannot find default snapshot class' };
-  if (snapshotClass.driver !== driver)
+  if (driverOf(snapshotClass) !== driver)
     return { message: `the volume of ${claimName} does not belong to driver ${snapshotClass.driver}` };
   return { snapshotClass, original };
 }

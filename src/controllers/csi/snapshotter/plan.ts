@@ -14,7 +14,7 @@ import {
   volumeSnapshots,
 } from '../../../machinery/volumes/snapshots.ts';
 import type { CsiSnapshot } from '../../../protocols/csi/calls.ts';
-import { boundFinalizer, isNeeded, isOf, type Known, type Source, sourceOf } from '../../volume-snapshot/source.ts';
+import { boundFinalizer, driverOf, isNeeded, isOf, type Known, type Source, sourceOf } from '../../volume-snapshot/source.ts';
 import type { SecretRef } from '../provisioner/plan.ts';
 
 /** Keeps a content until the driver has deleted its snapshot. */
@@ -58,7 +58,7 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): SnapshotPl
   if (content) return isProtected ? { step: 'report', content } : { step: 'protect' };
   if (named) return planGiven(snapshot, named, known.contents, isProtected);
   const source = sourceOf(snapshot, known);
-  if ('message' in source || source.snapshotClass.driver === localDriver) return { step: 'none' };
+  if ('message' in source || driverOf(source.snapshotClass) === localDriver) return { step: 'none' };
   return isProtected ? { step: 'make', ...source } : { step: 'protect' };
 }
 

@@ -634,6 +634,36 @@ test('a new leader keeps what a deleted snapshot is to retain, however late it r
     { scheduler: true },
   ));
 
+for (const isDefault of [false, true]) {
+  test(`a ${isDefault ? 'default' : 'named'} VolumeSnapshotClass may have the provisioner of the StorageClass as its driver`, () =>
+    withStorage(
+      async (storage) => {
+        const { client } = storage;
+        await storage.storageClass('local');
+        for (const { metadata, spec } of snapshotDefinitions) {
+          const conditions = [{ type: 'Established', status: 'True' }];
+          await client.create(r.customResourceDefinitions, { metadata, spec, status: { conditions } } as never);
+        }
+        const metadata = { name: 'own', annotations: { 'snapshot.storage.kubernetes.io/is-default-class': String(isDefault) } };
+        const own = { metadata, driver: 'kontiki.io/local', deletionPolicy: 'Retain' as const };
+        await client.create<VolumeSnapshotClass>(volumeSnapshotClasses, own);
+        await storage.claim('db', '1Gi', { storageClassName: 'local' });
+        const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
+        await client.create<Pod>(r.pods, {
+          metadata: { name: 'db' },
+          spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] },
+        });
+        await storage.shows(() => storage.readyPods().length === 1, 'a volume in use');
+        const spec = { source: { persistentVolumeClaimName: 'db' }, ...(!isDefault && { volumeSnapshotClassName: 'own' }) };
+        await client.create<VolumeSnapshot>(volumeSnapshots, { metadata: { name: 'monday' }, spec }, { namespace });
+        await storage.shows(() => client.find(volumeSnapshots, 'monday', namespace)?.status?.readyToUse === true, 'ready');
+        const contents = client.all(volumeSnapshotContents).map((content) => [content.spec.driver, content.spec.deletionPolicy]);
+        assert.equal(contents, [[localDriver, 'Retain']]);
+      },
+      { scheduler: true },
+    ));
+}
+
 test('an ephemeral volume has a claim that comes and goes with its pod, in a zone that its class allows', () =>
   withStorage(
     async (storage) => {
