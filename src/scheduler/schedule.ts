@@ -3,7 +3,7 @@ import { nominatedNode, prepareChecks } from './checks.ts';
 import type { NodeState } from './node-state.ts';
 import type { PodNeeds } from './pod-needs.ts';
 import { scores } from './scores/index.ts';
-import type { Decision, Snapshot } from './types.ts';
+import type { Decision, Failure, Snapshot } from './types.ts';
 
 /** The search ends when enough nodes are suitable, in clusters with more than this. */
 const smallMax = 100;
@@ -17,11 +17,12 @@ export function schedule(needs: PodNeeds, cluster: Snapshot, pick: (count: numbe
   const { namespace = '', name, uid = '' } = needs.pod.metadata;
   const decision: Decision = { pod: { namespace, name, uid }, nodes: [] };
   const checks = prepareChecks(needs, cluster);
-  if ('reasons' in checks) {
-    decision.refusal = checks;
-    decision.nodes = cluster.nodes.map((node) => ({ node: node.name, failure: checks }));
-    return decision;
-  }
+  const refuse = (failure: Failure): Decision => ({
+    ...decision,
+    refusal: failure,
+    nodes: cluster.nodes.map((node) => ({ node: node.name, failure })),
+  });
+  if ('reasons' in checks) return refuse(checks);
   const passed: NodeState[] = [];
   const enough = enoughOf(needs, cluster);
   const evaluate = (node: NodeState) => {
@@ -38,6 +39,8 @@ export function schedule(needs: PodNeeds, cluster: Snapshot, pick: (count: numbe
     const node = nodes[(start + index * step) % nodes.length] as NodeState;
     if (node !== first) evaluate(node);
   }
+  const fatal = decision.nodes.find(({ failure }) => failure?.fatal)?.failure;
+  if (fatal) return refuse(fatal);
   if (passed.length > 0) chooseBest(decision, needs, passed, cluster, pick);
   return decision;
 }

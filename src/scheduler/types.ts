@@ -88,6 +88,8 @@ export interface Failure {
   cause?: RefusalCause;
   /** Evicting other pods would not help. */
   unresolvable?: true;
+  /** The pod is at fault, so it is placed on no node, even if others pass. */
+  fatal?: true;
   /** Transient, so it is not reported the first time. */
   passing?: true;
 }
@@ -117,7 +119,7 @@ export interface Decision {
   pod: { namespace: string; name: string; uid: string };
   /** Absent if no node can take the pod. */
   node?: string;
-  /** The reason why no node was tested. */
+  /** The reason why no node can take the pod, whatever its state. */
   refusal?: Failure;
   /** The victims, or the reason why there are none. */
   preemption?: { node: string; victims: readonly string[] } | string;

@@ -64,12 +64,14 @@ function failureOf(shortage: DeviceShortage): DeviceFailure {
   const { request, matching, tainted, error } = shortage;
   const what =
     error !== undefined
-      ? error
+      ? `CEL runtime error: ${error}`
       : matching === 0
         ? `no device matches request ${request}`
         : tainted === matching
           ? `all devices for request ${request} have untolerated taints`
           : `too few free devices for request ${request}`;
   const failure = { filter: name, reasons: [`cannot allocate all claims: ${what}`], devices: shortage };
-  return matching === 0 || error !== undefined ? { ...failure, unresolvable: true } : failure;
+  // Placing the pod elsewhere would hide the broken selector.
+  if (error !== undefined) return { ...failure, unresolvable: true, fatal: true };
+  return matching === 0 ? { ...failure, unresolvable: true } : failure;
 }

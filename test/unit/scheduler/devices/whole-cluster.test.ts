@@ -323,4 +323,23 @@ test('pods that have waited for long soon get devices that become free one after
     await clock.until(() => ready().length === 3, 'the others run', 5_000);
   }));
 
+test('a selector that fails for a device of one node keeps the pod pending until that device is gone', () =>
+  withWholeCluster(async ({ client, clock, pods }) => {
+    await client.create(r.deviceClasses, classOf('gpu'));
+    for (const nodeName of nodes) {
+      const devices = gpus(1, nodeName === 'two' ? {} : { attributes: { fast: { bool: true } } });
+      const pool = { name: nodeName, generation: 1, resourceSliceCount: 1 };
+      await client.create(r.resourceSlices, sliceOf(devices, { nodeName, pool }) as never);
+    }
+    const selectors = [{ cel: { expression: `device.attributes["${driver}"].fast` } }];
+    await client.create(r.resourceClaimTemplates, template(asking({ selectors })), within);
+    await client.create(r.pods, podWith('a', own) as never, within);
+    const pod = () => pods.get('default', 'a');
+    await clock.advance(30_000);
+    assert.is(pod()?.spec?.nodeName, undefined);
+    assert.match(why(pod()) ?? '', 'CEL runtime error');
+    await client.delete(r.resourceSlices, 'two-gpu-0');
+    await clock.until(() => isReady(pod() as Pod), 'it runs');
+  }));
+
 test.run();
