@@ -1,6 +1,5 @@
 /** Checks the defaults in a schema against the schema itself. */
 
-import { isObject, type JsonObject } from '../../lib/json.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { type JsonSchema, parts } from '../../machinery/custom/json-schema.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
@@ -12,22 +11,25 @@ import { embeddedErrorsAt } from './embedded.ts';
 import { compileValueRules } from './rules.ts';
 import { validateCustom } from './value-validation.ts';
 
-/** Defaults must be valid, and pruning must not change them. */
-export function defaultErrors(schema: JsonSchema, path: string, isRoot = true): FieldError[] {
+/** Defaults must be valid, and pruning must not change them. It leaves the metadata of a resource alone. */
+export function defaultErrors(schema: JsonSchema, path: string, { isRoot = true, isMetadata = false } = {}): FieldError[] {
   const errors: FieldError[] = [];
   if (schema.default !== undefined) {
     const at = `${path}.default`;
-    const value = copyJson(schema.default);
-    if (isObject(value) && !fitsWithoutPruning(value, schema)) {
+    if (!isMetadata && !fitsWithoutPruning(schema.default, schema)) {
       errors.push(invalidValue(at, schema.default, 'must not have unknown fields'));
     }
-    defaultCustom(value, schema);
-    errors.push(...embeddedErrorsAt(value, isRoot ? { ...schema, 'x-kubernetes-embedded-resource': true } : schema, at));
-    for (const error of validateCustom(value, schema, undefined, at)) {
-      errors.push({ ...error, field: error.field === '<nil>' ? at : error.field });
-    }
+    const check = (value: unknown) => [
+      ...embeddedErrorsAt(value, isRoot ? { ...schema, 'x-kubernetes-embedded-resource': true } : schema, at),
+      // Kubernetes checks the items of sets and maps only in objects.
+      ...validateCustom(value, schema, undefined, at).filter(({ type }) => type !== 'Duplicate'),
+    ];
+    for (const error of inEitherForm(schema, check)) errors.push({ ...error, field: error.field === '<nil>' ? at : error.field });
   }
-  for (const [step, part] of parts(schema)) errors.push(...defaultErrors(part, `${path}.${step}`, false));
+  for (const [step, part] of checkedParts(schema)) {
+    const startsMetadata = schema['x-kubernetes-embedded-resource'] === true && step === 'properties[metadata]';
+    errors.push(...defaultErrors(part, `${path}.${step}`, { isRoot: false, isMetadata: isMetadata || startsMetadata }));
+  }
   return errors;
 }
 
@@ -35,24 +37,36 @@ export function defaultErrors(schema: JsonSchema, path: string, isRoot = true): 
 export function defaultRuleErrors(schema: JsonSchema, path: string, isResource: boolean): FieldError[] {
   const errors: FieldError[] = [];
   if (schema.default !== undefined) {
-    const at = `${path}.default`;
-    const value = copyJson(schema.default);
-    defaultCustom(value, schema);
-    const check = compileValueRules(schema, isResource);
-    const kept = check(value, value);
-    for (const error of kept.length > 0 ? kept : check(value)) errors.push({ ...error, field: fieldInDefault(error.field, at) });
+    const rules = compileValueRules(schema, isResource);
+    const check = (value: unknown) => {
+      const kept = rules(value, value);
+      return kept.length > 0 ? kept : rules(value);
+    };
+    for (const error of inEitherForm(schema, check))
+      errors.push({ ...error, field: fieldInDefault(error.field, `${path}.default`) });
   }
-  for (const [step, part] of parts(schema)) {
+  for (const [step, part] of checkedParts(schema)) {
     errors.push(...defaultRuleErrors(part, `${path}.${step}`, part['x-kubernetes-embedded-resource'] === true));
   }
   return errors;
 }
 
+/** A default may be valid as it is written, which is what Kubernetes checks, or with the defaults of its fields. */
+function inEitherForm(schema: JsonSchema, check: (value: unknown) => FieldError[]): FieldError[] {
+  const value = copyJson(schema.default);
+  if (check(value).length === 0) return [];
+  defaultCustom(value, schema);
+  return check(value);
+}
+
+/** Kubernetes does not check the defaults within a map's members, so published CRDs may have wrong ones there. */
+const checkedParts = (schema: JsonSchema) => parts(schema).filter(([step]) => step !== 'additionalProperties');
+
 function fieldInDefault(field: string, at: string): string {
   return (field === '<nil>' ? at : `${at}.${field}`).replace('.[', '[');
 }
 
-function fitsWithoutPruning(value: JsonObject, schema: JsonSchema): boolean {
+function fitsWithoutPruning(value: unknown, schema: JsonSchema): boolean {
   const copy = copyJson(value);
   const wrapped = { value: copy };
   pruneCustom(wrapped, { type: 'object', properties: { value: schema } });

@@ -13,7 +13,7 @@ import {
   type PrinterColumn,
   type ScalePaths,
 } from '../../machinery/custom/definition.ts';
-import { itemSchema, type JsonSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
+import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
 import { isDns1035Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
@@ -23,12 +23,13 @@ import {
   checkOneOf,
   duplicate,
   duplicateDetector,
+  externalOnly,
   invalidValue,
   notPermitted,
   required,
 } from '../objects/field-errors.ts';
 import { validateClient } from '../objects/webhook-client.ts';
-import { schemaErrors } from './schema-validation.ts';
+import { fieldOf, type SchemaContext, schemaErrors } from './schema-validation.ts';
 
 const columnTypes = ['boolean', 'date', 'integer', 'number', 'string'];
 const columnFormats = ['byte', 'date', 'date-time', 'double', 'float', 'int32', 'int64', 'password'];
@@ -104,7 +105,9 @@ function versionsErrors(versions: readonly DefinitionVersion[], before: readonly
     const pathOfPart = (part: keyof typeof shared) => (hoisted.has(part) ? shared[part] : `${path}.${part}`);
     const wanted = (part: keyof typeof shared) => index === 0 || !hoisted.has(part);
     const known = before.some(({ name, schema }) => name === version.name && identicalJson(schema, version.schema));
-    errors.push(...partErrors(version, known, pathOfPart, wanted));
+    const sharing = hoisted.has('schema') ? versions : [version];
+    const hasStatus = sharing.some(({ subresources }) => subresources?.status !== undefined);
+    errors.push(...partErrors(version, { hasStatus, rulesAreKnown: known }, pathOfPart, wanted));
   }
   const names = versions.map(({ name }) => name);
   if (new Set(names).size < names.length) {
@@ -118,16 +121,13 @@ function versionsErrors(versions: readonly DefinitionVersion[], before: readonly
 
 function partErrors(
   version: DefinitionVersion,
-  schemaIsKnown: boolean,
+  context: SchemaContext,
   pathOfPart: (part: keyof typeof shared) => string,
   wanted: (part: keyof typeof shared) => boolean,
 ): FieldError[] {
   const errors: FieldError[] = [];
   const schema = version.schema?.openAPIV3Schema;
-  if (schema && wanted('schema')) {
-    const hasStatus = version.subresources?.status !== undefined;
-    errors.push(...schemaErrors(schema, `${pathOfPart('schema')}.openAPIV3Schema`, { hasStatus, rulesAreKnown: schemaIsKnown }));
-  }
+  if (schema && wanted('schema')) errors.push(...schemaErrors(schema, `${pathOfPart('schema')}.openAPIV3Schema`, context));
   const { scale } = version.subresources ?? {};
   if (scale && wanted('subresources')) errors.push(...scaleErrors(scale, `${pathOfPart('subresources')}.scale`));
   if (wanted('additionalPrinterColumns')) {
@@ -161,18 +161,28 @@ function nameErrors(names: DefinitionNames): FieldError[] {
   for (const name of ['plural', 'singular', 'kind', 'listKind'] as const) {
     if (!names[name]) errors.push(required(`spec.names.${name}`));
   }
-  const label = (path: string, value: string | undefined, prefix = '') => {
-    const problems = value ? isDns1035Label(prefix ? value.toLowerCase() : value) : [];
-    if (problems.length > 0) errors.push(invalidValue(`spec.names.${path}`, value, prefix + problems.join(',')));
+  return [...errors, ...nameFormErrors(names, 'spec.names')];
+}
+
+/** Stored versions are checked only with the spec, so that a migration may set them first. */
+export function validateDefinitionStatus({ status }: CustomResourceDefinition): FieldError[] {
+  return externalOnly(nameFormErrors(status?.acceptedNames ?? {}, 'status.acceptedNames'));
+}
+
+function nameFormErrors(names: Partial<DefinitionNames>, path: string): FieldError[] {
+  const errors: FieldError[] = [];
+  const label = (field: string, value: string, prefix = '') => {
+    const problems = isDns1035Label(prefix ? value.toLowerCase() : value);
+    if (problems.length > 0) errors.push(invalidValue(`${path}.${field}`, value, prefix + problems.join(',')));
   };
   const mixed = 'may have mixed case, but should otherwise match: ';
-  label('plural', names.plural);
-  label('singular', names.singular);
-  label('kind', names.kind, mixed);
-  label('listKind', names.listKind, mixed);
+  if (names.plural) label('plural', names.plural);
+  if (names.singular) label('singular', names.singular);
+  if (names.kind) label('kind', names.kind, mixed);
+  if (names.listKind) label('listKind', names.listKind, mixed);
   for (const [index, name] of (names.shortNames ?? []).entries()) label(`shortNames[${index}]`, name);
   if (names.kind && names.kind === names.listKind) {
-    errors.push(invalidValue('spec.names.listKind', names.listKind, 'kind and listKind may not be the same'));
+    errors.push(invalidValue(`${path}.listKind`, names.listKind, 'kind and listKind may not be the same'));
   }
   for (const [index, name] of (names.categories ?? []).entries()) label(`categories[${index}]`, name);
   return errors;
@@ -227,7 +237,7 @@ function selectableErrors(fields: readonly { jsonPath: string }[], schema: JsonS
     if (!names) wrong('is an invalid path: expected a path of field names that starts with .');
     else {
       if (names[0] === 'metadata') wrong('must not point to fields in metadata');
-      const found = schema && schemaAt(schema, names);
+      const found = names.reduce(fieldOf, schema);
       if (!found) wrong('is an invalid path: does not refer to a valid field');
       else if (!['string', 'boolean', 'integer'].includes(found.type ?? '')) {
         wrong(
@@ -242,15 +252,6 @@ function selectableErrors(fields: readonly { jsonPath: string }[], schema: JsonS
     errors.push({ type: 'TooMany', field: path, value: seen.size, detail: `must have at most ${selectableMax} items` });
   }
   return errors;
-}
-
-function schemaAt(schema: JsonSchema, names: readonly string[]): JsonSchema | undefined {
-  let found: JsonSchema | undefined = schema;
-  for (const name of names) {
-    if (!found || itemSchema(found)) return undefined;
-    found = propertyOf(found, name);
-  }
-  return found;
 }
 
 function conversionErrors(conversion: CustomResourceDefinition['spec']['conversion']): FieldError[] {
@@ -287,7 +288,7 @@ function reviewVersionErrors(versions: readonly string[], path: string): FieldEr
 }
 
 /** Validates the versions in which objects are stored. */
-export function storedVersionErrors({ spec, status }: CustomResourceDefinition): FieldError[] {
+function storedVersionErrors({ spec, status }: CustomResourceDefinition): FieldError[] {
   const stored = status?.storedVersions ?? [];
   const path = 'status.storedVersions';
   if (stored.length === 0) return [invalidValue(path, stored, 'must have at least one stored version')];

@@ -39,7 +39,7 @@ const rootKeywords = new Set([
   'x-kubernetes-validations',
 ]);
 
-interface SchemaContext {
+export interface SchemaContext {
   hasStatus?: boolean;
   /** The rules were accepted before and stay valid, whatever their estimated cost is now. */
   rulesAreKnown?: boolean;
@@ -120,9 +120,9 @@ export function* allParts(schema: JsonSchema): Generator<[string, JsonSchema]> {
 }
 
 function rootErrors(schema: JsonSchema, path: string): FieldError[] {
-  if (schema.type !== 'object') {
+  if (schema.type && schema.type !== 'object') {
     const why = 'only "object" is allowed as the type at the root of the schema if the status subresource is enabled';
-    return [invalidValue(`${path}.type`, schema.type ?? '', why)];
+    return [invalidValue(`${path}.type`, schema.type, why)];
   }
   const odd = Object.entries(schema).find(([word, value]) => value !== undefined && !rootKeywords.has(word));
   if (!odd) return [];
@@ -318,13 +318,14 @@ function leadsToField(fieldPath: string, schema: JsonSchema): boolean {
   let position: JsonSchema | undefined = schema;
   let read = 0;
   for (const [step, plain, quoted = ''] of fieldPath.matchAll(/\.([^.[\]]+)|\['((?:[^'\\]|\\.)*)'\]/gy)) {
-    if (!position) return false;
-    position = position.properties ? propertyOf(position, plain ?? quoted.replace(/\\(.)/g, '$1')) : anyMember(position);
+    position = fieldOf(position, plain ?? quoted.replace(/\\(.)/g, '$1'));
     read += step.length;
   }
   return position !== undefined && read === fieldPath.length;
 }
 
-function anyMember(schema: JsonSchema): JsonSchema | undefined {
-  return schema.additionalProperties === undefined ? undefined : (memberSchema(schema) ?? {});
+/** The schema of an object's field or a map's member. */
+export function fieldOf(schema: JsonSchema | undefined, name: string): JsonSchema | undefined {
+  if (schema?.properties) return propertyOf(schema, name);
+  return schema?.additionalProperties === undefined ? undefined : (memberSchema(schema) ?? {});
 }

@@ -94,7 +94,7 @@ const harmless: Entry[] = [
   ['version skew: devices has omitempty', /^ResourceSlice .*object .spec.devices: missing instead of null$/],
   ['version skew: names of drivers should be lowercase', /^ResourceSlice .*extra warning .*driver names should be lowercase/],
   ['an empty list stays a list', /: object \S+: \[\] instead of null$/],
-  ['Kontiki warns about what it ignores', /^CSIDriver .*extra warning .*seLinuxMount: has no effect/],
+  ['Kontiki warns about what it ignores', /^CSIDriver .*extra warning .*: has no effect here/],
   [
     'a remnant of extensions/v1beta1',
     /^DaemonSet \S+ ((object|missing owner) .*deprecated\.daemonset\.template\.generation|\w+ owner .*\) \.metadata\.annotations$)/,

@@ -6,7 +6,16 @@ import type { FlowSchema, PriorityLevelConfiguration } from '../../../machinery/
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { invalidValue, invalidWhen, notPermitted, required, unsupported } from '../../objects/field-errors.ts';
+import {
+  duplicate,
+  duplicateDetector,
+  externalOnly,
+  invalidValue,
+  invalidWhen,
+  notPermitted,
+  required,
+  unsupported,
+} from '../../objects/field-errors.ts';
 
 export type FlowSpec = NonNullable<FlowSchema['spec']>;
 export type LevelSpec = NonNullable<PriorityLevelConfiguration['spec']>;
@@ -41,6 +50,15 @@ export function validateFlowSpec(spec: FlowSpec, name: string): FieldError[] {
     errors.push(invalidValue('spec', spec, `spec of '${name}' must equal the fixed value`));
   }
   return errors;
+}
+
+export function validateFlowStatus({ status }: FlowSchema | PriorityLevelConfiguration): FieldError[] {
+  const isRepeated = duplicateDetector<string>();
+  const errors = (status?.conditions ?? []).flatMap(({ type = '' }, index) => {
+    const at = `status.conditions[${index}].type`;
+    return [...(isRepeated(type) ? [duplicate(at, type)] : []), ...(type ? [] : [required(at)])];
+  });
+  return externalOnly(errors);
 }
 
 function validateRule({ subjects = [], resourceRules = [], nonResourceRules = [] }: FlowRule, path: string): FieldError[] {

@@ -2,7 +2,13 @@
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { FlowSchema, PriorityLevelConfiguration } from '../../../machinery/kind-types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { type FlowSpec, type LevelSpec, validateFlowSpec, validateLevelSpec } from './flow-control-validation.ts';
+import {
+  type FlowSpec,
+  type LevelSpec,
+  validateFlowSpec,
+  validateFlowStatus,
+  validateLevelSpec,
+} from './flow-control-validation.ts';
 
 const group = 'flowcontrol.apiserver.k8s.io';
 const precedenceDefault = 1000;
@@ -25,6 +31,7 @@ export const flowSchemaKind: KindDefinition<FlowSchema> = {
   },
 
   validate: ({ metadata, spec }) => validateFlowSpec(spec ?? ({} as FlowSpec), metadata.name),
+  validateStatusUpdate: validateFlowStatus,
 
   rowOrder: (a, b) => (a.spec?.matchingPrecedence ?? 0) - (b.spec?.matchingPrecedence ?? 0),
   columns: [
@@ -75,6 +82,7 @@ export const priorityLevelConfigurationKind: KindDefinition<PriorityLevelConfigu
   },
 
   validate: ({ metadata, spec }) => validateLevelSpec(spec ?? ({} as LevelSpec), metadata.name),
+  validateStatusUpdate: validateFlowStatus,
 
   columns: [
     nameColumn,

@@ -12,8 +12,8 @@ import type { KindDefinition } from '../../../machinery/kind.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import {
   definitionNameProblems,
-  storedVersionErrors,
   validateDefinition,
+  validateDefinitionStatus,
   validateDefinitionUpdate,
   validateNewDefinition,
 } from '../../custom-resources/definition-validation.ts';
@@ -79,7 +79,7 @@ export const customResourceDefinitionKind: KindDefinition<CustomResourceDefiniti
   validate: validateDefinition,
   validateCreate: (definition) => validateNewDefinition(definition),
   validateUpdate: validateDefinitionUpdate,
-  validateStatusUpdate: (next) => storedVersionErrors(next),
+  validateStatusUpdate: validateDefinitionStatus,
   warnings: definitionWarnings,
 
   columns: [

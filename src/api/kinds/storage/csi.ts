@@ -76,8 +76,12 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
     return errors;
   },
 
-  warnings: ({ spec }) =>
-    spec.seLinuxMount ? ['spec.seLinuxMount: has no effect here: volumes are mounted without an SELinux context'] : [],
+  warnings: ({ spec }) => [
+    ...(spec.seLinuxMount ? ['spec.seLinuxMount: has no effect here: volumes are mounted without an SELinux context'] : []),
+    ...(spec.nodeAllocatableUpdatePeriodSeconds
+      ? ['spec.nodeAllocatableUpdatePeriodSeconds: has no effect here: the volume limit is read when the driver registers']
+      : []),
+  ],
 
   validateUpdate: (next, previous) =>
     (['attachRequired', 'volumeLifecycleModes'] as const).flatMap((name) =>

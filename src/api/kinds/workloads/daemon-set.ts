@@ -2,6 +2,7 @@
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { DaemonSet } from '../../../machinery/kind-types.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
+import { sameJson } from '../../../machinery/same-json.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
@@ -92,7 +93,11 @@ export const daemonSetKind: KindDefinition<DaemonSet> = {
     ...validateCollisions(status, previous.status),
   ],
 
-  warnings: (next, previous) => workloadWarnings(next, previous, next.spec?.template),
+  // Unlike other workloads, only a change of the template repeats its warnings.
+  warnings: (next, previous) =>
+    previous && sameJson(next.spec?.template, previous.spec?.template)
+      ? []
+      : workloadWarnings(next, previous, next.spec?.template),
 
   columns: [
     nameColumn,

@@ -32,6 +32,14 @@ const table: [name: string, ask: ReturnType<typeof post>, texts: string[]][] = [
     ['spec.seLinuxMount: has no effect here: volumes are mounted without an SELinux context'],
   ],
   [
+    'a CSI driver whose volume limit changes',
+    post(
+      '/apis/storage.k8s.io/v1/csidrivers',
+      configMap('limit.example.com', { spec: { nodeAllocatableUpdatePeriodSeconds: 10 } }),
+    ),
+    ['spec.nodeAllocatableUpdatePeriodSeconds: has no effect here: the volume limit is read when the driver registers'],
+  ],
+  [
     'files that hide each other',
     post(
       at.pods,
@@ -218,6 +226,21 @@ test('a workload is complained about again only with its next generation', async
   };
   assert.is(await patch({ metadata: { labels: { a: 'b' } } }), undefined);
   assert.ok(await patch({ spec: { replicas: 2 } }));
+});
+
+test('a DaemonSet repeats its warnings only when its template changes', async ({ it }) => {
+  const collection = at.deployments.replace('deployments', 'daemonsets');
+  const old = template({ nodeSelector: { 'beta.kubernetes.io/arch': 'amd64' } });
+  const spec = { selector: { matchLabels: old.metadata.labels }, template: old };
+  const { path, ...ask } = post(collection, { metadata: { name: 'old' }, spec });
+  assert.ok((await it.request(path, ask)).headers.warning);
+  const patch = async (change: object) => {
+    const headers = { 'content-type': 'application/merge-patch+json' };
+    const answer = await it.request(`${collection}/old`, { method: 'PATCH', headers, body: JSON.stringify({ spec: change }) });
+    return [answer.code, answer.headers.warning !== undefined];
+  };
+  assert.equal(await patch({ minReadySeconds: 2 }), [200, false]);
+  assert.equal(await patch({ template: { spec: { hostname: 'a' } } }), [200, true]);
 });
 
 test('an owner that was named twice is stored once', async ({ it }) => {

@@ -696,4 +696,15 @@ test('search paths of DNS may have the underscores of its service names', () => 
     assert.match(searching(bad).join(), /searches\[0\]: Invalid value: .*'_', '-' or '\.'/, bad);
 });
 
+test('the conditions of FlowSchemas and PriorityLevelConfigurations need distinct types', () => {
+  for (const kind of ['FlowSchema', 'PriorityLevelConfiguration']) {
+    const before = { apiVersion: 'flowcontrol.apiserver.k8s.io/v1', kind, metadata: { name: 'a' } };
+    const status = { conditions: [{ type: 'A' }, { type: 'A' }, { status: 'True' }] };
+    assert.equal(lines(kindOf(kind).validateStatusUpdate?.({ ...before, ...{ status } }, before) ?? []), [
+      'status.conditions[1].type: Duplicate value: "A"',
+      'status.conditions[2].type: Required value',
+    ]);
+  }
+});
+
 test.run();
