@@ -184,6 +184,11 @@ const diverging: Entry[] = [
     ({ story }) => some(story.slice(-1), (names, value) => names.length > 0 && value === null),
   ],
   [
+    'both refuse an applied list item whose key is null; only Kubernetes takes it for a new item',
+    /apply\S*: status (409|500) instead of 422 .*(omits all key fields|\[\w+=""\]\S*: conflict with)/,
+    ({ story }) => some(story.slice(-1), (names, value) => value === null && /^(name|uid|type)$/.test(names.at(-1) ?? '')),
+  ],
+  [
     'Kubernetes lets an integer overflow',
     /strategic\S*: status 422 instead of 200 .*:2147483648\b.*cannot convert int64 to int32/,
   ],

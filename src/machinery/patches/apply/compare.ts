@@ -34,6 +34,10 @@ class Comparison {
     // A value that becomes null is one change, whatever it contained.
     if (walk === 'leaf' || after === null || (isVoid(before) && isVoid(after) && !hasMembersAnyway(shape))) {
       this.#leaf(before, after);
+      // In a field without a schema, an object may replace a plain value, or the reverse.
+      if (shape.form === 'deduced' && walk === 'leaf' && after !== null) {
+        this.#members(isObject(before) ? before : undefined, isObject(after) ? after : undefined, shape);
+      }
       return;
     }
     if (walk === 'members') this.#members(before as Members | undefined, after as Members | undefined, shape);

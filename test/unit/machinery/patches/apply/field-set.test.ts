@@ -17,7 +17,7 @@ import {
   union,
 } from '../../../../../src/machinery/patches/apply/field-set.ts';
 import { extractFields, merge, removeFields } from '../../../../../src/machinery/patches/apply/merge.ts';
-import { shapeOf } from '../../../../../src/machinery/patches/apply/shapes.ts';
+import { deduced, shapeOf } from '../../../../../src/machinery/patches/apply/shapes.ts';
 
 const deployment = shapeOf('apps.v1.Deployment');
 const service = shapeOf('core.v1.Service');
@@ -202,6 +202,15 @@ test('fields can be taken out, and taken alone', () => {
   assert.equal(extractFields(object, fields, deployment), {
     spec: { template: { spec: { containers: [{ name: 'web', image: 'i' }] } } },
   });
+});
+
+test('members come and go when a field without a schema changes between an object and a plain value', () => {
+  const changes = (before: unknown, after: unknown) => {
+    const { added, modified, removed } = compare({ a: before }, { a: after }, deduced);
+    return [added, modified, removed].map((set) => pathsOf(set));
+  };
+  assert.equal(changes({ b: 1 }, 1), [[], ['.a'], ['.a.b']]);
+  assert.equal(changes([1], { b: 1 }), [['.a.b'], ['.a'], []]);
 });
 
 test.run();
