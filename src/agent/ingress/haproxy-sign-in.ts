@@ -170,9 +170,9 @@ export function signInsText(backends: readonly RoutedBackend[]): string {
     settingsName(signIn),
     {
       server: subrequestServerName(signIn.server),
-      responseHeaders: namesIn(signIn.responseHeaders),
+      told: namesIn(signIn.responseHeaders),
       ...(signIn.shown ? { shown: namesIn([...signIn.shown]) } : {}),
-      ...(signIn.responseHeadersPattern ? { responseHeadersPattern: bounded(signIn.responseHeadersPattern) } : {}),
+      ...(signIn.responseHeadersPattern ? { toldPattern: bounded(signIn.responseHeadersPattern) } : {}),
       ...(signIn.cookies ? { cookies: typeof signIn.cookies === 'string' || setOf(signIn.cookies) } : {}),
       ...(signIn.speaks ? { speaks: true, ...signIn.speaks } : {}),
     },

@@ -69,7 +69,7 @@ export class DirectoryTarget implements BackupTarget {
 
   async *read(name: string): AsyncGenerator<Uint8Array> {
     try {
-      yield* createReadStream(this.#path(name), { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>;
+      yield* contentOf(this.#path(name));
     } catch (error) {
       if (errorCode(error) !== 'ENOENT') throw error;
       throw new TargetError('NoSuchBackup', `${name} not found in ${this.#options.dir}`, {}, error);
@@ -85,9 +85,7 @@ export class DirectoryTarget implements BackupTarget {
     const dir = dirname(file);
     if (dir !== this.#options.dir) await makeDurably(dir);
     try {
-      return await replaceFile(file, bytes, (written) =>
-        check(createReadStream(written, { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>),
-      );
+      return await replaceFile(file, bytes, (written) => check(contentOf(written)));
     } catch (error) {
       if (!['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '')) throw error;
       throw new TargetError('Full', `no space left in ${this.#options.dir}: free some space, or keep fewer backups`, {}, error);
@@ -130,3 +128,8 @@ const ifMissing =
     if (errorCode(error) === 'ENOENT') return otherwise;
     throw error;
   };
+
+/** Opens the file on the first read. A stream that nobody reads would report a failure to open it as an uncaught error. */
+async function* contentOf(file: string): AsyncGenerator<Uint8Array> {
+  yield* createReadStream(file, { highWaterMark: readBytes });
+}

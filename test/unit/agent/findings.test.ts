@@ -48,7 +48,7 @@ test('so do those of networks and RuntimeClasses', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'findings-'));
   try {
     const networks = new NetworkDir(dir);
-    assert.equal(await findingIn(() => networks.find('home')), { type: 'network-missing', dir, network: 'home' });
+    assert.equal(await findingIn(() => networks.find('home')), { type: 'network-missing', folder: dir, network: 'home' });
     assert.equal(await findingIn(() => pluginProgram('macvlan', [dir])), {
       type: 'network-plugin-missing',
       plugin: 'macvlan',
