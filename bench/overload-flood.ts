@@ -1,6 +1,7 @@
 /** The API clients of overload.ts, in a thread of their own. They are a service account, and ignore Retry-After. */
 import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
+import { createSecureContext } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
 import { Client } from 'undici';
 import { errorCode } from '../src/lib/errors.ts';
@@ -15,6 +16,8 @@ export interface Flood {
 }
 
 const { kind, urls, connect, objects } = workerData as Flood;
+/** A context for each connection would cost the clients more than the handshake costs the server. */
+const secureContext = createSecureContext(connect);
 const maps = '/api/v1/namespaces/default/configmaps';
 const headers = {
   'impersonate-user': 'system:serviceaccount:default:operator',
@@ -61,7 +64,7 @@ const floods = {
 
 async function run(url: string): Promise<never> {
   for (;;) {
-    const client = new Client(url, { connect, allowH2: false });
+    const client = new Client(url, { connect: { secureContext }, allowH2: false });
     try {
       await floods[kind].use(client);
     } catch (error) {

@@ -79,7 +79,7 @@ async function prepare(lab: Lab): Promise<void> {
   await lab.up(3);
   const archive = join(lab.dir, 'image.tar');
   writeImageArchive(archive, busyboxImage('busybox:test'));
-  await lab.dev('image', 'import', archive);
+  await lab.kontiki('dev', 'image', 'import', archive);
   const spec = { ...templateOf('db', 'sleep 100000'), replicas: 3, podManagementPolicy: 'Parallel' };
   await apply(lab, { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { name: 'db' }, spec });
   await lab.ok(['create', 'clusterrolebinding', 'bench', '--clusterrole=edit', '--group=system:serviceaccounts']);
