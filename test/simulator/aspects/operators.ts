@@ -17,6 +17,7 @@ import { endContainers } from '../agent/index.ts';
 import { pick } from '../cluster/cluster.ts';
 import type { SimNode } from '../cluster/node.ts';
 import { binaryOf } from '../cluster/program.ts';
+import { endVolumes } from '../volumes/node-volumes.ts';
 import { type Action, attempt, defineAspect, durationMs } from './aspect.ts';
 
 const weights = {
@@ -98,6 +99,7 @@ export const operators = defineAspect(weights, (cluster) => {
     node.join = undefined;
     await command(node, 'kontiki reset', () => {
       endContainers(node.host);
+      endVolumes(node.host);
       recordReset(user.host.files, config);
       const clear = (dir: string, kept: string) => {
         const names = existsSync(dir) ? readdirSync(dir).filter((name) => !name.startsWith(kept)) : [];

@@ -72,11 +72,13 @@ export class VolumeMounts {
     if (known) return known;
     const mounts = new VolumeMounts();
     tables.set(host, mounts);
-    host.onPowerLoss.add(() => {
-      mounts.#served.clear();
-      mounts.#loops.clear();
-    });
+    host.onPowerLoss.add(() => mounts.clear());
     return mounts;
+  }
+
+  clear(): void {
+    this.#served.clear();
+    this.#loops.clear();
   }
 
   /** `fuseMountPoint`, for the replication process `server`. */

@@ -2,15 +2,23 @@
 import type { AgentContext } from '../../../src/agent/composition/agent-parts.ts';
 import { volumeStorage } from '../../../src/agent/composition/volumes.ts';
 import type { ClaimVolumes, Mount } from '../agent/claim-volumes.ts';
+import { mountsOf } from '../agent/node.ts';
 import { nothing } from '../agent/partial.ts';
 import type { Network } from '../cluster/network.ts';
-import type { SimProcess, World } from '../kernel/index.ts';
+import type { SimHost, SimProcess, World } from '../kernel/index.ts';
 import { volumeCommands } from './commands.ts';
 import { type BlockDevice, type LoopDevice, VolumeMounts } from './mounts.ts';
-import { simulatedLauncher } from './replication-process.ts';
+import { replicationProcessOf, simulatedLauncher } from './replication-process.ts';
 
 /** What containers do with their volumes. */
 export const volumeUsers = new WeakMap<World, (process: SimProcess, handle: string, device: BlockDevice) => void>();
+
+/** What `kontiki reset` does to volumes: it kills the replication process, and unmounts them. */
+export function endVolumes(host: SimHost): void {
+  replicationProcessOf(host)?.kill();
+  mountsOf(host).clear();
+  VolumeMounts.of(host).clear();
+}
 
 export function claimVolumesOn(network: Network, agent: SimProcess, context: AgentContext): ClaimVolumes {
   const mounts = VolumeMounts.of(agent.computer);
