@@ -1,2 +1,3 @@
-/** `npm run sim`: the simulation of the whole cluster with `--cluster`, otherwise that of consensus. */
-await import(process.argv.includes('--cluster') ? '../test/simulator/main.ts' : '../test/unit/simulation/main.ts');
+/** `npm run sim`: the simulation of the whole cluster with `--cluster` or `--bad`, otherwise that of consensus. */
+const isCluster = process.argv.some((word) => /^--(cluster|bad)\b/.test(word));
+await import(isCluster ? '../test/simulator/main.ts' : '../test/unit/simulation/main.ts');

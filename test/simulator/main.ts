@@ -2,6 +2,8 @@
 import './kernel/index.ts';
 
 import { parseArgs } from 'node:util';
+import { type BadConditionName, badConditions } from './bad-conditions.ts';
+import { problems, simulateDegraded } from './degraded.ts';
 import type { LogLine } from './kernel/index.ts';
 import { type Plan, planOf, weights } from './plan.ts';
 import { runPlan } from './run.ts';
@@ -19,10 +21,12 @@ const { values } = parseArgs({
     log: { type: 'string' },
     shrink: { type: 'string' },
     reached: { type: 'boolean' },
+    bad: { type: 'string' },
+    minutes: { type: 'string', default: '60' },
   },
 });
 
-function wholeNumber(name: 'seed' | 'seeds' | 'seconds' | 'nodes' | 'shrink'): number {
+function wholeNumber(name: 'seed' | 'seeds' | 'seconds' | 'nodes' | 'shrink' | 'minutes'): number {
   if (/^\d+$/.test(values[name] ?? '')) return Number(values[name]);
   console.error(`--${name} must be a whole number, not "${values[name]}"`);
   process.exit(2);
@@ -35,7 +39,7 @@ const shrinkRuns = values.shrink === undefined ? (count === 1 && !values.log ? 6
 const reached = new Map<string, number>(weights.map(([name]) => [`step: ${name}`, 0]));
 let failed = 0;
 
-for (let seed = first; seed < first + count; seed++) {
+async function runSeed(seed: number): Promise<void> {
   const plan: Plan = values.plan
     ? JSON.parse(values.plan)
     : planOf(seed, wholeNumber('seconds') * 1_000, values.only === undefined ? undefined : new RegExp(values.only));
@@ -46,13 +50,30 @@ for (let seed = first; seed < first + count; seed++) {
   for (const [what, times] of counts) reached.set(what, (reached.get(what) ?? 0) + times);
   const size = `${plan.nodes} nodes, ${Math.round(virtualMs / 1_000)} s, ${events} events, ${((user + system) / 1e6).toFixed(1)} CPU s`;
   console.log(`seed ${plan.seed} digest ${digest} (${size}) ${violation ? `FAIL ${violation.message}` : 'PASS'}`);
-  if (!violation) continue;
+  if (!violation) return;
   failed++;
-  if (shrinkRuns === 0) continue;
+  if (shrinkRuns === 0) return;
   const smallest = await shrink(plan, violation, shrinkRuns);
   console.log(`${await timeline(smallest)}\n${asTest(smallest, violation)}`);
 }
 
+async function runDegraded(seed: number, condition: BadConditionName): Promise<void> {
+  const minutes = wholeNumber('minutes');
+  const result = await simulateDegraded(seed, badConditions[condition], minutes, values.log ? print : undefined);
+  const found = problems(condition, minutes, result);
+  const figures = `${result.writes} writes, at most ${Math.round(result.gapMs)} ms without one, ${result.leaders.length} elections`;
+  console.log(`seed ${seed}, ${condition}: ${figures}: ${found.length > 0 ? `FAIL ${found.join('; ')}` : 'PASS'}`);
+  if (found.length > 0) failed++;
+}
+
+if (values.bad !== undefined) {
+  const names = Object.keys(badConditions).filter((name) => values.bad === 'all' || values.bad === name) as BadConditionName[];
+  if (names.length === 0) console.error(`--bad is all, or one of: ${Object.keys(badConditions).join(', ')}`);
+  for (let seed = first; seed < first + count; seed++) for (const name of names) await runDegraded(seed, name);
+  process.exit(names.length === 0 ? 2 : Math.min(failed, 1));
+}
+
+for (let seed = first; seed < first + count; seed++) await runSeed(seed);
 const never = [...reached].flatMap(([what, times]) => (times === 0 ? what.slice('step: '.length) : []));
 if (values.reached) for (const [what, times] of [...reached].sort()) console.log(`${String(times).padStart(8)} ${what}`);
 console.log(`reached ${reached.size - never.length} steps, outcomes and log messages; never: ${never.join(', ') || 'none'}`);

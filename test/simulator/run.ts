@@ -24,16 +24,24 @@ export interface Outcome {
   reached: ReadonlyMap<string, number>;
 }
 
-export async function runPlan(plan: Plan, onLog?: (line: LogLine) => void): Promise<Outcome> {
-  const world = new World(plan.seed);
+type OnLog = (line: LogLine) => void;
+
+export const runPlan = (plan: Plan, onLog?: OnLog) => simulate(plan.seed, (cluster) => play(cluster, plan), onLog);
+
+/** Runs `script` as the user of a new, empty cluster. */
+export async function simulate(seed: number, script: (cluster: SimCluster) => Promise<void>, onLog?: OnLog): Promise<Outcome> {
+  const world = new World(seed);
   if (onLog) world.onLog.push(onLog);
-  world.onLog.push(({ level, fields, message }) => {
+  world.onLog.push(({ source, level, fields, message }) => {
+    const { error } = fields;
+    if (error instanceof TypeError || error instanceof RangeError)
+      world.fail('no programming error', `${source}: ${error.stack}`);
     if (level !== 'debug' && (fields.code || fields.part)) world.count(`log: ${fields.code ?? message.replace(/[\d:].*/, '')}`);
   });
   const cluster = new SimCluster(world);
   let violation: Violation | undefined;
   try {
-    await world.run(() => cluster.user.run(() => play(cluster, plan)));
+    await world.run(() => cluster.user.run(() => script(cluster)));
   } catch (error) {
     violation =
       error instanceof Violation ? error : new Violation('no error in the simulator', `${(error as Error).stack}`, world.nowMs);
@@ -69,7 +77,7 @@ async function play(cluster: SimCluster, plan: Plan): Promise<void> {
   if (!(await cluster.until(isSettled, convergenceMs))) world.fail('convergence', problems.join('; '));
 }
 
-async function form(cluster: SimCluster, { nodes, witness = false }: Plan): Promise<void> {
+export async function form(cluster: SimCluster, { nodes, witness }: Pick<Plan, 'nodes' | 'witness'>): Promise<void> {
   const first = cluster.install();
   first.start();
   await cluster.until(() => first.isReady, formingMs);

@@ -1,6 +1,6 @@
 /**
  * An operator edits the manifests directory of the first node, with the usual accidents. Invariant: an object is pruned only if
- * the operator has taken it out of the manifests.
+ * a manifest created it and the operator has taken it out.
  */
 import { mkdirSync, rmSync } from 'node:fs';
 import { writeDurably } from '../../../src/host/linux/durable-file.ts';
@@ -13,6 +13,9 @@ import { defineAspect, durationMs } from './aspect.ts';
 
 const weights = { 'push manifests': 3, 'broken manifest': 1, 'unmounted manifests': 0.7 };
 const fileNames = ['a.yaml', 'b.yaml', 'c.yaml'];
+const renamed = 'renamed.yaml';
+/** A user creates this one before any manifest names it. */
+const handMade = 'm1';
 const objectNames = ['m1', 'm2', 'm3', 'm4', 'm5', 'm6'];
 
 const manifestOf = (name: string, value: string) =>
@@ -31,7 +34,7 @@ export const manifests = defineAspect(weights, (cluster) => {
     const name = before?.metadata.name ?? '';
     if (object || !objectNames.includes(name)) return;
     world.count('manifests: pruned');
-    if (!dropped.has(name)) world.fail('nothing is deleted unasked', `${key} is pruned`);
+    if (!dropped.has(name) || name === handMade) world.fail('nothing is deleted unasked', `${key} is pruned`);
   });
 
   const textOf = (file: string) =>
@@ -57,7 +60,7 @@ export const manifests = defineAspect(weights, (cluster) => {
     }, Number.POSITIVE_INFINITY);
   const saveAll = () =>
     edit(() => {
-      for (const file of fileNames) save(file, textOf(file));
+      for (const file of [...fileNames, renamed]) save(file, textOf(file));
     });
 
   const alone = (work: (random: Random) => Promise<unknown>) => async (random: Random) => {
@@ -68,6 +71,10 @@ export const manifests = defineAspect(weights, (cluster) => {
   };
 
   return {
+    setUp: (random) =>
+      cluster.request(random, (api, signal) =>
+        api.create(configMaps, { metadata: { name: handMade, namespace: 'default' } }, { signal }),
+      ),
     actions: {
       'push manifests': alone(async (random) => {
         const isFirst = wanted.size + dropped.size === 0;
@@ -88,8 +95,12 @@ export const manifests = defineAspect(weights, (cluster) => {
           'no YAML': `${text}: [`,
         };
         const [damage, broken] = pick(random, Object.entries(damages))!;
-        cluster.note(`manifests: ${file} is broken (${damage})`);
-        await edit(() => save(file, broken));
+        const name = random.int(2) === 0 ? file : renamed;
+        cluster.note(`manifests: ${file} is broken (${damage}), and saved as ${name}`);
+        await edit(() => {
+          save(name, broken);
+          if (name !== file) save(file, '');
+        });
         await cluster.sleep(15_000 + durationMs(random));
         await saveAll();
       }),

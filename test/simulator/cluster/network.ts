@@ -51,7 +51,8 @@ export class Network {
 
   latencyMs({ delayMs, loss }: Path): number {
     let ms = delayMs * (0.8 + 0.4 * this.random.float());
-    for (let waitMs = retransmitMs; loss > 0 && this.random.float() < loss; waitMs *= 2) ms += waitMs + 2 * delayMs;
+    // The timeout does not grow, since other packets get through.
+    while (loss > 0 && this.random.float() < loss) ms += retransmitMs + 2 * delayMs;
     return ms;
   }
 }

@@ -2,6 +2,7 @@
 import childProcess from 'node:child_process';
 import fs from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
+import { Readable } from 'node:stream';
 import { descriptors, diskOf, firstDescriptor, isDurableOnWrite, makeDurable, operations } from '../file-system.ts';
 import type { SimProcess } from '../process.ts';
 import { replace } from './replace.ts';
@@ -90,8 +91,12 @@ replace(
 replace(
   fs.promises,
   'writeFile',
-  (_, file: FileHandle, content: string) => file.writeFile(content),
-  (file) => isSimulated((file as FileHandle).fd),
+  async (process, target: string | FileHandle, content: string | Uint8Array | AsyncIterable<Uint8Array>, options?: object) => {
+    const isWhole = typeof content === 'string' || content instanceof Uint8Array;
+    const data = isWhole ? content : Buffer.concat(await Readable.from(content).toArray());
+    await promised(process, 'writeFile', typeof target === 'string' ? target : target.fd, data, options);
+  },
+  (target) => isSimulated((target as FileHandle).fd ?? target),
 );
 replace(fs.realpathSync, 'native', (_, path: string) => operations.realpath(path), isSimulated);
 replace(fs, 'existsSync', (_, path: string) => operations.stat(path, { throwIfNoEntry: false }) !== undefined, isSimulated);
