@@ -20,8 +20,6 @@ export interface Change<T = KubeObject> {
 const prefixOf = ({ group, resource }: Resource) => `/registry/${group || 'core'}/${resource}/`;
 /** Secrets and the cluster settings are encrypted. */
 const isReadable = ({ key, value }: StoreRecord) => key.startsWith('/registry/') && value[0] === '{'.charCodeAt(0);
-/** A restore derives its revision from the time, so it is far ahead. */
-const restoreGap = 1e9;
 
 function differences(before: unknown, after: unknown, path = ''): string[] {
   if (/managedFields|resourceVersion|Time$/.test(path) || before === after) return [];
@@ -65,7 +63,8 @@ export class CommittedState {
   observe(daemon: SimProcess, store: Store): void {
     this.stores.set(daemon, store);
     daemon.onEnd.add(() => this.stores.delete(daemon));
-    if (store.revision > this.revision + restoreGap) {
+    // Only a restore or a recovery makes revisions that no store has applied.
+    if (store.revision > this.revision) {
       this.epoch++;
       this.revision = store.revision;
       this.records.clear();

@@ -22,7 +22,7 @@ test('a seed gives the same digest in a new process as after other runs, and ano
   assert.is.not(seven.digest, eight.digest);
 });
 
-test('simulated code starts no real timer, I/O or thread pool work, not even in a restore or an upgrade', async () => {
+test('simulated code starts no real timer, I/O or thread pool work, not even in a restore, an upgrade or a recovery', async () => {
   // These are synchronous, or run before the next event.
   const harmless = /^(PROMISE|TickObject|Microtask|HTTP|STREAM_END_OF_STREAM|ZLIB$|DERIVEBITS)/;
   const real = new Set<string>();
@@ -36,10 +36,14 @@ test('simulated code starts no real timer, I/O or thread pool work, not even in 
     [0, 'create', 1],
     [0, 'restore', 1],
     [60_000, 'upgrade', 1],
+    [180_000, 'recover quorum', 1],
   ];
   const { violation, reached } = await runPlan({ seed: 1, nodes: 2, witness: true, steps }).finally(() => hook.disable());
   assert.is(violation, undefined);
-  assert.equal([reached.get('operator: restore'), reached.get('operator: upgrade')], [1, 1]);
+  assert.equal(
+    steps.slice(1).map(([, name]) => reached.get(`operator: ${name}`)),
+    [1, 1, 1],
+  );
   assert.equal([...real], []);
 });
 

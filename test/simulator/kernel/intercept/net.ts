@@ -43,6 +43,12 @@ replace(http.Agent.prototype, 'createConnection', (process, { socketPath = '' }:
   return socket;
 });
 
+// `quorum recover` probes the other members. Nothing may reach the real network.
+for (const name of ['connect', 'createConnection']) replace(net, name, (process) => dial(process, ''));
+replace(net.Socket.prototype, 'connect', () => {
+  throw new TypeError('a real socket in simulated code');
+});
+
 const agents = new WeakMap<SimProcess, http.Agent>();
 replace(http.globalAgent, 'addRequest', (process, ...args) => {
   if (!agents.has(process)) agents.set(process, new http.Agent({ keepAlive: true, timeout: 5_000 }));
