@@ -92,6 +92,8 @@ function mergeValue(target: unknown, patch: unknown, field: FieldSchema | undefi
   if (isObject(patch)) {
     // The members of a map have the field's type, like those of a list.
     if (field?.container === 'map') return mergeMembers(target, patch, field);
+    // A replacement is a value, not a patch: its nulls delete nothing.
+    if (field?.strategy?.includes('replace') && isObject(target) && directiveOf(patch) === undefined) return patch;
     const replaces = field?.strategy?.includes('replace') || !isObject(target);
     return mergeMap(replaces ? {} : target, patch, field?.type === 'object' ? schema(field.ref!) : undefined);
   }

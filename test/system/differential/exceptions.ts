@@ -117,6 +117,10 @@ const diverging: Entry[] = [
     'version skew: counters are in slices of their own',
     /^ResourceSlice .*status .*(only one of `sharedCounters` or `devices`|must reference a counter(Set)? defined)/,
   ],
+  [
+    'version skew: a swap capacity must be positive',
+    /^Node .*422 instead of 20. metadata.nodeSwapStatus.capacity: Invalid value: 0:/,
+  ],
   ['version skew: a sidecar may have restart rules', /status 20. instead of 422 .*restartPolicyRules are not allowed for init/],
   [
     'version skew: the resources of a suspended Job can change',
@@ -175,6 +179,10 @@ const diverging: Entry[] = [
     /^(Shape|Limit) apply\S*: status (409|422) instead of 500 .*expected (map|list|string|numeric|boolean)/,
   ],
   [
+    'both refuse a wrong type in an embedded resource, Kubernetes already when it decodes',
+    /^Shape \S+: status 422 instead of 400 .*cannot be handled as a Shape: spec.embedded.(metadata|kind|apiVersion): /,
+  ],
+  [
     'both refuse a plain value in a merged list of objects, Kubernetes as an internal error',
     /strategic\S*: status 422 instead of 500 list element types are not identical/,
   ],
@@ -215,6 +223,11 @@ const diverging: Entry[] = [
     sent(/^(?!metadata|status)/, (value) => value !== null && isEmpty(value)),
   ],
   ['a dropped field is no change', /^EndpointSlice .*object .metadata.generation/, sent(/^deprecatedTopology$/)],
+  [
+    'a pruned field is no change',
+    /^(Shape|Limit) apply: object .metadata.generation/,
+    ({ story }) => some(story.slice(-1), (names) => /^(misspelled|Not Valid!)$/.test(names.at(-1) ?? '')),
+  ],
   [
     'null, an empty list or map, and no value are the same for ownership and conflicts',
     /(extra|missing) owner |: conflict with /,

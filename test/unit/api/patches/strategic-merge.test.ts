@@ -187,4 +187,10 @@ test('a long list merges in time that grows with its length, not its square', ()
   assert.is((patched as { containers: { name: string }[] }).containers[0]!.name, 'c19999');
 });
 
+test('a null in a replaced selector does not make it select every pod', () => {
+  const budget = { spec: { selector: { matchLabels: { a: '1', b: '2' } } } };
+  const patch = { spec: { selector: { matchLabels: { b: null } } } };
+  assert.equal(applyStrategicMerge(budget, patch, 'policy.v1.PodDisruptionBudget'), patch);
+});
+
 test.run();
