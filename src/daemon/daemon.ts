@@ -4,7 +4,7 @@
  */
 import { announceDemotion } from '../cluster/membership/api-service.ts';
 import { bootstrapOrRejoin, checkFamilies } from '../cluster/membership/join/bootstrap-check.ts';
-import { isOfCluster, type MembershipFile, restoreIdentity } from '../cluster/membership/membership-file.ts';
+import { joinOrRejoin, type MembershipFile, restoreIdentity } from '../cluster/membership/membership-file.ts';
 import { announceTimeoutMs } from '../cluster/membership/part.ts';
 import { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import { AddressWatch } from '../config/address-watch.ts';
@@ -55,7 +55,8 @@ export class Daemon {
     const former = await chooseNodeIp(config, join?.address);
     await checkStart(config, identity, join !== undefined);
     if (!identity?.member && !join) checkFamilies(config);
-    this.#work = this.#startRole().catch((error: unknown) => this.#rejoinInstead(error, note));
+    const rejoin = () => this.#rejoin(note);
+    this.#work = joinOrRejoin({ files: this.#files, config, note, join, rejoin }, () => this.#startRole());
     await this.#work;
     if (!config.isNodeIpGiven) this.#watchAddress(former);
   }
@@ -85,22 +86,6 @@ export class Daemon {
   #rejoin(note: MembershipFile | undefined): void {
     this.#logger.warn({}, "this node's data is lost: rejoining the cluster with an empty Raft log");
     restoreIdentity(this.#files, note, this.#options.config.dataDir);
-  }
-
-  /** A service that still has the options of its first start tries to join again after its data directory was wiped. */
-  async #rejoinInstead(refusal: unknown, note: MembershipFile | undefined): Promise<void> {
-    const { config, join } = this.#options;
-    const wasMember = errorCode(refusal) === 'JoinRefused' && join && note?.identity && note.nodeName === config.nodeName;
-    if (!wasMember || !isOfCluster(note, join.address)) throw refusal;
-    this.#rejoin(note);
-    try {
-      await this.#startRole();
-    } catch (error) {
-      if (errorCode(error) !== 'Removed') throw error;
-      // It has to join as a new node. The refusal says what is missing.
-      for (const file of [this.#paths.identity, this.#paths.members]) this.#files.remove(file);
-      throw refusal;
-    }
   }
 
   endPods(): Promise<void> {

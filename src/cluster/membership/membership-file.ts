@@ -94,8 +94,35 @@ export function restoreIdentity(files: Files, note: MembershipFile | undefined, 
   saveIdentity(files, paths, { ...identity, nodeName, member: true, founder: false, logged: true });
 }
 
+interface Rejoining {
+  files: Files;
+  config: Pick<NodeConfig, 'dataDir' | 'nodeName'>;
+  note: MembershipFile | undefined;
+  join: { address: string } | undefined;
+  /** Restores the recorded identity. */
+  rejoin(): void;
+}
+
+/** A service that still has the options of its first start tries to join after its data directory was wiped, and is refused. */
+export async function joinOrRejoin({ files, config, note, join, rejoin }: Rejoining, start: () => Promise<void>): Promise<void> {
+  try {
+    await start();
+  } catch (refusal) {
+    const wasMember = errorCode(refusal) === 'JoinRefused' && join && note?.identity && note.nodeName === config.nodeName;
+    if (!wasMember || !isOfCluster(note, join.address)) throw refusal;
+    rejoin();
+    await start().catch((error: unknown) => {
+      if (errorCode(error) !== 'Removed') throw error;
+      // It has to join as a new node. The refusal says what is missing.
+      const { identity, members } = pathsOf(config.dataDir);
+      for (const file of [identity, members]) files.remove(file);
+      throw refusal;
+    });
+  }
+}
+
 /** Whether a recorded member was known at this address. */
-export function isOfCluster({ members }: MembershipFile, address: string): boolean {
+function isOfCluster({ members }: MembershipFile, address: string): boolean {
   const wanted = multiaddrOf(address);
   return members.some(({ addresses }) => addresses.some((known) => `${known}/`.startsWith(`${wanted}/`)));
 }

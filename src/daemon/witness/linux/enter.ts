@@ -4,7 +4,12 @@
  */
 import { requireDataDisk } from '../../../cluster/membership/join/bootstrap-check.ts';
 import { checkStart } from '../../../cluster/membership/linux/start-checks.ts';
-import { membershipFileWriter, readMembershipFile, restoreIdentity } from '../../../cluster/membership/membership-file.ts';
+import {
+  joinOrRejoin,
+  membershipFileWriter,
+  readMembershipFile,
+  restoreIdentity,
+} from '../../../cluster/membership/membership-file.ts';
 import { multiaddrOf } from '../../../cluster/membership/multiaddr.ts';
 import type { Joining } from '../../../cluster/membership/node.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
@@ -65,6 +70,11 @@ export async function prepareWitness(config: NodeConfig, join: Joining | undefin
     const fix = `run on another node: kontiki member remove ${nodeName}; then on this host: kontiki reset --yes, and join again`;
     throw new NodeError('InvalidConfig', `this host is already a control-plane or worker node; to make it a witness, ${fix}`);
   }
+  function rejoin(): void {
+    logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
+    restoreIdentity(files, note, dataDir);
+    saveIdentity(files, paths, { ...readIdentity(files, paths)!, witness: true });
+  }
   makePrivate(dataDir);
   takeLock(paths);
   try {
@@ -73,11 +83,9 @@ export async function prepareWitness(config: NodeConfig, join: Joining | undefin
         const fix = 'a witness cannot bootstrap a cluster; on one of the two existing nodes, run: kontiki member add --witness';
         throw new NodeError('JoinRefused', `--witness requires --join: ${fix}`);
       }
-      logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
-      restoreIdentity(files, note, dataDir);
-      saveIdentity(files, paths, { ...readIdentity(files, paths)!, witness: true });
+      rejoin();
     }
-    await enter(config, join, system);
+    await joinOrRejoin({ files, config, note, join, rejoin }, () => enter(config, join, system));
   } finally {
     releaseLock(paths);
   }
