@@ -129,7 +129,11 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       ports.start();
       statusUpdater.start({
         onNetworkStarted: () =>
-          networking.onNetworkStarted(() => new Map(manager.all().map(({ uid, paths }) => [uid, paths.netns]))),
+          networking.onNetworkStarted(() => {
+            // Nothing else would release the IP address of a pod that ended before this moment, or whose record was lost.
+            const attached = manager.all().filter(({ record }) => record.hadSandbox && !record.ended);
+            return new Map(attached.map(({ uid, paths }) => [uid, paths.netns]));
+          }),
         pressure: () => pressure.conditions,
         probed: () => probe?.state,
         switchedOff: () => switchOff.begun,

@@ -234,7 +234,8 @@ export class ContainerRuns {
     let acted = false;
     for (const container of containersOf(this.#context.pod())) {
       const run = this.#current(container);
-      if (run?.state !== 'running' || !run.inPostStart) continue;
+      // Its postStart hook was interrupted, or a step failed between its start and its first probe, as on a full disk.
+      if (run?.state !== 'running' || this.probes.hasBegun(run)) continue;
       await this.#started(container, run, signal);
       acted = true;
     }

@@ -72,6 +72,10 @@ export class PodProbes {
     return this.#probed.get(container)?.started ?? false;
   }
 
+  hasBegun(run: ContainerRun): boolean {
+    return [...this.#probed.values()].some((probed) => probed.run === run);
+  }
+
   /** Called when the container runs. An adopted container that was ready stays ready until its probe fails. */
   begin(pod: Pod, container: Container, run: ContainerRun, { adopted }: { adopted: boolean }): void {
     this.end(container.name);

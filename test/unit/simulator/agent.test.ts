@@ -1,0 +1,59 @@
+/** Faults of the agent that the simulator has found, each reduced to one node and one pod. */
+import '../../simulator/kernel/index.ts';
+import { mkdirSync, rmdirSync } from 'node:fs';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { podPaths } from '../../../src/agent/pod-facts/record.ts';
+import { pathsOf } from '../../../src/config/config.ts';
+import { isReady } from '../../../src/machinery/conditions.ts';
+import { pods } from '../../../src/machinery/resources.ts';
+import type { Pod } from '../../../src/machinery/types.ts';
+import { containerHooks, containerSpec, heldBy, runningContainers } from '../../simulator/agent/index.ts';
+import { SimCluster } from '../../simulator/cluster/cluster.ts';
+import type { SimNode } from '../../simulator/cluster/node.ts';
+import { World } from '../../simulator/kernel/index.ts';
+
+const timeoutMs = 30_000;
+
+async function withPod(story: (cluster: SimCluster, node: SimNode, pod: () => Pod) => Promise<void>): Promise<void> {
+  const cluster = new SimCluster(new World(1));
+  const node = cluster.install();
+  async function play(): Promise<void> {
+    node.start();
+    await cluster.until(() => node.isReady, timeoutMs);
+    await cluster.sleep(2_000);
+    const pod = {
+      metadata: { name: 'a', namespace: 'default' },
+      spec: { restartPolicy: 'Never', containers: [containerSpec()] },
+    };
+    await cluster.client(node).create(pods, pod as Pod);
+    await story(cluster, node, () => cluster.state.get(pods, 'default/a')!);
+  }
+  await cluster.world.run(() => cluster.user.run(play)).finally(() => node.host.powerOff());
+}
+
+test('a container becomes ready although its start could not be recorded at first', () =>
+  withPod(async (cluster, { config }, pod) => {
+    await new Promise((resolve) => containerHooks(cluster.world).onStart.add(resolve));
+    // Only this write fails. On a full disk the daemon would release its reserve, perhaps first.
+    const obstacle = `${podPaths(pathsOf(config.dataDir).agent, pod().metadata.uid!).state}.new`;
+    mkdirSync(obstacle);
+    await cluster.sleep(500);
+    rmdirSync(obstacle);
+    assert.ok(await cluster.until(() => isReady(pod()), timeoutMs), 'the pod is not ready');
+  }));
+
+test('the IP address of a pod is released although it ended before the pod network had started', () =>
+  withPod(async (cluster, { host, daemon }, pod) => {
+    const agent = () => [...host.processes].find(({ name }) => name.endsWith('/agent'));
+    assert.ok(await cluster.until(() => isReady(pod()), timeoutMs));
+    agent()!.kill();
+    runningContainers(cluster.world)[0]!.exit(0);
+    while (!agent()) await cluster.sleep(10);
+    daemon!.block(3_000);
+    assert.ok(await cluster.until(() => pod().status?.phase === 'Succeeded', timeoutMs));
+    await cluster.until(() => heldBy(host).length === 0, timeoutMs);
+    assert.equal(heldBy(host), []);
+  }));
+
+test.run();
