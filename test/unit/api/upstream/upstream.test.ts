@@ -73,7 +73,7 @@ test('without a bundle the host’s trust store is used', async () => {
     const upstreams = new Upstreams({ clock: systemClock, closing: stop.signal });
     const place = () => ({ type: 'address', host: '127.0.0.1', port: ${portOf()} });
     const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: stop.signal };
-    const server = { key: 'a', place, tls: { serverName: '127.0.0.1' } };
+    const server = { key: 'a', destination: place, tls: { serverName: '127.0.0.1' } };
     console.log(await upstreams.ask(server, asked).then(({ body }) => String(body), ({ code }) => code));
     stop.abort(new Error('done'));`;
   const answer = async (environment: object) => {
