@@ -2,6 +2,7 @@
  * Queries to the API and the daemon that the client does not cover: other nodes' agents, reachability, and backup targets and
  * recipients.
  */
+import { text as textOf } from 'node:stream/consumers';
 import { type IncomingMessage, request } from 'node:http';
 import type { BackupSettings } from '../backup/targets/index.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -94,8 +95,3 @@ function read(socketPath: string, path: string, whom: string, signal: AbortSigna
   });
 }
 
-async function textOf(answer: IncomingMessage): Promise<string> {
-  const pieces: Buffer[] = [];
-  for await (const piece of answer as AsyncIterable<Buffer>) pieces.push(piece);
-  return Buffer.concat(pieces).toString();
-}

@@ -5,6 +5,7 @@
  * deduplicate and prune, the list has the block file names in plaintext. These names reveal nothing about the content.
  */
 
+import { readWhole } from '../lib/read-all.ts';
 import { createHash, createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
 import { zstdCompress, zstdDecompress } from 'node:zlib';
@@ -133,14 +134,8 @@ async function* one(content: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const pieces: Uint8Array[] = [];
-  let length = 0;
-  for await (const piece of bytes) {
-    length += piece.length;
-    if (length > listMax) throw new TargetError('Damaged', 'a part of the backup exceeds the size limit');
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
+  const tooLarge = () => new TargetError('Damaged', 'a part of the backup exceeds the size limit');
+  return readWhole(bytes, listMax, tooLarge);
 }
 
 /** Removes all but the latest `keep` backups, then unreferenced blocks. */

@@ -3,6 +3,7 @@
  * handles the header with the keys. The payload, ChaCha20-Poly1305 in 64 KiB chunks, uses node:crypto, which needs a fifth of the
  * CPU time.
  */
+import { unshifted } from '../lib/read-all.ts';
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { inChunks } from './chunks.ts';
 import { TargetError } from './target.ts';
@@ -142,15 +143,7 @@ export async function peek(
     if (done) isOver = true;
     else head = Buffer.concat([head, value]);
   }
-  async function* whole(): AsyncGenerator<Uint8Array> {
-    try {
-      if (head.length > 0) yield head;
-      for (let next = await input.next(); !next.done; next = await input.next()) yield next.value;
-    } finally {
-      await input.return?.();
-    }
-  }
-  return { head, whole: whole() };
+  return { head, whole: unshifted(head, input) };
 }
 
 async function* without(content: AsyncIterable<Uint8Array>, count: number): AsyncGenerator<Uint8Array> {

@@ -83,10 +83,6 @@ export interface ControllerOptions {
   readonly movedTags?: (pod: { node: string; namespace: string; name: string }) => Promise<readonly MovedTag[]>;
   /** Resolves an image tag at its registry, unless already known, and stores the result. False if it cannot be resolved. */
   readonly keepTag?: (image: TaggedImage) => Promise<boolean>;
-  /** The number of finished pods to keep; the oldest ones beyond it are removed. Default 12500. */
-  readonly finishedPodsMax?: number;
-  /** How long a pod may be bound to a missing node before it is removed. Default 20 s. */
-  readonly missingNodeGraceMs?: number;
   /** How long a live node's agent may be silent before the Node counts as lost. Default 10 s. */
   readonly agentSilenceMs?: number;
   /** How long a new leader waits for a node's first heartbeat before it counts as lost. Default 15 s. */

@@ -12,7 +12,7 @@ const missingNodeGraceMs = 20_000;
 const outOfService = 'node.kubernetes.io/out-of-service';
 
 export class StoppedNodes {
-  readonly #context: Pick<ControllerContext, 'clock' | 'nodes' | 'options'> & { nodeHealth: NodeHealth };
+  readonly #context: Pick<ControllerContext, 'clock' | 'nodes'> & { nodeHealth: NodeHealth };
   /** When each missing node was first missed (monotonic time). */
   readonly #missingSinceMs = new Map<string, number>();
 
@@ -40,7 +40,7 @@ export class StoppedNodes {
 
   /** Time until a host without a Node object counts as missing; undefined while it has one. A Node may re-register. */
   missingInMs(name: string): number | undefined {
-    const { clock, nodes, options } = this.#context;
+    const { clock, nodes } = this.#context;
     if (nodes.get(undefined, name)) {
       this.#missingSinceMs.delete(name);
       return undefined;
@@ -48,7 +48,7 @@ export class StoppedNodes {
     const nowMs = clock.monotonicMs();
     const sinceMs = this.#missingSinceMs.get(name) ?? nowMs;
     this.#missingSinceMs.set(name, sinceMs);
-    return Math.max(0, sinceMs + (options.missingNodeGraceMs ?? missingNodeGraceMs) - nowMs);
+    return Math.max(0, sinceMs + missingNodeGraceMs - nowMs);
   }
 
   /** Forgets missing nodes that are not in `names`. */

@@ -3,6 +3,7 @@
  * write per change. What a crash loses from the buffer is still in the log (see from-log.ts).
  */
 
+import { mutex } from '../lib/keyed-mutex.ts';
 import { periodLeftMs } from '../lib/stored-time.ts';
 import { originCondition, originTimeOf } from '../store/origin.ts';
 import type { Store } from '../store/store.ts';
@@ -54,7 +55,7 @@ export class Recorder implements StoreRecorder {
   #lastMs: number;
   #doubtful = false;
   #paused = false;
-  #work: Promise<void> = Promise.resolve();
+  readonly #serially = mutex();
 
   /**
    * Starts recording the store. `missed` are the changes between the last file and the store's current revision; undefined when
@@ -141,9 +142,7 @@ export class Recorder implements StoreRecorder {
 
   /** Writes everything to files. Calls are serialized. */
   flush(): Promise<void> {
-    const done = this.#work.then(() => this.#write());
-    this.#work = done.catch(() => undefined);
-    return done;
+    return this.#serially(() => this.#write());
   }
 
   async #write(): Promise<void> {

@@ -11,3 +11,13 @@ export class KeyedMutex {
     return mine;
   }
 }
+
+/** Returns a function that runs tasks one at a time, in order. A failed task rejects only its own call. */
+export function mutex(): <T>(work: () => Promise<T>) => Promise<T> {
+  let last: Promise<unknown> = Promise.resolve();
+  return (work) => {
+    const mine = last.then(work);
+    last = mine.catch(() => undefined);
+    return mine;
+  };
+}

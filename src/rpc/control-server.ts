@@ -2,6 +2,7 @@
  * Serves the calls of table.ts over HTTP: to root on the control socket, and to other nodes. Requests are JSON; responses are JSON or a
  * stream of bytes. Errors are `{error, code, fields}` with a 4xx or 5xx status; a stream that fails is cut off.
  */
+import { readWhole } from '../lib/read-all.ts';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -72,14 +73,8 @@ export class ControlServer {
 }
 
 async function readBody(request: IncomingMessage, bytesMax: number): Promise<unknown> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`the request body exceeds ${bytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  const text = Buffer.concat(chunks).toString();
+  const tooLarge = () => new Error(`the request body exceeds ${bytesMax} bytes`);
+  const text = (await readWhole(request, bytesMax, tooLarge)).toString();
   return text ? JSON.parse(text) : undefined;
 }
 

@@ -2,6 +2,7 @@
  * Tracks the CNI attachments of pods. Each pod's file is written before the first plugin call, so everything is cleaned up even
  * after an agent or node crash. A failed DEL is retried until it succeeds or the plugin is gone.
  */
+import { lazily } from '../../lib/deferred.ts';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
@@ -35,7 +36,7 @@ export class Attachments {
   readonly #leftover = new Set<string>();
   /** Serializes operations per pod. */
   readonly #serializer = new KeyedMutex();
-  #loaded: Promise<void> | undefined;
+  readonly #load = lazily(() => this.#read());
 
   constructor(options: AttachmentsOptions) {
     this.#options = options;
@@ -140,14 +141,6 @@ export class Attachments {
       left.pop();
       await this.#write(podUid, left);
     }
-  }
-
-  #load(): Promise<void> {
-    this.#loaded ??= this.#read().catch((error) => {
-      this.#loaded = undefined;
-      throw error;
-    });
-    return this.#loaded;
   }
 
   async #read(): Promise<void> {

@@ -3,6 +3,7 @@
  * change, and the interface gets the alias `kontiki:NAME`, so it is found wherever a crash, its pod or the kernel left it. After
  * a reboot no interface has that alias, and all are back on the host.
  */
+import { lazily } from '../../lib/deferred.ts';
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
@@ -86,7 +87,7 @@ class Loans {
   /** One queue for all: loans are few, and their names may depend on each other. */
   readonly #serializer = new KeyedMutex();
   /** Keyed by the name on the host. */
-  #loans: Promise<Map<string, Loan>> | undefined;
+  readonly #load = lazily(() => this.#read());
 
   constructor(options: NetDevicesOptions) {
     this.#options = options;
@@ -229,14 +230,6 @@ class Loans {
       }
     }
     return { address, mtu, alias, isUp: isLinkUp(link), addresses: permanentAddresses(link), routes };
-  }
-
-  #load(): Promise<Map<string, Loan>> {
-    this.#loans ??= this.#read().catch((error) => {
-      this.#loans = undefined;
-      throw error;
-    });
-    return this.#loans;
   }
 
   async #read(): Promise<Map<string, Loan>> {

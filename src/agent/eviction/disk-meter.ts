@@ -1,4 +1,5 @@
 /** Measures the disk usage of directories. A scan reads the whole tree, so only one runs at a time on a node. */
+import { mutex } from '../../lib/keyed-mutex.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isAgentError, isExecutorUnavailable } from '../errors.ts';
@@ -13,7 +14,7 @@ export interface DiskMeterOptions {
 
 export class DiskMeter {
   readonly #options: DiskMeterOptions;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #serially = mutex();
 
   constructor(options: DiskMeterOptions) {
     this.#options = options;
@@ -28,10 +29,7 @@ export class DiskMeter {
     what: 'bytes' | 'inodes',
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, number> | undefined> {
-    const counted = this.#last.then(() => this.#count(dirs, what, signal));
-    // The next count runs even if this one fails; its caller gets the error.
-    this.#last = counted.catch(() => undefined);
-    return counted;
+    return this.#serially(() => this.#count(dirs, what, signal));
   }
 
   async #count(dirs: readonly string[], what: 'bytes' | 'inodes', signal: AbortSignal) {

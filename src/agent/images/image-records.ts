@@ -4,6 +4,7 @@
  * for names and digests. Files are replaced atomically. A record is written before any name refers to it, and names without a
  * record are dropped on open, so a crash leaves at worst an unnamed image.
  */
+import { mutex } from '../../lib/keyed-mutex.ts';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
@@ -42,7 +43,7 @@ export class ImageRecords {
   readonly #records = new Map<string, ImageRecord>();
   #names: Names = { references: {}, digests: {} };
   /** Serializes writes. */
-  #writing: Promise<void> = Promise.resolve();
+  readonly #serially = mutex();
 
   constructor(dir: string, logger: Logger) {
     this.#dir = dir;
@@ -188,12 +189,6 @@ export class ImageRecords {
     await writeAtomic(join(this.#dir, 'references.json'), JSON.stringify(this.#names));
   }
 
-  #serially(change: () => Promise<void>): Promise<void> {
-    const done = this.#writing.then(change);
-    // The next change runs even if this one fails.
-    this.#writing = done.catch(() => {});
-    return done;
-  }
 }
 
 function keysWith(names: Record<string, string>, id: string): string[] {

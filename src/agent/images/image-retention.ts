@@ -2,6 +2,7 @@
  * Image retention: users, removal, pruning and pins. Removals run one at a time, and each first checks whether the image is in
  * use by a claim (a mount or pull in progress), a container's root, or a pod.
  */
+import { mutex } from '../../lib/keyed-mutex.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { AgentError } from '../errors.ts';
 import type { ContainerRoots } from './container-roots.ts';
@@ -27,7 +28,7 @@ export class ImageRetention {
   readonly #options: ImageRetentionOptions;
   readonly #claims = new Map<string, number>();
   #users: () => readonly ImageUser[] = () => [];
-  #removing: Promise<unknown> = Promise.resolve();
+  readonly #serially = mutex();
 
   constructor(options: ImageRetentionOptions) {
     this.#options = options;
@@ -183,10 +184,4 @@ export class ImageRetention {
     return [...records.referencesOf(id), ...records.digestsOf(id), id];
   }
 
-  #serially<T>(change: () => Promise<T>): Promise<T> {
-    const done = this.#removing.then(change);
-    // The next removal runs even if this one fails.
-    this.#removing = done.catch(() => {});
-    return done;
-  }
 }

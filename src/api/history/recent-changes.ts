@@ -2,6 +2,7 @@
  * Recent changes by users and non-system clients. Each change is read and summarized once; callers see only objects that they may
  * read.
  */
+import { mutex } from '../../lib/keyed-mutex.ts';
 import type { RecentChange } from '../../history/client/responses.ts';
 import type { KeyChange } from '../../history/latest.ts';
 import type { HistorySource } from '../../history/source.ts';
@@ -46,7 +47,7 @@ export class RecentChanges {
   /** Newest first. */
   #actions: readonly Action[] = [];
   #revision = 0;
-  #reading: Promise<void> = Promise.resolve();
+  readonly #serially = mutex();
 
   constructor({
     source,
@@ -63,9 +64,7 @@ export class RecentChanges {
   async answer(user: User, query: URLSearchParams): Promise<{ changes: RecentChange[] }> {
     const limit = Number(query.get('limit') ?? linesUsual);
     if (!(limit >= 1 && limit <= linesMax)) throw badRequest(`limit must be a number from 1 to ${linesMax}`);
-    const reading = this.#reading.then(() => this.#read());
-    this.#reading = reading.catch(() => undefined);
-    await reading;
+    await this.#serially(() => this.#read());
     const namespace = query.get('namespace');
     const near = this.#actions.filter(({ object }) => !namespace || object.namespace === namespace);
     const mayRead = historyRights(this.#authorizer, this.#store, user);

@@ -2,6 +2,7 @@
  * Requests to a node agent's HTTP server, over any byte stream. One request per connection: a streamed response, or an upgrade to
  * frames or raw bytes.
  */
+import { readUpTo } from '../../lib/read-all.ts';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { abortable } from '../../lib/deferred.ts';
@@ -92,14 +93,7 @@ function exchange(connection: Duplex, path: string, method: string, headers: Rec
 
 /** The Status in the body, or one derived from the HTTP code. */
 async function statusErrorOf(response: IncomingMessage): Promise<StatusError> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > errorBodyBytesMax) break;
-    chunks.push(chunk);
-  }
-  const text = Buffer.concat(chunks).toString('utf8');
+  const text = (await readUpTo(response, errorBodyBytesMax)).toString('utf8', 0, errorBodyBytesMax);
   const status = parseStatus(text);
   if (status?.status === 'Failure') return new StatusError(status);
   const code = response.statusCode ?? 500;

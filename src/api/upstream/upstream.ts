@@ -2,6 +2,7 @@
  * HTTP/1.1 clients for servers in and around the cluster: webhooks, extension API servers, targets of `proxy` subresources. Each new
  * connection resolves its destination again; idle connections are reused.
  */
+import { readWhole } from '../../lib/read-all.ts';
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { connect, isIP } from 'node:net';
@@ -117,14 +118,8 @@ export class Upstreams {
       request = this.start(server, asked);
       response = await abortable(answerOf(request, asked.body), asked.signal);
     }
-    const chunks: Buffer[] = [];
-    let size = 0;
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      size += chunk.length;
-      if (size > asked.bytesMax) throw new RangeError(`the response exceeds ${asked.bytesMax} bytes`);
-      chunks.push(chunk);
-    }
-    return { code: response.statusCode ?? 0, body: Buffer.concat(chunks, size) };
+    const tooLarge = () => new RangeError(`the response exceeds ${asked.bytesMax} bytes`);
+    return { code: response.statusCode ?? 0, body: (await readWhole(response, asked.bytesMax, tooLarge)) };
   }
 
   async #connect(server: Server): Promise<Duplex> {

@@ -1,5 +1,6 @@
 /** Signed requests to an S3 server, retried a few times when it is busy or unreachable. */
 
+import { readWhole } from '../../lib/read-all.ts';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
@@ -164,12 +165,6 @@ const fixes: Record<string, string> = {
 };
 
 async function readText(answer: IncomingMessage): Promise<string> {
-  const pieces: Buffer[] = [];
-  let bytes = 0;
-  for await (const piece of answer as AsyncIterable<Buffer>) {
-    bytes += piece.length;
-    if (bytes > answerBytesMax) throw new TargetError('Server', 'the response of the S3 server is too large');
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces).toString();
+  const tooLarge = () => new TargetError('Server', 'the response of the S3 server is too large');
+  return (await readWhole(answer, answerBytesMax, tooLarge)).toString();
 }

@@ -1,4 +1,5 @@
 /** Type conversions, sizes, and the language's own functions on strings. */
+import { int as toInt, uint as toUint } from './operators.ts';
 import { evaluationError } from '../errors.ts';
 import { type Overload, overload } from '../functions.ts';
 import type { CelList } from '../lists.ts';
@@ -23,16 +24,6 @@ const second = 1_000_000_000n;
 
 function failed(from: string, to: string): never {
   throw evaluationError(`type conversion error from '${from}' to '${to}'`);
-}
-
-function toInt(value: bigint): bigint {
-  if (value > intMax || value < intMin) throw evaluationError('integer overflow');
-  return value;
-}
-
-function toUint(value: bigint): CelUint {
-  if (value > uintMax || value < 0n) throw evaluationError('unsigned integer overflow');
-  return new CelUint(value);
 }
 
 function whole(value: number, word: string): bigint {

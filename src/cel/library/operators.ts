@@ -10,12 +10,12 @@ import { durationOf, timestampOf } from '../time.ts';
 import { type CelDuration, CelOptional, type CelTimestamp, CelUint, type CelValue, intMax, intMin, uintMax } from '../values.ts';
 import { shown } from './text-forms.ts';
 
-function int(value: bigint): bigint {
+export function int(value: bigint): bigint {
   if (value > intMax || value < intMin) throw evaluationError('integer overflow');
   return value;
 }
 
-function uint(value: bigint): CelUint {
+export function uint(value: bigint): CelUint {
   if (value > uintMax || value < 0n) throw evaluationError('unsigned integer overflow');
   return new CelUint(value);
 }

@@ -1,4 +1,5 @@
 /** API access for commands: as administrator on a cluster node, or as the user of a kubeconfig. */
+import { readWhole } from '../../lib/read-all.ts';
 import { accessSync, constants } from 'node:fs';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
@@ -107,14 +108,8 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
     }
   };
   const ask: Api['ask'] = async <T>(method: Method, path: string, body?: object) => {
-    const pieces: Buffer[] = [];
-    let bytes = 0;
-    for await (const piece of (await stream(method, path, body)) as AsyncIterable<Buffer>) {
-      bytes += piece.length;
-      if (bytes > answerBytesMax) throw new CliError('CommandFailed', 'the response is too large');
-      pieces.push(piece);
-    }
-    return JSON.parse(Buffer.concat(pieces).toString()) as T;
+    const tooLarge = () => new CliError('CommandFailed', 'the response is too large');
+    return JSON.parse((await readWhole((await stream(method, path, body)), answerBytesMax, tooLarge)).toString()) as T;
   };
   return { url: server.url, namespace: namespace ?? meant(context), client, stream, ask, close: () => client.close() };
 }

@@ -19,7 +19,7 @@ const finishedPodsMax = 12_500;
 const removalsMax = 100;
 
 export function podGcController(context: ControllerContext): Controller {
-  const { client, clock, pods, nodes, nodeHealth, options } = context;
+  const { client, clock, pods, nodes, nodeHealth } = context;
   const hosts = new StoppedNodes(context);
   const claims = context.informer(r.persistentVolumeClaims);
   const volumes = context.informer(r.persistentVolumes);
@@ -49,7 +49,7 @@ export function podGcController(context: ControllerContext): Controller {
       isAbandoned: (name: string) => hosts.isAbandoned(name),
       hasMirrored,
     };
-    const plan = planPodGc(all, node, options.finishedPodsMax ?? finishedPodsMax);
+    const plan = planPodGc(all, node, finishedPodsMax);
     const doomed = [...plan.fenced, ...plan.abandoned, ...plan.orphaned, ...plan.unscheduled, ...plan.finished];
     const errors = await writeAll(doomed.slice(0, removalsMax), async (pod) => {
       if (plan.orphaned.includes(pod)) await markFailed(pod, 'PodGC: node no longer exists', signal);

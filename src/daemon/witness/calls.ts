@@ -1,4 +1,6 @@
 /** A witness' RPC client. It speaks HTTP/1.0 itself, because node:http would cost two megabytes. */
+import { unshifted } from '../../lib/read-all.ts';
+import { readWhole } from '../../lib/read-all.ts';
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { NodeError } from '../../lib/node-error.ts';
 import type { ByteStream, RpcClient } from '../../rpc/table.ts';
@@ -34,29 +36,13 @@ async function send(stream: Duplex, call: string, argument: unknown, signal: Abo
     end = seen.indexOf('\r\n\r\n');
   }
   const [, status] = /^HTTP\/1\.\d (\d{3}) /.exec(seen.toString('latin1', 0, end)) ?? [];
-  const bytes = rest(seen.subarray(end + 4), chunks);
+  const bytes = unshifted(seen.subarray(end + 4), chunks);
   if (status === '200') return bytes;
   const { error } = await jsonOf<{ error?: string }>(bytes);
   throw new NodeError('MemberRefused', error ?? `the remote node returned ${status}`);
 }
 
-async function* rest(first: Buffer, chunks: AsyncIterator<Buffer>): AsyncGenerator<Uint8Array> {
-  try {
-    if (first.length > 0) yield first;
-    for (let next = await chunks.next(); !next.done; next = await chunks.next()) yield next.value;
-  } finally {
-    // It closes the stream.
-    await chunks.return?.();
-  }
-}
-
 async function jsonOf<T>(bytes: AsyncIterable<Uint8Array>): Promise<T> {
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of bytes) {
-    size += chunk.length;
-    if (size > jsonBytesMax) throw new NodeError('MemberRefused', `the remote node's response exceeds ${jsonBytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return JSON.parse(Buffer.concat(chunks).toString()) as T;
+  const tooLarge = () => new NodeError('MemberRefused', `the remote node's response exceeds ${jsonBytesMax} bytes`);
+  return JSON.parse((await readWhole(bytes, jsonBytesMax, tooLarge)).toString()) as T;
 }

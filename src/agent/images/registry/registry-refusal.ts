@@ -1,4 +1,5 @@
 /** Extracts the reason and the requested delay from error responses of registries and token services. */
+import { readUpTo } from '../../../lib/read-all.ts';
 import { cutText } from '../../../lib/cut-text.ts';
 import { bodyOf } from './registry-connections.ts';
 
@@ -7,14 +8,9 @@ const reasonLengthMax = 500;
 
 /** The reason, in the form ` (…)`; empty without a reason. Reads the body. */
 export async function reasonOf(response: Response): Promise<string> {
-  const parts: Uint8Array[] = [];
-  let received = 0;
-  for await (const part of bodyOf(response)) {
-    received += part.length;
-    if (received > bodyBytesMax) return '';
-    parts.push(part);
-  }
-  const text = Buffer.concat(parts).toString();
+  const body = await readUpTo(bodyOf(response), bodyBytesMax);
+  if (body.length > bodyBytesMax) return '';
+  const text = body.toString();
   // HTML pages contain no useful line.
   const reason = reasonIn(text) ?? (response.headers.get('content-type')?.startsWith('text/plain') ? text : '');
   const line = reason.replace(/[\s\p{Cc}]+/gu, ' ').trim();

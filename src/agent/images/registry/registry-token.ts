@@ -2,6 +2,7 @@
  * Authentication challenges of registries (RFC 9110, section 11.6.1), and the token services they refer to (distribution: token
  * authentication).
  */
+import { readUpTo } from '../../../lib/read-all.ts';
 import { bodyOf, type RegistryTls, registryFetch, TransientError } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
 
@@ -79,14 +80,9 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
       : 'the token service requires credentials (imagePullSecrets)';
     return { why: `${why}${reason}` };
   }
-  const parts: Uint8Array[] = [];
-  let received = 0;
-  for await (const part of bodyOf(response)) {
-    received += part.length;
-    if (received > answerBytesMax) return { why: 'the token service response is too large' };
-    parts.push(part);
-  }
-  return tokenOf(Buffer.concat(parts).toString()) ?? { why: 'the token service response contains no token' };
+  const body = await readUpTo(bodyOf(response), answerBytesMax);
+  if (body.length > answerBytesMax) return { why: 'the token service response is too large' };
+  return tokenOf(body.toString()) ?? { why: 'the token service response contains no token' };
 }
 
 function tokenOf(text: string): { token: string } | undefined {

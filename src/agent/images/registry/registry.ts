@@ -78,11 +78,7 @@ export class Registry {
   /** The document for a tag or digest, with its digest. AgentError 'ImagePull'. */
   async manifest(tagOrDigest: string, signal: AbortSignal): Promise<{ bytes: Buffer; digest: string }> {
     return this.#retry(signal, async () => {
-      const parts: Buffer[] = [];
-      await this.#get(`manifests/${tagOrDigest}`, manifestTypes.join(', '), manifestBytesMax, signal, async (part) => {
-        parts.push(Buffer.from(part));
-      });
-      const bytes = Buffer.concat(parts);
+      const bytes = await this.#getWhole(`manifests/${tagOrDigest}`, manifestTypes.join(', '), manifestBytesMax, signal);
       const digest = digestOf(bytes);
       if (tagOrDigest.startsWith('sha256:') && digest !== tagOrDigest) {
         throw this.#refuse(`the registry sent a manifest with digest ${digest} for ${tagOrDigest}`);
@@ -93,11 +89,7 @@ export class Registry {
 
   async blob({ digest, sizeBytes }: Descriptor, signal: AbortSignal): Promise<Buffer> {
     return this.#retry(signal, async () => {
-      const parts: Buffer[] = [];
-      await this.#get(`blobs/${digest}`, '*/*', sizeBytes, signal, async (part) => {
-        parts.push(Buffer.from(part));
-      });
-      const bytes = Buffer.concat(parts);
+      const bytes = await this.#getWhole(`blobs/${digest}`, '*/*', sizeBytes, signal);
       if (digestOf(bytes) !== digest) throw new TransientError(`digest mismatch for blob ${digest}`);
       return bytes;
     });
@@ -145,6 +137,12 @@ export class Registry {
     this.#base = this.#base.replace('https:', 'http:');
     this.#api = this.#api.replace('https:', 'http:');
     return true;
+  }
+
+  async #getWhole(path: string, accept: string, bytesMax: number, signal: AbortSignal): Promise<Buffer> {
+    const parts: Buffer[] = [];
+    await this.#get(path, accept, bytesMax, signal, async (part) => void parts.push(Buffer.from(part)));
+    return Buffer.concat(parts);
   }
 
   async #get(

@@ -3,6 +3,7 @@
  * `/var/lib/kubelet/plugins` is `<dataDir>/kubelet/plugins`. Drivers are given kubelet paths, since these are the paths in their
  * containers.
  */
+import { lazily } from '../../../lib/deferred.ts';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { publishedPath, stagedPath } from '../../../protocols/csi/volumes.ts';
@@ -14,7 +15,6 @@ const kubelet = '/var/lib/kubelet';
 export class KubeletDir {
   readonly root: string;
   readonly #executor: Executor;
-  #prepared: Promise<void> | undefined;
 
   constructor({ dataDir, executor }: { dataDir: string; executor: Executor }) {
     this.root = join(dataDir, 'kubelet');
@@ -32,13 +32,7 @@ export class KubeletDir {
   }
 
   /** Creates the directories, with bidirectional mount propagation. Call before anything is mounted in them, which it would hide. */
-  prepare(): Promise<void> {
-    this.#prepared ??= this.#prepare().catch((error) => {
-      this.#prepared = undefined;
-      throw error;
-    });
-    return this.#prepared;
-  }
+  readonly prepare = lazily(() => this.#prepare());
 
   async #prepare(): Promise<void> {
     for (const name of ['plugins', 'plugins_registry', 'pods', 'device-plugins', 'pod-resources'])

@@ -4,6 +4,7 @@
  * frees the loop device on the last unmount. Each command locks the file, so that one that outlives its agent never overlaps with
  * one of the next agent.
  */
+import { mutex } from '../../../lib/keyed-mutex.ts';
 import { mkdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
@@ -91,7 +92,7 @@ export class LocalDisk {
   readonly #options: LocalDiskOptions;
   readonly #blanks: BlankFileSystems;
   /** Serializes creation and growth, so that each free space check includes the earlier volumes. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #serialized = mutex();
 
   constructor(options: LocalDiskOptions) {
     const { clock = systemClock, logger = silentLogger, keepFree, trash } = options;
@@ -402,11 +403,6 @@ export class LocalDisk {
     await rm(unfinishedGrowth(file), { force: true });
   }
 
-  #serialized<T>(work: () => Promise<T>): Promise<T> {
-    const next = this.#last.then(work);
-    this.#last = next.catch(() => undefined);
-    return next;
-  }
 }
 
 function validHandle(handle: string): string {

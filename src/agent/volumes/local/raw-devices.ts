@@ -2,6 +2,7 @@
  * Exposes raw block volumes to pods as loop devices. All pods of a volume share one device, since each device has its own cache.
  * A pod holds the device while its device node is bind-mounted in the pod's directory, so the mount table shows which are in use.
  */
+import { mutex } from '../../../lib/keyed-mutex.ts';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ignoring } from '../../../lib/errors.ts';
@@ -29,7 +30,7 @@ const attachScript = `
 export class RawDevices {
   readonly #options: RawDevicesOptions;
   /** Serializes attach and release, so that no device is released that a pod is about to get. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #serialized = mutex();
 
   constructor(options: RawDevicesOptions) {
     this.#options = options;
@@ -66,11 +67,6 @@ export class RawDevices {
     });
   }
 
-  #serialized<T>(work: () => Promise<T>): Promise<T> {
-    const next = this.#last.then(work);
-    this.#last = next.catch(() => undefined);
-    return next;
-  }
 }
 
 /** The file of a loop device; undefined when it has none. */

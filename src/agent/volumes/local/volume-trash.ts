@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { writeAtomic } from '../../../host/linux/durable-file.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { errorCode } from '../../../lib/errors.ts';
-import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
+import { mutex } from '../../../lib/keyed-mutex.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData, removeScratch } from '../../../lib/removal.ts';
 import type { TrashedVolume } from '../../../machinery/volumes/deleted-volumes.ts';
@@ -71,7 +71,7 @@ const punchUnwritten = `
 export class VolumeTrash {
   readonly #options: VolumeTrashOptions;
   readonly #clock: TrashClock;
-  readonly #serial = new KeyedMutex();
+  readonly #serialized = mutex();
   /** Avoids polling on a node without trash. */
   #isEmpty: boolean;
   /** When the next entry expires, by the trash clock. 0: unknown. */
@@ -252,9 +252,6 @@ export class VolumeTrash {
     return join(this.#options.dir, volumeFileName(handle) + trashSuffix);
   }
 
-  #serialized<T>(work: () => Promise<T>): Promise<T> {
-    return this.#serial.run('trash', work);
-  }
 }
 
 const allocated = (entries: readonly TrashEntry[]): number => entries.reduce((sum, entry) => sum + entry.allocatedBytes, 0);

@@ -1,4 +1,5 @@
 /** Posts a message to a receiver, and extracts the reason for a rejection. */
+import { readUpTo } from '../../../lib/read-all.ts';
 import { unescape as decoded } from 'node:querystring';
 import type { Dispatcher } from 'undici';
 import { cutText } from '../../../lib/cut-text.ts';
@@ -66,14 +67,7 @@ function redirectTarget({ statusCode, headers }: Dispatcher.ResponseData, from: 
 
 /** The start of the body. */
 async function textOf({ body }: Dispatcher.ResponseData): Promise<string> {
-  const parts: Buffer[] = [];
-  let bytes = 0;
-  for await (const part of body as AsyncIterable<Buffer>) {
-    parts.push(part);
-    bytes += part.length;
-    if (bytes > answerBytesMax) break;
-  }
-  return Buffer.concat(parts).toString();
+  return (await readUpTo(body, answerBytesMax)).toString();
 }
 
 /** The service's error as `: …`: Telegram in `description`, Discord in `message`, ntfy in `error`, Slack as plain text. */

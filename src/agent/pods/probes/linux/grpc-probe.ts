@@ -1,5 +1,6 @@
 /** A gRPC probe: calls Check of the health service (grpc.health.v1) over unencrypted HTTP/2. */
 
+import { framed } from '../../../../protocols/grpc/frames.ts';
 import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { errorMessage } from '../../../../lib/errors.ts';
 import { unescaped } from '../../../../lib/escapes.ts';
@@ -114,10 +115,7 @@ function judge(headers: IncomingHttpHeaders, body: Buffer, within: string): Prob
 
 /** HealthCheckRequest { string service = 1; } after gRPC's prefix: uncompressed, and the length. */
 export function encodeRequest(service: string): Buffer {
-  const message = encode({ service: string(1) }, { service });
-  const prefix = Buffer.alloc(prefixBytes);
-  prefix.writeUInt32BE(message.length, 1);
-  return Buffer.concat([prefix, message]);
+  return framed(encode({ service: string(1) }, { service }));
 }
 
 /** HealthCheckResponse { ServingStatus status = 1; }; undefined when the body is something else. Unknown fields are skipped. */
