@@ -163,8 +163,8 @@ function importCycles(): string[][] {
     const importPath: string[] = [];
     const visit = (part: string): void => {
       const at = importPath.indexOf(part);
-      const circle = at < 0 ? [] : importPath.slice(at);
-      if (at >= 0) found.push(circle.map((from, index) => parts.get(from)?.get(circle[index + 1] ?? part) ?? ''));
+      const cycle = at < 0 ? [] : importPath.slice(at);
+      if (at >= 0) found.push(cycle.map((from, index) => parts.get(from)?.get(cycle[index + 1] ?? part) ?? ''));
       if (at >= 0 || done.has(part)) return;
       importPath.push(part);
       for (const target of parts.get(part)?.keys() ?? []) visit(target);
@@ -212,8 +212,8 @@ for (const [, file = ''] of listedRemovals.matchAll(/`(src\/[\w./-]+)`/g)) {
   if (!statSync(file, { throwIfNoEntry: false })) problems.push(`${removalPage} lists ${file}, which does not exist`);
 }
 
-for (const circle of importCycles()) {
-  problems.push(`${circle.join(', ')}: import cycle; move the shared code to a file that both import`);
+for (const cycle of importCycles()) {
+  problems.push(`${cycle.join(', ')}: import cycle; move the shared code to a file that both import`);
 }
 
 for (const file of ['src', 'test', 'bench', 'scripts']

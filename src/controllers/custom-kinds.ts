@@ -30,7 +30,7 @@ export interface KindHandler {
 }
 
 /** One cache per kind identity, since a later kind with the same name may have another version. */
-const copiesOf = new WeakMap<ControllerContext, Map<string, SharedInformerCaches>>();
+const cachesOf = new WeakMap<ControllerContext, Map<string, SharedInformerCaches>>();
 
 /** Stops on the signal, or when the returned function is called. */
 export function watchCustomKinds(
@@ -41,8 +41,8 @@ export function watchCustomKinds(
   const { client, clock, random, logger } = context;
   const definitions = context.informer(r.customResourceDefinitions);
   const watched = new Map<string, WatchedKind>();
-  const shared = copiesOf.get(context) ?? new Map<string, SharedInformerCaches>();
-  copiesOf.set(context, shared);
+  const shared = cachesOf.get(context) ?? new Map<string, SharedInformerCaches>();
+  cachesOf.set(context, shared);
   let over = false;
 
   function drop(name: string, gone = false): void {

@@ -7,7 +7,7 @@ import { errorCode } from '../lib/errors.ts';
 import { type Finding, good, warning } from './finding.ts';
 
 /** Common USB devices and GPUs. Names that are stable across hotplugs come first. */
-const kinds: { what: string; name: string; locations: [folder: string, file: RegExp][]; shared?: true }[] = [
+const kinds: { what: string; name: string; locations: [dir: string, file: RegExp][]; shared?: true }[] = [
   {
     what: 'serial device',
     name: 'serial',

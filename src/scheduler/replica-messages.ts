@@ -6,10 +6,10 @@ type ReplicaCause = Extract<RefusalCause, { type: 'writer-silent' | 'copies-away
 
 export function replicaMessage(cause: ReplicaCause, count: number): { why: string; fix: string } {
   if (cause.type === 'writer-silent') {
-    const { volume, node, copies: record } = cause;
+    const { volume, node, copies: replicas } = cause;
     const waits = count === 1 ? 'waits' : 'wait';
     const why = `${waits} until ${node}, which is unreachable, is fenced from its volume ${volume}`;
-    return { why, fix: `wait a few seconds for failover to the replica on ${listed(record, 'or')}` };
+    return { why, fix: `wait a few seconds for failover to the replica on ${listed(replicas, 'or')}` };
   }
   const { volume, claim, nodes, older } = cause;
   const why = `cannot use its volume ${volume}: only ${listed(nodes)} ${nodes.length === 1 ? 'has' : 'have'} an in-sync replica`;

@@ -30,7 +30,7 @@ const settleMs = 3_000;
 const resyncIntervalMs = 30_000;
 /** Secrets are not watched, and one with a valid certificate may be deleted. */
 const secretPollIntervalMs = 5 * 60_000;
-const resyncKey = 'look';
+const resyncKey = 'resync';
 const accountNamespace = 'kube-system';
 
 export function acmeController(context: ControllerContext): Controller {

@@ -3,7 +3,7 @@ import type { KubeObject } from '../types.ts';
 import { InformerCache, type InformerCacheOptions } from './informer-cache.ts';
 
 export class SharedInformerCaches {
-  readonly #copies = new Map<string, SharedInformerCache<KubeObject>>();
+  readonly #caches = new Map<string, SharedInformerCache<KubeObject>>();
 
   /** The cache for this selection, created on first use. */
   of<T extends KubeObject>(options: InformerCacheOptions<T>): InformerCache<T> {
@@ -13,10 +13,10 @@ export class SharedInformerCaches {
       ...[resource.group, resource.resource, namespace ?? '', labelSelector ?? '', fieldSelector ?? ''],
       ...[ownershipOnly, networkOnly, namesOnly, ownedOnly],
     ]);
-    let copy = this.#copies.get(key);
+    let copy = this.#caches.get(key);
     if (!copy) {
       copy = new SharedInformerCache(options as unknown as InformerCacheOptions<KubeObject>);
-      this.#copies.set(key, copy);
+      this.#caches.set(key, copy);
     }
     return copy as unknown as InformerCache<T>;
   }
