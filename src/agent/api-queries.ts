@@ -2,8 +2,9 @@
  * Queries to the API and the daemon that the client does not cover: other nodes' agents, reachability, and backup targets and
  * recipients.
  */
-import { text as textOf } from 'node:stream/consumers';
+
 import { type IncomingMessage, request } from 'node:http';
+import { text as textOf } from 'node:stream/consumers';
 import type { BackupSettings } from '../backup/targets/index.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { type CachedTag, cachedTagPath, type ImageNodes, imageNodesPath } from '../machinery/pods/tag-digests.ts';
@@ -94,4 +95,3 @@ function read(socketPath: string, path: string, whom: string, signal: AbortSigna
     call.end();
   });
 }
-

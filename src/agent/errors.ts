@@ -23,8 +23,6 @@ export type AgentErrorCode =
   | 'ImageNotFound'
   | 'Network'
   | 'Cgroup'
-  /** This host has no usable cgroup hierarchy. */
-  | 'CgroupUnsupported'
   /** Something is still mounted there; nothing below it may be deleted. */
   | 'StillMounted'
   /** The pod's namespaces could not be created. */

@@ -5,12 +5,12 @@
  * deduplicate and prune, the list has the block file names in plaintext. These names reveal nothing about the content.
  */
 
-import { readWhole } from '../lib/read-all.ts';
 import { createHash, createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
 import { zstdCompress, zstdDecompress } from 'node:zlib';
 import { systemClock } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
+import { readWhole } from '../lib/read-all.ts';
 import { encrypted, noSecrets, readable, type Secrets } from './encryption.ts';
 import { type BackupTarget, TargetError } from './target.ts';
 import { backupsToPrune, readTimedName, timedName } from './timed-name.ts';

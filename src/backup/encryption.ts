@@ -3,8 +3,9 @@
  * handles the header with the keys. The payload, ChaCha20-Poly1305 in 64 KiB chunks, uses node:crypto, which needs a fifth of the
  * CPU time.
  */
-import { unshifted } from '../lib/read-all.ts';
+
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
+import { unshifted } from '../lib/read-all.ts';
 import { inChunks } from './chunks.ts';
 import { TargetError } from './target.ts';
 

@@ -15,7 +15,6 @@ export interface FoundFile {
 }
 
 export interface Sources {
-  /** Finds a file by absolute path. */
   find(path: string): FoundFile | undefined;
   /** The caller's environment. */
   environment: Readonly<Record<string, string | undefined>>;

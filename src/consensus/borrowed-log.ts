@@ -29,7 +29,6 @@ export interface LogLoan {
   lastIndex: number;
 }
 
-/** The result of a loan. */
 export interface LoanResult {
   /** One record each. All are durable. */
   entries: Entry[];

@@ -29,3 +29,12 @@ export function ignoring(...codes: string[]): (error: unknown) => undefined {
     throw error;
   };
 }
+
+/** `ignoring` for synchronous calls: undefined if `call` throws an error with one of these codes. */
+export function tolerating<T>(codes: readonly string[], call: () => T): T | undefined {
+  try {
+    return call();
+  } catch (error) {
+    return ignoring(...codes)(error);
+  }
+}

@@ -1,4 +1,5 @@
 /** Human-readable log lines. Pure. */
+import { tryParse } from './json.ts';
 
 const levels: Record<string, { name: string; colour: number }> = {
   debug: { name: 'DEBUG', colour: 90 },
@@ -24,11 +25,7 @@ export function logText(line: string, colours: boolean): string {
 
 function parsed(line: string): Record<string, unknown> | undefined {
   if (!line.startsWith('{')) return undefined;
-  try {
-    return JSON.parse(line) as Record<string, unknown>;
-  } catch {
-    return undefined;
-  }
+  return tryParse(line) as Record<string, unknown> | undefined;
 }
 
 /** The local time of day. */

@@ -14,7 +14,6 @@ export type NodeErrorCode =
   | 'GitFailed'
   /** kustomize or Helm is missing, has failed or has exceeded a limit. */
   | 'ProgramFailed'
-  | 'AgentUnavailable'
   /** The store returned corrupt data, and no other node has an intact copy. */
   | 'StateDamaged'
   /** The log is corrupt or missing, and the node could not rejoin the cluster. */

@@ -103,7 +103,6 @@ export interface MainCalls {
   alive(argument: null): Promise<void>;
 }
 
-/** Notices to the main thread. */
 export interface MainNotices {
   changed: ConsensusStatus;
   health: NodeHealthView[];
@@ -112,7 +111,6 @@ export interface MainNotices {
   fatal: { message: string; code: string | undefined };
 }
 
-/** Notices to the peer thread. */
 export interface PeerNotices {
   durable: { index: number; term: number };
   logReturned: ReturnedLog;

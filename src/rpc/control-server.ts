@@ -2,13 +2,14 @@
  * Serves the calls of table.ts over HTTP: to root on the control socket, and to other nodes. Requests are JSON; responses are JSON or a
  * stream of bytes. Errors are `{error, code, fields}` with a 4xx or 5xx status; a stream that fails is cut off.
  */
-import { readWhole } from '../lib/read-all.ts';
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Listener, Sockets } from '../host/host.ts';
 import { errorMessage, KontikiError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { readWhole } from '../lib/read-all.ts';
 import { authorize } from './authorize.ts';
 import type { CallingNode, Handlers } from './table.ts';
 

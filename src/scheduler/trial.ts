@@ -16,7 +16,6 @@ import { schedule } from './schedule.ts';
 import type { ClusterChange, Decision } from './types.ts';
 import { curedBy } from './wake-ups.ts';
 
-/** A pod that would be unschedulable. */
 export interface UnschedulablePod {
   pod: Pod;
   decision: Unplaced;

@@ -15,7 +15,6 @@ export interface NodeProblem {
   fix: string;
 }
 
-/** The impact of a node's failure. */
 export interface NodeFailure {
   machine: string;
   /** Completes "If it failed now, …"; the worst first. */

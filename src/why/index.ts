@@ -22,7 +22,6 @@ import { failuresText } from './what-if/failures.ts';
 export interface ExplainerOptions {
   /** Reads the journal, and returns a lookup by object key. */
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
-  /** Probes a port for a listener. */
   probePort: TcpPortProbe;
   askAgent?: SourcesOptions['askAgent'];
   /** An object's resource usage: see src/api/computed/usage-queries.ts. */

@@ -2,10 +2,11 @@
  * Tracks the CNI attachments of pods. Each pod's file is written before the first plugin call, so everything is cleaned up even
  * after an agent or node crash. A failed DEL is retried until it succeeds or the plugin is gone.
  */
-import { lazily } from '../../lib/deferred.ts';
+
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
+import { lazily } from '../../lib/deferred.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';

@@ -3,10 +3,11 @@
  * change, and the interface gets the alias `kontiki:NAME`, so it is found wherever a crash, its pod or the kernel left it. After
  * a reboot no interface has that alias, and all are back on the host.
  */
-import { lazily } from '../../lib/deferred.ts';
+
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
+import { lazily } from '../../lib/deferred.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';

@@ -185,7 +185,6 @@ const service = 'runtime.v1';
 export const calls = { ...runtimeCalls, ...imageCalls };
 export type CallName = keyof typeof calls;
 
-/** The HTTP path of a call. */
 export const pathOf = (name: CallName): string => `${service}.${name in imageCalls ? 'ImageService' : 'RuntimeService'}/${name}`;
 
 export type RequestOf<Name extends CallName> = MessageOf<(typeof calls)[Name][0]>;

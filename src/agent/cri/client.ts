@@ -1,5 +1,6 @@
 /** Calls the container runtime at `agent.runtimeEndpoint`. */
 
+import { tryParse } from '../../lib/json.ts';
 import { call } from '../../protocols/grpc/client.ts';
 import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { AgentError } from '../errors.ts';
@@ -40,9 +41,5 @@ export class CriClient {
 
 /** Parses a JSON object from the `info` of a verbose response; empty if the runtime has none. */
 export function infoOf(info: Record<string, string> | undefined, name = 'info'): Record<string, unknown> {
-  try {
-    return JSON.parse(info?.[name] ?? '{}') as Record<string, unknown>;
-  } catch {
-    return {};
-  }
+  return (tryParse(info?.[name] ?? '{}') ?? {}) as Record<string, unknown>;
 }

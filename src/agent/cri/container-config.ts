@@ -16,7 +16,6 @@ import { labelsOf, namespacesWanted } from './sandbox-config.ts';
 export const runLabel = 'kontiki.io/run';
 
 export interface TranslationContext {
-  /** The sandbox's log directory. */
   logDirectory: string;
   /** Path of the seccomp profile, if any. */
   seccompFile?: string;

@@ -34,7 +34,6 @@ export class DeviceInventory {
   readonly #devices = new Map<string, ReadonlyMap<string, Device>>();
   readonly #holders = new Map<string, DeviceHolder>();
 
-  /** Replaces the resource's devices. */
   report(resource: string, devices: Iterable<Device>): void {
     this.#devices.set(resource, new Map([...devices].map((device) => [device.id, device])));
   }

@@ -26,7 +26,6 @@ export interface DnsOptions {
   /** Listen addresses, at most one per IP family. */
   addresses: readonly string[];
   domain: string;
-  /** The host's resolv.conf. */
   resolvConf: string;
   /** Names with fixed addresses. */
   hosts: Record<string, string[]>;

@@ -2,20 +2,16 @@
  * Identifies processes by pid and start time, since pids are reused (proc(5), field 22 of /proc/PID/stat). All signals to
  * containers go through this file, so none hits another process after a reboot or agent restart.
  */
+
 import { readFileSync } from 'node:fs';
-import { errorCode } from '../../lib/errors.ts';
+import { errorCode, tolerating } from '../../lib/errors.ts';
 
 /**
  * A file of /proc/PID; undefined when the process is gone. Read synchronously, since it comes from memory and another thread would take
  * longer.
  */
 function processFile(pid: number, name: string): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, 'utf8');
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ESRCH') return undefined;
-    throw error;
-  }
+  return tolerating(['ENOENT', 'ESRCH'], () => readFileSync(`/proc/${pid}/${name}`, 'utf8'));
 }
 
 /** The fields of /proc/PID/stat after the command name, which may contain spaces and parentheses. */

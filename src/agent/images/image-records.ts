@@ -4,11 +4,12 @@
  * for names and digests. Files are replaced atomically. A record is written before any name refers to it, and names without a
  * record are dropped on open, so a crash leaves at worst an unnamed image.
  */
-import { mutex } from '../../lib/keyed-mutex.ts';
+
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import { ignoring } from '../../lib/errors.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { runConfigOf } from './manifest.ts';
 import type { ImageConfig } from './types.ts';
@@ -188,7 +189,6 @@ export class ImageRecords {
   async #writeNames(): Promise<void> {
     await writeAtomic(join(this.#dir, 'references.json'), JSON.stringify(this.#names));
   }
-
 }
 
 function keysWith(names: Record<string, string>, id: string): string[] {

@@ -2,8 +2,9 @@
  * Image retention: users, removal, pruning and pins. Removals run one at a time, and each first checks whether the image is in
  * use by a claim (a mount or pull in progress), a container's root, or a pod.
  */
-import { mutex } from '../../lib/keyed-mutex.ts';
+
 import type { Clock } from '../../lib/clock.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
 import { AgentError } from '../errors.ts';
 import type { ContainerRoots } from './container-roots.ts';
 import type { ImageMarks } from './image-marks.ts';
@@ -183,5 +184,4 @@ export class ImageRetention {
     const { records } = this.#options;
     return [...records.referencesOf(id), ...records.digestsOf(id), id];
   }
-
 }

@@ -11,7 +11,6 @@ export interface StreamSettings {
   inner: string;
   /** The lines that every public frontend begins with. */
   common: string;
-  /** The TLS bind options of a port. */
   tlsOptions: (port: number) => string;
   ipv6: boolean | undefined;
 }

@@ -75,7 +75,6 @@ interface Routed {
   /** The routing that haproxy accepts: rejected parts deny their requests. */
   routing: Routing;
   state?: HaproxyState;
-  /** Finds the parts that haproxy rejects. */
   findRejected?: () => ReturnType<typeof findRejectedParts>;
 }
 

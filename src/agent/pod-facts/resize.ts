@@ -42,7 +42,6 @@ export function changedAmounts(now: Resources | undefined, before: Resources | u
   );
 }
 
-/** The containers that differ from `before`. */
 export function changedContainers(now: PodSpec, before: PodSpec): Container[] {
   const known = new Map(lists.flatMap((list) => (before[list] ?? []).map(({ name, resources }) => [name, resources])));
   return resizable(now).filter(({ name, resources }) => known.has(name) && changedAmounts(resources, known.get(name)).length > 0);

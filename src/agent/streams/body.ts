@@ -1,5 +1,5 @@
-import { readWhole } from '../../lib/read-all.ts';
 import type { IncomingMessage } from 'node:http';
+import { readWhole } from '../../lib/read-all.ts';
 import { failure } from '../../machinery/status.ts';
 
 /** StatusError 413 for a longer one. */

@@ -82,7 +82,6 @@ class ClientService {
     }
   }
 
-  /** The client closed the stream. */
   close(stream: number): void {
     this.#open.get(stream)?.abort();
     this.#open.delete(stream);

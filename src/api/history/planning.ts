@@ -1,6 +1,6 @@
 /** Parses history queries and plans restores. */
 import { createHash } from 'node:crypto';
-import type { Restoration } from '../../history/client/responses.ts';
+import type { Restoration } from '../../history/client/restore-plan.ts';
 import type { Moment } from '../../history/reader.ts';
 import type { HistorySource } from '../../history/source.ts';
 import type { Clock } from '../../lib/clock.ts';

@@ -2,10 +2,11 @@
  * Recent changes by users and non-system clients. Each change is read and summarized once; callers see only objects that they may
  * read.
  */
-import { mutex } from '../../lib/keyed-mutex.ts';
+
 import type { RecentChange } from '../../history/client/responses.ts';
 import type { KeyChange } from '../../history/latest.ts';
 import type { HistorySource } from '../../history/source.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
 import { badRequest } from '../../machinery/status.ts';
 import { encryptedBy } from '../../store/index.ts';
 import type { ClusterStore } from '../../store/types.ts';

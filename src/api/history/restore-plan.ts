@@ -3,7 +3,7 @@
  * regular API, with authorization, admission and quota.
  */
 
-import type { Restoration, RestoreStep } from '../../history/client/responses.ts';
+import type { Restoration, RestoreStep } from '../../history/client/restore-plan.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { badRequest, failure } from '../../machinery/status.ts';

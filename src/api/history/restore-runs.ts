@@ -3,7 +3,8 @@
  * report its progress. A request with a known id only reads the status, so clients can retry safely.
  */
 import { randomUUID } from 'node:crypto';
-import type { DryRunResult, Restoration } from '../../history/client/responses.ts';
+import type { DryRunResult } from '../../history/client/responses.ts';
+import type { Restoration } from '../../history/client/restore-plan.ts';
 import { clashText, type RestorationRun } from '../../history/client/restore-text.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import { type Clock, delay } from '../../lib/clock.ts';

@@ -3,7 +3,7 @@
  * back. Concurrent changes, such as status updates, trigger a new plan, which may do only what the first one did.
  */
 
-import type { RestoreStep } from '../../history/client/responses.ts';
+import type { RestoreStep } from '../../history/client/restore-plan.ts';
 import type { RestorationFailure } from '../../history/client/restore-text.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';

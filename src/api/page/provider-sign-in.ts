@@ -1,4 +1,5 @@
 /** OIDC sign-in: `/ui/openid` redirects to the provider, which redirects back to `/ui/openid/callback`. */
+import { tryParse } from '../../lib/json.ts';
 import { StatusError, unauthorized } from '../../machinery/status.ts';
 import type { Authenticator } from '../access/authentication.ts';
 import { cookie, cookieIn } from '../access/page-request.ts';
@@ -88,9 +89,5 @@ function redirect(exchange: Exchange, location: string): void {
 }
 
 function decode(value: string | undefined): PendingSignIn | undefined {
-  try {
-    return value ? (JSON.parse(Buffer.from(value, 'base64url').toString()) as PendingSignIn) : undefined;
-  } catch {
-    return undefined;
-  }
+  return value ? (tryParse(Buffer.from(value, 'base64url').toString()) as PendingSignIn | undefined) : undefined;
 }

@@ -36,7 +36,6 @@ export class AdmissionNotes {
   }
 }
 
-/** The notes of a request, by object. */
 export class RequestNotes {
   /** The name of the created object, which the path does not contain. */
   madeName: string | undefined;

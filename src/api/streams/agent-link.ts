@@ -2,10 +2,11 @@
  * Requests to a node agent's HTTP server, over any byte stream. One request per connection: a streamed response, or an upgrade to
  * frames or raw bytes.
  */
-import { readUpTo } from '../../lib/read-all.ts';
+
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { abortable } from '../../lib/deferred.ts';
+import { readUpTo } from '../../lib/read-all.ts';
 import { failure, type Status, StatusError, serviceUnavailable } from '../../machinery/status.ts';
 import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../protocols/streams/explicit-eof.ts';
 import { streamUpgrade } from '../../protocols/streams/stream-frames.ts';

@@ -2,7 +2,7 @@
  * HTTP/1.1 clients for servers in and around the cluster: webhooks, extension API servers, targets of `proxy` subresources. Each new
  * connection resolves its destination again; idle connections are reused.
  */
-import { readWhole } from '../../lib/read-all.ts';
+
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { connect, isIP } from 'node:net';
@@ -11,6 +11,7 @@ import tls from 'node:tls';
 import type { Clock } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
+import { readWhole } from '../../lib/read-all.ts';
 import { trustSystemCas } from '../../lib/system-trust.ts';
 import { unreachable } from '../../lib/unreachable-addresses.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
@@ -119,7 +120,7 @@ export class Upstreams {
       response = await abortable(answerOf(request, asked.body), asked.signal);
     }
     const tooLarge = () => new RangeError(`the response exceeds ${asked.bytesMax} bytes`);
-    return { code: response.statusCode ?? 0, body: (await readWhole(response, asked.bytesMax, tooLarge)) };
+    return { code: response.statusCode ?? 0, body: await readWhole(response, asked.bytesMax, tooLarge) };
   }
 
   async #connect(server: Server): Promise<Duplex> {

@@ -24,7 +24,6 @@ export function reviewVersion({ webhook }: Hook): string {
   throw new ApiError('HookFailed', 'webhook does not accept known AdmissionReview versions (v1, v1beta1)');
 }
 
-/** The request, with objects in `version`. */
 export function reviewRequest(request: AdmissionRequest, version: KindVersion, uid: string): ReviewRequest {
   const { target, operation, dryRun } = request;
   const { subresource, namespace, name } = target;

@@ -1,6 +1,5 @@
 /** Signed requests to an S3 server, retried a few times when it is busy or unreachable. */
 
-import { readWhole } from '../../lib/read-all.ts';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
@@ -11,6 +10,7 @@ import { backoffMs } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { ownProperty } from '../../lib/own-property.ts';
+import { readWhole } from '../../lib/read-all.ts';
 import { isUnknownCaError } from '../../lib/system-trust.ts';
 import { type S3Settings, TargetError } from '../target.ts';
 import type { S3Credentials } from './s3-credentials.ts';

@@ -1,5 +1,5 @@
 /** Type conversions, sizes, and the language's own functions on strings. */
-import { int as toInt, uint as toUint } from './operators.ts';
+
 import { evaluationError } from '../errors.ts';
 import { type Overload, overload } from '../functions.ts';
 import type { CelList } from '../lists.ts';
@@ -18,6 +18,7 @@ import {
   typeNameOf,
   uintMax,
 } from '../values.ts';
+import { int as toInt, uint as toUint } from './operators.ts';
 import { textOf } from './text-forms.ts';
 
 const second = 1_000_000_000n;

@@ -57,7 +57,6 @@ function distinct({ items }: CelList): CelList {
   return CelList.of(items.filter((item) => seen.size < seen.add(canonicalForm(item)).size));
 }
 
-/** A stable sort by key. */
 function sortedBy({ items }: CelList, keys: CelList): CelList {
   if (keys.size !== items.length) {
     throw evaluationError(

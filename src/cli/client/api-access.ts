@@ -1,11 +1,12 @@
 /** API access for commands: as administrator on a cluster node, or as the user of a kubeconfig. */
-import { readWhole } from '../../lib/read-all.ts';
+
 import { accessSync, constants } from 'node:fs';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { readWhole } from '../../lib/read-all.ts';
 import { isUnknownCaError } from '../../lib/system-trust.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient, type RemoteServer } from '../../machinery/client/http-client.ts';
@@ -109,7 +110,7 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
   };
   const ask: Api['ask'] = async <T>(method: Method, path: string, body?: object) => {
     const tooLarge = () => new CliError('CommandFailed', 'the response is too large');
-    return JSON.parse((await readWhole((await stream(method, path, body)), answerBytesMax, tooLarge)).toString()) as T;
+    return JSON.parse((await readWhole(await stream(method, path, body), answerBytesMax, tooLarge)).toString()) as T;
   };
   return { url: server.url, namespace: namespace ?? meant(context), client, stream, ask, close: () => client.close() };
 }

@@ -2,7 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import type { Difference, DryRunResult, HistoryMoment, ObjectHistory, Restoration } from '../../history/client/responses.ts';
+import type { Difference, DryRunResult, HistoryMoment, ObjectHistory } from '../../history/client/responses.ts';
+import type { Restoration } from '../../history/client/restore-plan.ts';
 import { awaitRestore } from '../../history/client/restore-progress.ts';
 import { failureText, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { errorMessage } from '../../lib/errors.ts';

@@ -1,5 +1,5 @@
 /** Formats a restore plan: warnings first, then changes, then new objects. Pure. */
-import type { Restoration, RestoreStep } from '../../history/client/responses.ts';
+import type { Restoration, RestoreStep } from '../../history/client/restore-plan.ts';
 import { clashText, countedKinds } from '../../history/client/restore-text.ts';
 import { fieldLines, timeText } from './history-text.ts';
 

@@ -1,4 +1,5 @@
 /** The daemons of a local cluster. Each starts as on its own host, in the peer's namespace. */
+
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -7,7 +8,7 @@ import { pathsOf } from '../../config/config.ts';
 import { daemonTree } from '../../daemon/cli.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { tolerating } from '../../lib/errors.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { tokenVariable } from '../../records/cli.ts';
 import type { DaemonStatus } from '../../rpc/messages/status.ts';
@@ -131,9 +132,5 @@ export async function signalPeer(peer: LabPeer, signal: NodeJS.Signals): Promise
 }
 
 export function trySignal(pid: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(pid, signal);
-  } catch (error) {
-    if (errorCode(error) !== 'ESRCH') throw error;
-  }
+  tolerating(['ESRCH'], () => process.kill(pid, signal));
 }

@@ -2,10 +2,11 @@
  * Slows a daemon's disk: strace delays the return of each sync. It traces only the threads that use files, so the rest of the
  * daemon keeps its speed. No state is stored: the kernel knows each thread's tracer, and a tracer exits with the daemon.
  */
+
 import { spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { delay, systemClock } from '../../lib/clock.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { tolerating } from '../../lib/errors.ts';
 import { commandOf, type LabPeer, pidOf } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
 
@@ -96,12 +97,7 @@ function aboutThread(pid: number, thread: number, file: 'comm' | 'status'): stri
 
 /** Threads and processes may end at any time. */
 function unlessGone<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ESRCH') return undefined;
-    throw error;
-  }
+  return tolerating(['ENOENT', 'ESRCH'], read);
 }
 
 async function until(late: string, holds: () => boolean): Promise<void> {

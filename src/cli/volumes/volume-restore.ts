@@ -95,7 +95,6 @@ export async function restore(
   say(`restored ${source} into PVC ${claim}, on ${node}`);
 }
 
-/** The replica count of this StorageClass. */
 async function replicaCountOf(client: Api['client'], className: string): Promise<number> {
   const missing = `StorageClass ${className} not found: kubectl get storageclass lists them`;
   const storageClass = await found(client.get(storageClasses, className), missing);

@@ -130,7 +130,6 @@ export function fullDisks(filling: readonly Filling[], low: readonly string[]): 
   return [...full, ...soon.filter(({ id }) => !full.some((each) => each.id === id))];
 }
 
-/** A certificate that an Ingress serves. */
 export interface ServedCertificate {
   /** NAMESPACE/NAME of its Secret. */
   secret: string;

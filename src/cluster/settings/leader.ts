@@ -2,13 +2,14 @@
  * The leader seeds ClusterSettings once with the sections of its file that the object lacks. From then on the object takes
  * precedence.
  */
+
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
 import { clusterSettings } from '../../machinery/resources.ts';
 import { backupOfFiles, settingsName } from '../../machinery/settings/cluster-settings.ts';
-import { isReason } from '../../machinery/status.ts';
+import { ifFound, isReason } from '../../machinery/status.ts';
 import type { ClusterSettings } from '../../machinery/types.ts';
 import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import type { SettingsWatcher } from './node.ts';
@@ -33,10 +34,7 @@ export async function ensureSettings(takeOver: TakeOver, settings: Pick<Settings
 
 /** Seeds the settings, and creates the object, so that `kubectl edit` finds it. StatusError 409 on a concurrent write: retry. */
 export async function seedSettings({ client, nodeName, file, clock, logger }: TakeOver, signal: AbortSignal): Promise<void> {
-  const present = await client.get(clusterSettings, settingsName, { signal }).catch((error: unknown) => {
-    if (isReason(error, 'NotFound')) return undefined;
-    throw error;
-  });
+  const present = await ifFound(client.get(clusterSettings, settingsName, { signal }));
   const spec = missingSections(file, present?.spec);
   if (present && Object.keys(spec).length === 0) return;
   const marked = spec.backup && { annotations: { [backupOfFiles]: backupFingerprint(file) } };

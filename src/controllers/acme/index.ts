@@ -6,7 +6,7 @@ import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject } fro
 import { errorMessage } from '../../lib/errors.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
-import { ifFound, isReason } from '../../machinery/status.ts';
+import { ifFound } from '../../machinery/status.ts';
 import type { KubeObject, Secret } from '../../machinery/types.ts';
 import { gatewayClasses, gateways } from '../../routing/gateway/resources.ts';
 import {
@@ -159,12 +159,7 @@ export function acmeController(context: ControllerContext): Controller {
 
   /** Empty if the CRD is not installed. */
   async function list<T extends KubeObject>(resource: r.Resource<T>, signal: AbortSignal): Promise<T[]> {
-    try {
-      return (await client.list(resource, { resourceVersion: '0', signal })).items;
-    } catch (error) {
-      if (isReason(error, 'NotFound')) return [];
-      throw error;
-    }
+    return (await ifFound(client.list(resource, { resourceVersion: '0', signal })))?.items ?? [];
   }
 
   return controller;

@@ -2,11 +2,12 @@
  * Repairs IPAddress objects, like Kubernetes' cluster IP repair: recreates deleted ones, and deletes those without a Service.
  * Each is normally created and deleted in the same write as its Service.
  */
+
 import { familyOf } from '../../lib/addresses.ts';
 import type { IpAddress } from '../../machinery/kind-types.ts';
 import { addressesOf, ipAddressOf, isOfService } from '../../machinery/network/ip-addresses.ts';
 import * as r from '../../machinery/resources.ts';
-import { isReason, unless } from '../../machinery/status.ts';
+import { ifFound, isReason, unless } from '../../machinery/status.ts';
 import type { Service } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
@@ -40,12 +41,8 @@ export function serviceAddressesController(context: ControllerContext): Controll
   async function isHeld({ metadata, spec }: IpAddress, signal: AbortSignal): Promise<boolean> {
     const { resource, namespace = '', name } = spec.parentRef;
     if (resource !== r.services.resource) return false;
-    try {
-      return addressesOf(await client.get(r.services, name, { namespace, signal })).includes(metadata.name);
-    } catch (error) {
-      if (isReason(error, 'NotFound')) return false;
-      throw error;
-    }
+    const service = await ifFound(client.get(r.services, name, { namespace, signal }));
+    return service !== undefined && addressesOf(service).includes(metadata.name);
   }
 
   async function repair(address: string, holder: Service, signal: AbortSignal): Promise<void> {

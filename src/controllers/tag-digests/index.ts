@@ -2,10 +2,11 @@
  * Resolves the tags of running images at their registries, once per image. While a registry is down, a node can then fetch the
  * image from any peer without trusting it (docs/adr/0040-shared-images.md).
  */
+
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { TaggedImage } from '../../machinery/pods/tag-digests.ts';
 import * as r from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { ifFound } from '../../machinery/status.ts';
 import type { Pod, Secret } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
@@ -49,12 +50,8 @@ export function tagDigestsController(context: ControllerContext): Controller {
 
   /** Pods may name secrets that do not exist. */
   async function read(namespace: string, name: string, signal: AbortSignal): Promise<Secret[]> {
-    try {
-      return [await client.get(r.secrets, name, { namespace, signal })];
-    } catch (error) {
-      if (isReason(error, 'NotFound')) return [];
-      throw error;
-    }
+    const secret = await ifFound(client.get(r.secrets, name, { namespace, signal }));
+    return secret ? [secret] : [];
   }
 
   return controller;

@@ -1,7 +1,8 @@
 /** The processes that are killed or frozen together with a node's daemon. */
+
 import { readFileSync } from 'node:fs';
 import { outlivesAgent } from '../../agent/host/orphans.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { tolerating } from '../../lib/errors.ts';
 
 /**
  * The daemon, its agent and the agent's children. Excludes what outlives them: monitors, containers, DNS, ingress, and the guard
@@ -19,10 +20,9 @@ export async function daemonTree(daemon: number): Promise<number[]> {
 }
 
 function childrenOf(pid: number): number[] {
-  try {
-    return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number);
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ESRCH') return [];
-    throw error;
-  }
+  return (
+    tolerating(['ENOENT', 'ESRCH'], () =>
+      readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number),
+    ) ?? []
+  );
 }

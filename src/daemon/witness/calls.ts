@@ -1,8 +1,8 @@
 /** A witness' RPC client. It speaks HTTP/1.0 itself, because node:http would cost two megabytes. */
-import { unshifted } from '../../lib/read-all.ts';
-import { readWhole } from '../../lib/read-all.ts';
+
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { NodeError } from '../../lib/node-error.ts';
+import { readWhole, unshifted } from '../../lib/read-all.ts';
 import type { ByteStream, RpcClient } from '../../rpc/table.ts';
 
 const headBytesMax = 8 * 1024;

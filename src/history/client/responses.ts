@@ -1,6 +1,5 @@
-/** The history API's responses (docs/user/history.md), for the CLI and other clients. */
-import type { KubeObject } from '../../machinery/types.ts';
-import type { Clash, RestorationFailure } from './restore-text.ts';
+/** The history API's responses (docs/user/history.md), for the CLI and the dashboard. It imports no Kubernetes types. */
+import type { RestorationFailure } from './restore-text.ts';
 
 export interface FieldChange {
   /** The field, for example `spec.template.spec.containers[web].image`. */
@@ -70,37 +69,6 @@ export interface Difference extends HistoryMoment {
   existed: boolean;
   exists: boolean;
   fields: FieldChange[];
-}
-
-export interface RestoreStep {
-  verb: 'create' | 'update';
-  title: string;
-  resource: { group: string; version: string; resource: string; kind: string; namespaced: boolean };
-  /** The object to write. Owners have their former UID if they are restored too. */
-  object: KubeObject;
-  formerUid?: string | undefined;
-  /** The current object. */
-  present?: KubeObject;
-  /**
-   * It creates a PersistentVolume with data from the trash. The cluster writes that, as it provisions volumes for any user who
-   * may create PVCs.
-   */
-  isFromTrash?: true;
-  changes: FieldChange[];
-}
-
-export interface Restoration extends HistoryMoment {
-  object: string;
-  namespace?: string | undefined;
-  steps: RestoreStep[];
-  /** Additional notes, one sentence each. */
-  notes: string[];
-  /** Conflicts with objects created since. Older releases omit this. */
-  clashes?: Clash[];
-  /** The PVCs that do not get their former data back; the notes say why. */
-  withoutData?: string[];
-  /** Changes with the steps' effect. Releases that cannot execute them omit this. */
-  plan?: string;
 }
 
 /** The result of a dry run. Without `refused` it is unknown: the objects' namespace must be created first. */

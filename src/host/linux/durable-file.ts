@@ -1,8 +1,9 @@
 /** Atomic writes: a file has its old or its new content, never a mixture. A file must have one writer at a time. */
+
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode, ignoring } from '../../lib/errors.ts';
+import { ignoring, tolerating } from '../../lib/errors.ts';
 import { replaceAtomically, syncNow } from '../../lib/sync.ts';
 
 const mode = 0o600;
@@ -45,10 +46,5 @@ export function readOptional(file: string): Promise<string | undefined> {
 
 /** `readOptional`, blocking. */
 export function readIfExists(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return tolerating(['ENOENT'], () => readFileSync(file, 'utf8'));
 }

@@ -1,5 +1,7 @@
 /** The messages that introduce workers to each other (introductions.ts). Pure. */
+
 import { frameTypes, typedFrame } from '../../gossip/frame-types.ts';
+import { tryParse } from '../../lib/json.ts';
 import type { PeerAddress } from '../../transport/types.ts';
 
 const frameBytesMax = 16 * 1024;
@@ -64,12 +66,7 @@ const fields: Record<string, Record<string, (value: unknown) => boolean>> = {
 /** Undefined for anything malformed: the sender may be compromised. */
 export function messageOf(frame: Uint8Array): Message | undefined {
   if (frame[0] !== frameTypes.introduction || frame.length > frameBytesMax) return undefined;
-  let value: Record<string, unknown> | null;
-  try {
-    value = JSON.parse(Buffer.from(frame.subarray(1)).toString()) as Record<string, unknown> | null;
-  } catch {
-    return undefined;
-  }
+  const value = tryParse(Buffer.from(frame.subarray(1)).toString()) as Record<string, unknown> | null | undefined;
   const expected = isText(value?.type) && Object.hasOwn(fields, value.type) ? fields[value.type] : undefined;
   const isWhole = expected && Object.entries(expected).every(([name, isRight]) => isRight(value?.[name]));
   return isWhole ? (value as unknown as Message) : undefined;

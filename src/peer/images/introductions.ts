@@ -198,7 +198,6 @@ export class Introductions {
     if (host && byId.has(guest)) this.#send(guest, { type: 'meet', number, host });
   }
 
-  /** Handles a message from a control-plane node. */
   #handleFromControlPlane(from: string, message: Message): void {
     const { transport, hasImage } = this.#options;
     if (message.type === 'removed') {

@@ -67,7 +67,6 @@ export class LogLender {
 
 export interface LogBorrowerOptions {
   propose(data: Uint8Array): Promise<unknown>;
-  /** Proposes, and requests the log. */
   proposeAndBorrow(data: Uint8Array): Promise<LogLoan | undefined>;
   open: OpenLoan;
   giveBack(returned: ReturnedLog): void;

@@ -1,7 +1,6 @@
 /** Messages about upgrades. */
 import type { Architecture } from '../../records/cluster-records.ts';
 
-/** A chunk of an uploaded binary. */
 export interface UploadChunk {
   sha256: string;
   from: number;

@@ -1,14 +1,9 @@
 /** Restores objects. The server plans and runs the restore, even if this page is closed. */
 
+import type { FieldChange } from '../../history/client/responses.ts';
 import { awaitRestore } from '../../history/client/restore-progress.ts';
 import { type Clash, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { call, ServerFailure } from './call.ts';
-
-export interface FieldChange {
-  path: string;
-  before?: unknown;
-  after?: unknown;
-}
 
 export interface PlannedStep {
   verb: 'create' | 'update';

@@ -1,5 +1,5 @@
 /** Shows an object's changed fields with their old and new values. */
-import type { FieldChange } from '../client/restoring.ts';
+import type { FieldChange } from '../../history/client/responses.ts';
 
 const valueLengthMax = 200;
 

@@ -1,22 +1,12 @@
 /** Recently deleted objects, with a restore action. */
+
 import { useState } from 'preact/hooks';
+import type { DeletedObject } from '../../history/client/responses.ts';
 import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
 import { linkTo } from '../router.ts';
 import { VolumeTrash } from './deleted-volumes.tsx';
 import { LatestRestores, Restoration } from './restoration.tsx';
-
-interface Deleted {
-  /** `deployments.apps/web` */
-  object: string;
-  kind: string;
-  namespace?: string;
-  name: string;
-  revision: number;
-  at: string;
-  user: string;
-  program: string;
-}
 
 const dayMs = 86_400_000;
 const periods: readonly [name: string, ms: number][] = [
@@ -30,7 +20,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
   const [nowMs] = useState(Date.now);
   const [chosen, setChosen] = useState<string>();
   const query = new URLSearchParams({ since: String(nowMs - period), ...(namespace && { namespace }) });
-  const { answer, failure, again } = usePolled<{ items: Deleted[]; more: boolean }>(`/kontiki/history/deleted?${query}`);
+  const { answer, failure, again } = usePolled<{ items: DeletedObject[]; more: boolean }>(`/kontiki/history/deleted?${query}`);
   const close = () => {
     setChosen(undefined);
     again();

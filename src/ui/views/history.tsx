@@ -1,28 +1,18 @@
 /** An object's history: time, user, client and changed fields. Each change can be rolled back. */
+
 import { useRef, useState } from 'preact/hooks';
+import type { ObjectHistory } from '../../history/client/responses.ts';
 import { usePolled } from '../client/polling.ts';
-import type { FieldChange } from '../client/restoring.ts';
 import { FieldChanges } from '../parts/field-changes.tsx';
 import { revisionBefore } from '../parts/restore-points.ts';
 import { Ago } from '../parts/times.tsx';
 import { Restoration, type Restored, type RestorePoint } from './restoration.tsx';
 
-interface ObjectChange {
-  at?: string;
-  revision: number;
-  user?: string;
-  program?: string;
-  type: string;
-  fields: FieldChange[];
-}
-
 /** `version` changes with the object and triggers a refetch. The server omits status-only changes. */
 export function History({ of, version }: { of: Restored; version: string | undefined }) {
   const { kindName, namespace, name } = of;
   const query = new URLSearchParams({ of: `${kindName}/${name}`, ...(namespace && { namespace }) });
-  const { answer, failure } = usePolled<{ changes: ObjectChange[]; missing?: { from: string; to?: string }[] }>(
-    `/kontiki/history?${query}#${version}`,
-  );
+  const { answer, failure } = usePolled<ObjectHistory>(`/kontiki/history?${query}#${version}`);
   const [chosen, setChosen] = useState<RestorePoint>();
   // The previous result stays until the next one arrives.
   const last = useRef<typeof answer>(undefined);

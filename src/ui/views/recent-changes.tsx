@@ -1,23 +1,14 @@
 /** Recent changes by users and clients, each linked to the object's history. */
+import type { RecentChange } from '../../history/client/responses.ts';
 import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
 import { linkTo } from '../router.ts';
-
-interface Change {
-  at: string;
-  user: string;
-  program: string;
-  did: string;
-  objects: { resource: string; kind: string; namespace?: string; name: string }[];
-  count: number;
-  how?: string;
-}
 
 const pollIntervalMs = 10_000;
 
 export function RecentChanges({ namespace }: { namespace: string | undefined }) {
   const query = new URLSearchParams(namespace && { namespace });
-  const { answer, failure } = usePolled<{ changes: Change[] }>(`/kontiki/history/recent?${query}`, pollIntervalMs);
+  const { answer, failure } = usePolled<{ changes: RecentChange[] }>(`/kontiki/history/recent?${query}`, pollIntervalMs);
   return (
     <section aria-label="Recent changes">
       <h2>Recent changes</h2>
@@ -34,7 +25,7 @@ export function RecentChanges({ namespace }: { namespace: string | undefined }) 
   );
 }
 
-function ChangeLine({ change: { at, user, program, did, objects, count, how } }: { change: Change }) {
+function ChangeLine({ change: { at, user, program, did, objects, count, how } }: { change: RecentChange }) {
   return (
     <>
       <Ago at={at} /> <Author name={user} /> {did}{' '}

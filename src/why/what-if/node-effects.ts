@@ -31,7 +31,6 @@ export interface NodesOptions extends Omit<SimulationOptions, 'client'> {
 
 const namedMax = 4;
 
-/** A snapshot of the cluster. */
 export interface ClusterSnapshot {
   rehearsal: SchedulingSimulation;
   voting: readonly Voter[];

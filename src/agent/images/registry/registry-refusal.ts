@@ -1,6 +1,7 @@
 /** Extracts the reason and the requested delay from error responses of registries and token services. */
-import { readUpTo } from '../../../lib/read-all.ts';
+
 import { cutText } from '../../../lib/cut-text.ts';
+import { readUpTo } from '../../../lib/read-all.ts';
 import { bodyOf } from './registry-connections.ts';
 
 const bodyBytesMax = 64 * 1024;

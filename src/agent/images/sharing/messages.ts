@@ -3,7 +3,9 @@
  * a line with the requester, as authenticated by the transport. The response is a line of JSON, for a layer followed by its
  * content. Pure.
  */
+
 import { createHmac, timingSafeEqual } from 'node:crypto';
+import { tryParse } from '../../../lib/json.ts';
 import { anonymousMark } from '../image-marks.ts';
 import { layersMax } from '../manifest.ts';
 
@@ -118,12 +120,7 @@ function equal(expected: string, given: string): boolean {
 
 /** Undefined for malformed input: the requester may be compromised. */
 export function parseImageQuery(text: string): ImageQuery | undefined {
-  let value: Record<string, unknown> | null;
-  try {
-    value = JSON.parse(text) as Record<string, unknown> | null;
-  } catch {
-    return undefined;
-  }
+  const value = tryParse(text) as Record<string, unknown> | null | undefined;
   const { image, proof, has, layers, layer, from } = value ?? {};
   if (typeof image === 'string' && image.length <= nameLengthMax) {
     return { image, ...(typeof proof === 'string' && { proof }) };

@@ -3,9 +3,10 @@
  * `/var/lib/kubelet/plugins` is `<dataDir>/kubelet/plugins`. Drivers are given kubelet paths, since these are the paths in their
  * containers.
  */
-import { lazily } from '../../../lib/deferred.ts';
+
 import { mkdir } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
+import { lazily } from '../../../lib/deferred.ts';
 import { publishedPath, stagedPath } from '../../../protocols/csi/volumes.ts';
 import { mountsBelow } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';

@@ -1,9 +1,10 @@
 /** Publishes this node's CSI drivers: its CSINode, and the Node's annotation and topology labels. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { CsiNode } from '../../../machinery/kind-types.ts';
 import { csiNodes, nodes } from '../../../machinery/resources.ts';
-import { isReason } from '../../../machinery/status.ts';
+import { ifFound } from '../../../machinery/status.ts';
 import type { Node } from '../../../machinery/types.ts';
 import { driverDirs } from '../../../protocols/csi/volumes.ts';
 import type { Driver } from './drivers.ts';
@@ -26,10 +27,7 @@ export async function publishDrivers(
     JSON.stringify(Object.fromEntries(drivers.map((each) => [each.name, value(each)])));
   const annotations = { [driverDirs]: byName(({ dir }) => dir) };
   const spec = { drivers: drivers.map(entryOf) };
-  const found = await client.get(csiNodes, name, { signal }).catch((error: unknown) => {
-    if (isReason(error, 'NotFound')) return undefined;
-    throw error;
-  });
+  const found = await ifFound(client.get(csiNodes, name, { signal }));
   // What the previous agent has written is usually still correct.
   if (found && isDeepStrictEqual(found.spec, spec) && found.metadata.annotations?.[driverDirs] === annotations[driverDirs])
     return;

@@ -42,7 +42,6 @@ export function persistentRequest(volume: PersistentVolume, readOnly: boolean): 
   };
 }
 
-/** The request for an inline ephemeral volume. */
 export function inlineRequest({ metadata }: Pod, { name, csi }: Volume): VolumeRequest {
   const { driver, fsType, readOnly, volumeAttributes, nodePublishSecretRef } = csi!;
   const handle = createHash('sha256').update(`${metadata.uid}${name}`).digest('hex');

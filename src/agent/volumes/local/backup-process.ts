@@ -2,6 +2,7 @@
  * Backs up one volume block by block, in a separate process, so that a hung network file system cannot block the agent. Argument:
  * a VolumeBackupTask as JSON; stdout: the outcome as JSON. On failure, exit code 1 and a message on stderr.
  */
+
 import { randomBytes } from 'node:crypto';
 import { open, readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
@@ -10,7 +11,7 @@ import { inChunks } from '../../../backup/chunks.ts';
 import { requireEncryptionChoice } from '../../../backup/encryption-choice.ts';
 import { openTarget, type TargetSettings } from '../../../backup/targets/index.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { errorCode, errorMessage } from '../../../lib/errors.ts';
+import { errorMessage, ignoring } from '../../../lib/errors.ts';
 import { replaceFile } from '../../../lib/output.ts';
 import { trustSystemCas } from '../../../lib/system-trust.ts';
 import { readBlocks } from './blocks.ts';
@@ -45,10 +46,7 @@ export interface VolumeBackupOutcome {
 const secretBytes = 32;
 
 async function secretIn(file: string): Promise<Buffer> {
-  const known = await readFile(file).catch((error: unknown) => {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  });
+  const known = await readFile(file).catch(ignoring('ENOENT'));
   if (known?.length === secretBytes) return known;
   const secret = randomBytes(secretBytes);
   await replaceFile(file, Readable.from([secret]), async () => undefined);

@@ -47,7 +47,6 @@ export class BlankFileSystems {
     await rename(unfinished, blank);
   }
 
-  /** Evicts the oldest templates. */
   async #evictOldest(): Promise<void> {
     const { dir } = this.#options;
     const files = (await readdir(dir)).map((name) => join(dir, name));

@@ -4,10 +4,11 @@
  * frees the loop device on the last unmount. Each command locks the file, so that one that outlives its agent never overlaps with
  * one of the next agent.
  */
-import { mutex } from '../../../lib/keyed-mutex.ts';
+
 import { mkdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
+import { mutex } from '../../../lib/keyed-mutex.ts';
 import { type Logger, silentLogger } from '../../../lib/logger.ts';
 import { destroy, type RemovalReason } from '../../../lib/removal.ts';
 import { formatBytes } from '../../../machinery/quantity.ts';
@@ -402,7 +403,6 @@ export class LocalDisk {
     if (exitCode !== 0) throw new AgentError('CommandFailed', `failed to expand ${file}: ${stdout}${stderr}`, { stderr });
     await rm(unfinishedGrowth(file), { force: true });
   }
-
 }
 
 function validHandle(handle: string): string {

@@ -2,9 +2,10 @@
  * Reads the kernel's view of the loop devices under volumes. It reads only sysfs and procfs, which answer while a disk hangs. The reads are
  * synchronous because a hung disk can occupy the whole thread pool.
  */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { errorCode } from '../../../lib/errors.ts';
+import { tolerating } from '../../../lib/errors.ts';
 
 export interface IoProgress {
   isPending: boolean;
@@ -60,10 +61,5 @@ function isReadOnly(name: string): boolean {
 
 /** Empty if the device is unused, has no file system, or has just been detached. */
 function read(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trim();
-  } catch (error) {
-    if (['ENOENT', 'ENODEV', 'ESRCH'].includes(errorCode(error) ?? '')) return '';
-    throw error;
-  }
+  return tolerating(['ENOENT', 'ENODEV', 'ESRCH'], () => readFileSync(path, 'utf8').trim()) ?? '';
 }

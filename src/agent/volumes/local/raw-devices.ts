@@ -2,10 +2,11 @@
  * Exposes raw block volumes to pods as loop devices. All pods of a volume share one device, since each device has its own cache.
  * A pod holds the device while its device node is bind-mounted in the pod's directory, so the mount table shows which are in use.
  */
-import { mutex } from '../../../lib/keyed-mutex.ts';
+
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ignoring } from '../../../lib/errors.ts';
+import { mutex } from '../../../lib/keyed-mutex.ts';
 import { type Logger, silentLogger } from '../../../lib/logger.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
 import { convertToNocow } from '../../host/copy-on-write.ts';
@@ -66,7 +67,6 @@ export class RawDevices {
       return file !== undefined && isRaw(file) && dirname(file) === this.#options.dir;
     });
   }
-
 }
 
 /** The file of a loop device; undefined when it has none. */

@@ -2,9 +2,10 @@
  * The trash on disk: `FILE.trash` with the data and `FILE.trash.json` with its record, in the volumes directory. So trashing is a rename, and
  * whatever keeps that directory keeps the trash. Synchronous, because `kontiki reset` and a daemon that starts on a full disk use it too.
  */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorCode } from '../../../lib/errors.ts';
+import { tolerating } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { removeDataSync, removeScratchSync } from '../../../lib/removal.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
@@ -84,10 +85,5 @@ function readRecord(file: string): TrashRecord | undefined {
 }
 
 export function ifThere<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return tolerating(['ENOENT'], read);
 }

@@ -1,6 +1,7 @@
 /** Functions shared by the modules that handle volume files. */
+
 import { open, stat } from 'node:fs/promises';
-import { errorCode } from '../../../lib/errors.ts';
+import { errorCode, ignoring } from '../../../lib/errors.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 
 /** Exists while the file may be larger than its file system. */
@@ -27,9 +28,7 @@ export async function sizeOf(file: string): Promise<number | undefined> {
   return (await stat(file).catch(ignoreMissing))?.size;
 }
 
-export function ignoreMissing(error: unknown): undefined {
-  if (errorCode(error) !== 'ENOENT') throw error;
-}
+export const ignoreMissing = ignoring('ENOENT');
 
 /** strerror(ENOSPC), as commands print it. */
 const isNoSpaceMessage = (stderr: unknown) => typeof stderr === 'string' && stderr.includes('No space left on device');

@@ -251,7 +251,6 @@ export class VolumeTrash {
   #fileOf(handle: string): string {
     return join(this.#options.dir, volumeFileName(handle) + trashSuffix);
   }
-
 }
 
 const allocated = (entries: readonly TrashEntry[]): number => entries.reduce((sum, entry) => sum + entry.allocatedBytes, 0);

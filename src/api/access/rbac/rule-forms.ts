@@ -2,7 +2,6 @@
 import type { PolicyRule } from '../../../machinery/types.ts';
 
 export const reading = ['get', 'list', 'watch'];
-/** The verbs of an informer. */
 export const informerVerbs = ['list', 'watch'];
 export const writing = ['create', 'delete', 'deletecollection', 'patch', 'update'];
 

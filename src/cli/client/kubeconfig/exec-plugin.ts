@@ -1,6 +1,8 @@
 /** Runs a kubeconfig's exec credential plugin. Source: Kubernetes documentation, "client-go credential plugins". */
+
 import { spawn } from 'node:child_process';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
+import { tryParse } from '../../../lib/json.ts';
 import type { Credentials } from '../../../machinery/client/http-client.ts';
 import { CliError } from '../../terminal/errors.ts';
 import type { Cluster, ExecPlugin } from './file.ts';
@@ -60,11 +62,7 @@ interface Answer {
 
 /** Output that is not JSON counts as having no credentials. */
 function answerIn(text: string): Answer {
-  try {
-    return (JSON.parse(text) ?? {}) as Answer;
-  } catch {
-    return {};
-  }
+  return (tryParse(text) ?? {}) as Answer;
 }
 
 function shown({ extensions, ...cluster }: Cluster): object {

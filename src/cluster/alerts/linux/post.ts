@@ -1,9 +1,10 @@
 /** Posts a message to a receiver, and extracts the reason for a rejection. */
-import { readUpTo } from '../../../lib/read-all.ts';
+
 import { unescape as decoded } from 'node:querystring';
 import type { Dispatcher } from 'undici';
 import { cutText } from '../../../lib/cut-text.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import { readUpTo } from '../../../lib/read-all.ts';
 import { trustSystemCas } from '../../../lib/system-trust.ts';
 import type { Message } from '../messages.ts';
 
@@ -57,7 +58,6 @@ function withoutCredentials({ authorization: _, ...headers }: Message['headers']
   return headers;
 }
 
-/** The redirect target, if any. */
 function redirectTarget({ statusCode, headers }: Dispatcher.ResponseData, from: URL): URL | undefined {
   const location = [headers.location].flat()[0];
   if (statusCode >= 400 || location === undefined || !URL.canParse(location, from.href)) return undefined;

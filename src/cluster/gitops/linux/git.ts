@@ -1,8 +1,9 @@
 /** Runs Debian's git for one repository: bounded in time and size, without hooks, submodules or user configuration. */
+
 import { spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorCode } from '../../../lib/errors.ts';
+import { tolerating } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
 
@@ -118,11 +119,8 @@ export class Git {
       const pieces: Buffer[] = [];
       let [bytes, problem] = [0, ''];
       const end = () => {
-        try {
-          if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-        } catch (error) {
-          if (errorCode(error) !== 'ESRCH') throw error;
-        }
+        const { pid } = child;
+        if (pid !== undefined) tolerating(['ESRCH'], () => process.kill(-pid, 'SIGKILL'));
       };
       const fail = (error: unknown) => {
         end();

@@ -7,7 +7,6 @@ import { type Files, filesBelow, pathFrom } from './files.ts';
 
 export const kustomizationNames = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
 
-/** Returns the path of a directory's kustomization file. */
 export const kustomizationIn = (files: Files, directory: string): string | undefined =>
   kustomizationNames.filter((name) => files.list(directory)?.includes(name)).map((name) => pathFrom(directory, name))[0];
 

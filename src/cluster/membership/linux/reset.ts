@@ -18,7 +18,7 @@ import { foreignNames } from '../../../data-dir/linux/private-directory.ts';
 import { linuxFiles } from '../../../host/linux/index.ts';
 import { realDir } from '../../../host/linux/real-path.ts';
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
-import { errorCode } from '../../../lib/errors.ts';
+import { errorCode, tolerating } from '../../../lib/errors.ts';
 import { createLogger } from '../../../lib/logger.ts';
 import { mountsAt } from '../../../lib/mount-table.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -141,11 +141,7 @@ export async function endContainers(config: NodeConfig, clock: Clock): Promise<v
     const pids = new Set((await Promise.all(roots.map(processesBelow))).flat());
     if (pids.size === 0) return;
     for (const pid of pids) {
-      try {
-        process.kill(pid, 'SIGKILL');
-      } catch (error) {
-        if (errorCode(error) !== 'ESRCH') throw error;
-      }
+      tolerating(['ESRCH'], () => process.kill(pid, 'SIGKILL'));
     }
     thawPausedVolumes(join(realDir(pathsOf(config.dataDir).agent), volumesDir));
     await delay(clock, roundMs);

@@ -8,8 +8,8 @@ import type {
   DryRunResult,
   ObjectHistory,
   RecentChange,
-  Restoration,
 } from '../../../../src/history/client/responses.ts';
+import type { Restoration } from '../../../../src/history/client/restore-plan.ts';
 import { clashText, type RestorationRun, runText } from '../../../../src/history/client/restore-text.ts';
 import {
   configMaps,

@@ -2,7 +2,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { restorePlanText } from '../../../../src/cli/history/restore-plan-text.ts';
-import type { Restoration, RestoreStep } from '../../../../src/history/client/responses.ts';
+import type { Restoration, RestoreStep } from '../../../../src/history/client/restore-plan.ts';
 
 const step = (title: string, changes?: object[]) =>
   ({ verb: changes ? 'update' : 'create', title, changes: changes ?? [] }) as unknown as RestoreStep;

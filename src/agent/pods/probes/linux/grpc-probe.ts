@@ -1,11 +1,11 @@
 /** A gRPC probe: calls Check of the health service (grpc.health.v1) over unencrypted HTTP/2. */
 
-import { framed } from '../../../../protocols/grpc/frames.ts';
 import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { errorMessage } from '../../../../lib/errors.ts';
 import { unescaped } from '../../../../lib/escapes.ts';
 import { kubernetesMinor } from '../../../../lib/version.ts';
 import { StatusError } from '../../../../machinery/status.ts';
+import { framed } from '../../../../protocols/grpc/frames.ts';
 import { http2 } from '../../../../protocols/grpc/http2.ts';
 import { decode, encode, int, string } from '../../../../protocols/grpc/wire.ts';
 import type { ProbeResult } from '../../../pod-facts/probe-counts.ts';
