@@ -50,8 +50,8 @@ export async function measureSpeeds(lab: Lab): Promise<void> {
   const seconds = new Map(Object.keys(targetDirs).map((name) => [name, [[], [], []] as number[][]]));
   // Interleaved, so that other load on the host affects all equally.
   for (let round = 0; round < rounds; round++) {
-    for (const [name, place] of Object.entries(targetDirs)) {
-      const file = join(place, 'file');
+    for (const [name, location] of Object.entries(targetDirs)) {
+      const file = join(location, 'file');
       const taken = [
         copy('if=/dev/zero', `of=${file}`, 'bs=1M', `count=${mebibytes}`, 'conv=fsync'),
         copy(`if=${file}`, 'of=/dev/null', 'bs=1M', 'iflag=direct'),

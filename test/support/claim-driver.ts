@@ -79,7 +79,7 @@ export class TestClaimDriver {
   }
 
   /** `Healthy` or `Unhealthy`, by device. */
-  tellHealth(health: Record<string, string>): void {
+  reportHealth(health: Record<string, string>): void {
     this.#health = health;
     for (const notify of this.#watchers) notify();
   }

@@ -18,13 +18,13 @@ export interface CsiDriverOptions {
   kubelet: string;
   /** Where its volumes are stored. Drivers on several nodes may share it, and `books`. */
   store: string;
-  books?: BackendState;
+  state?: BackendState;
   /** Default: all known capabilities. */
   controller?: number[];
   node?: number[];
   maxVolumes?: number;
   /** The free bytes that it reports. */
-  room?: number;
+  capacity?: number;
   topology?: Record<string, string>;
   /** The StorageClass parameters that it accepts. Default: none. */
   parameters?: string[];
@@ -66,7 +66,7 @@ const refuse = (code: GrpcErrorCode, why: string): never => {
 
 export class CsiDriver {
   readonly calls: Call[] = [];
-  readonly books: BackendState;
+  readonly state: BackendState;
   /** Runs before each call, and may throw a GrpcError, or never resolve. */
   before: (call: Call) => Promise<void> | void = () => {};
   /** Like `before`, but runs after the work and before the response. */
@@ -77,7 +77,7 @@ export class CsiDriver {
 
   constructor(options: CsiDriverOptions) {
     this.#options = options;
-    this.books = options.books ?? new BackendState();
+    this.state = options.state ?? new BackendState();
   }
 
   async start(): Promise<void> {
@@ -150,7 +150,7 @@ export class CsiDriver {
       case 'csi.v1.Controller/CreateVolume':
         return this.#create(request);
       case 'csi.v1.Controller/GetCapacity':
-        return { availableCapacity: options.room ?? 0 };
+        return { availableCapacity: options.capacity ?? 0 };
       case 'csi.v1.Controller/DeleteVolume':
         return this.#delete(request);
       case 'csi.v1.Controller/ControllerPublishVolume':
@@ -163,12 +163,12 @@ export class CsiDriver {
         return this.#modify(request);
       case 'csi.v1.Controller/CreateSnapshot': {
         const asked: RequestOf<typeof name> = request;
-        return this.books.snapshots.create(options.store, asked, this.books.volumes.get(asked.sourceVolumeId ?? ''));
+        return this.state.snapshots.create(options.store, asked, this.state.volumes.get(asked.sourceVolumeId ?? ''));
       }
       case 'csi.v1.Controller/DeleteSnapshot':
-        return this.books.snapshots.delete(options.store, request);
+        return this.state.snapshots.delete(options.store, request);
       case 'csi.v1.Controller/ListSnapshots':
-        return this.books.snapshots.list(request);
+        return this.state.snapshots.list(request);
       case 'csi.v1.Node/NodeStageVolume':
         return this.#stage(request);
       case 'csi.v1.Node/NodeUnstageVolume':
@@ -203,7 +203,7 @@ export class CsiDriver {
     if (unknown) return refuse('InvalidArgument', `invalid parameter "${unknown}" in storage class`);
     const dir = dirFor(parameters);
     const id = `id-${name}`;
-    let volume = this.books.volumes.get(id);
+    let volume = this.state.volumes.get(id);
     if (volume && (volume.bytes !== bytes || volume.parameters !== text))
       refuse('AlreadyExists', `${name} is there, but differs`);
     if (!volume) {
@@ -228,8 +228,8 @@ export class CsiDriver {
       }
       mkdirSync(join(this.#options.store, volume.dir), { recursive: true });
       const { snapshotId } = volumeContentSource?.snapshot ?? {};
-      if (snapshotId) this.books.snapshots.restore(this.#options.store, snapshotId, volume.dir, bytes);
-      this.books.volumes.set(id, volume);
+      if (snapshotId) this.state.snapshots.restore(this.#options.store, snapshotId, volume.dir, bytes);
+      this.state.volumes.set(id, volume);
     }
     const accessibleTopology = volume.topology ? [{ segments: volume.topology }] : [];
     const contentSource = volumeContentSource ? { contentSource: volumeContentSource } : {};
@@ -240,12 +240,12 @@ export class CsiDriver {
 
   #delete({ volumeId }: RequestOf<'csi.v1.Controller/DeleteVolume'>) {
     if (!volumeId) return refuse('InvalidArgument', 'volume_id is required');
-    const volume = this.books.volumes.get(volumeId);
+    const volume = this.state.volumes.get(volumeId);
     if (volume && volume.attached.size + volume.staged.size + volume.published.size > 0) {
       return refuse('FailedPrecondition', `${volumeId} is in use`);
     }
     if (volume) rmSync(join(this.#options.store, volume.dir), { recursive: true, force: true });
-    this.books.volumes.delete(volumeId);
+    this.state.volumes.delete(volumeId);
     return {};
   }
 
@@ -264,7 +264,7 @@ export class CsiDriver {
   }
 
   #detach({ volumeId = '', nodeId = '' }: RequestOf<'csi.v1.Controller/ControllerUnpublishVolume'>) {
-    const volume = this.books.volumes.get(volumeId);
+    const volume = this.state.volumes.get(volumeId);
     if (volume?.attached.has(nodeId) && volume.staged.size > 0) return refuse('FailedPrecondition', `${volumeId} is staged`);
     volume?.attached.delete(nodeId);
     return {};
@@ -323,7 +323,7 @@ export class CsiDriver {
 
   #unstage({ volumeId = '', stagingTargetPath }: RequestOf<'csi.v1.Node/NodeUnstageVolume'>) {
     const path = this.#path(stagingTargetPath);
-    const volume = this.books.volumes.get(volumeId);
+    const volume = this.state.volumes.get(volumeId);
     if (volume && volume.published.size > 0) return refuse('FailedPrecondition', `${volumeId} is published`);
     if (isMounted(path)) execFileSync('umount', [path]);
     if (volume?.device) execFileSync('losetup', ['--detach', volume.device]);
@@ -337,7 +337,7 @@ export class CsiDriver {
     if (!volumeCapability) return refuse('InvalidArgument', 'volume_capability is required');
     const path = this.#path(targetPath);
     const isInline = volumeContext?.['csi.storage.k8s.io/ephemeral'] === 'true';
-    if (isInline && !this.books.volumes.has(volumeId)) this.#create({ name: volumeId, volumeCapabilities: [volumeCapability] });
+    if (isInline && !this.state.volumes.has(volumeId)) this.#create({ name: volumeId, volumeCapabilities: [volumeCapability] });
     const volume = isInline ? this.#volume(`id-${volumeId}`) : this.#volume(volumeId);
     const staged = !isInline && this.#does(nodeCapabilities.stage) ? this.#path(stagingTargetPath) : undefined;
     if (!isInline) this.#mustBeAttached(volume, publishContext);
@@ -365,8 +365,8 @@ export class CsiDriver {
     if (isMounted(path)) execFileSync('umount', [path]);
     // A non-empty directory stays, and is an error.
     if (existsSync(path)) execFileSync('find', [path, '-maxdepth', '0', '-delete']);
-    this.books.volumes.get(volumeId)?.published.delete(path);
-    const inline = this.books.volumes.get(`id-${volumeId}`);
+    this.state.volumes.get(volumeId)?.published.delete(path);
+    const inline = this.state.volumes.get(`id-${volumeId}`);
     if (inline) {
       inline.published.delete(path);
       this.#delete({ volumeId: inline.id });
@@ -393,7 +393,7 @@ export class CsiDriver {
 
   #volume(id = ''): Volume {
     if (!id) return refuse('InvalidArgument', 'volume_id is required');
-    return this.books.volumes.get(id) ?? refuse('NotFound', `there is no volume ${id}`);
+    return this.state.volumes.get(id) ?? refuse('NotFound', `there is no volume ${id}`);
   }
 
   /** A containerized driver would see the kubelet's directory at this path. */

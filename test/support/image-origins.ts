@@ -21,7 +21,7 @@ export function imageOrigins(lab: Lab) {
       await registry.push(archive, name, credentials);
     },
     /** An Event appears shortly after what it reports. */
-    tellsOrigin: (pods: string, origin: RegExp): Promise<true> =>
+    reportsOrigin: (pods: string, origin: RegExp): Promise<true> =>
       lab.eventually(`${origin} about ${pods}`, async () => {
         const { items } = await lab.ask((client) =>
           client.list(events, { namespace: 'default', fieldSelector: 'reason=Pulled' }),

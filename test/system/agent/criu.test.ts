@@ -35,31 +35,31 @@ function fakeRunc(runcDir: string, onCheckpoint: string): { runc: string[]; call
 }
 
 let executor: Awaited<ReturnType<typeof createExecutor>>;
-let place: string;
+let location: string;
 let dir: string;
 
 test.before.each(async () => {
   executor = await createExecutor({ logger: silentLogger });
-  place = mkdtempSync(join(tmpdir(), 'kontiki-criu-'));
-  dir = join(place, 'folder');
+  location = mkdtempSync(join(tmpdir(), 'kontiki-criu-'));
+  dir = join(location, 'folder');
   mkdirSync(dir);
 });
 
 test.after.each(async () => {
   await executor.close();
-  rmSync(place, { recursive: true });
+  rmSync(location, { recursive: true });
 });
 
 test('a checkpoint that times out is not killed: it ends once its directory is removed, and unfreezes the container', async () => {
-  const gate = join(place, 'gate');
+  const gate = join(location, 'gate');
   await executor.check('mkfifo', [gate]);
-  const { runc, calls } = fakeRunc(place, `cat ${gate} && mkdir checkpoint && touch ${place}/written`);
-  const options = { id: 'c', pid: process.pid, dir, writableLayer: place, timeoutMs: 2_000 };
+  const { runc, calls } = fakeRunc(location, `cat ${gate} && mkdir checkpoint && touch ${location}/written`);
+  const options = { id: 'c', pid: process.pid, dir, writableLayer: location, timeoutMs: 2_000 };
   assert.is(await writeContainer(executor, runc, options), 'timed out after 2 s');
   rmSync(dir, { recursive: true });
   await writeFile(gate, 'go on');
   await until('it is set free', () => calls() === 'pause checkpoint resume ');
-  assert.not(existsSync(join(place, 'written')));
+  assert.not(existsSync(join(location, 'written')));
 });
 
 test('the pod keeps its network when CRIU is killed', async () => {
@@ -69,8 +69,8 @@ test('the pod keeps its network when CRIU is killed', async () => {
     const network = `/proc/${pid}/ns/net`;
     await until('it has a network', () => readlinkSync(network) !== readlinkSync('/proc/self/ns/net'));
     const tables = () => executor.check('nsenter', [`--net=${network}`, 'nft', 'list', 'tables']);
-    const { runc, calls } = fakeRunc(place, `nsenter --net=${network} nft add table inet CRIU-${pid} && kill -KILL $$`);
-    const options = { id: 'c', pid, dir, writableLayer: place, timeoutMs: 60_000 };
+    const { runc, calls } = fakeRunc(location, `nsenter --net=${network} nft add table inet CRIU-${pid} && kill -KILL $$`);
+    const options = { id: 'c', pid, dir, writableLayer: location, timeoutMs: 60_000 };
     assert.match((await writeContainer(executor, runc, options)) ?? '', /Killed/);
     assert.is(calls(), 'pause checkpoint resume ');
     assert.is(await tables(), '');

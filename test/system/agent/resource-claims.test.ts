@@ -67,7 +67,7 @@ test('a pod waits for its driver and reports that, then each container gets the 
 });
 
 test('the health of devices stands in the status of their containers', async () => {
-  driver.tellHealth({ a: 'Healthy', b: 'Unhealthy' });
+  driver.reportHealth({ a: 'Healthy', b: 'Unhealthy' });
   const { status } = await lab.podUntil('first', 'tells of the ill device', ({ containerStatuses = [] }) =>
     JSON.stringify(containerStatuses).includes('Unhealthy'),
   );

@@ -99,7 +99,7 @@ export class SingleBinaryCluster {
 
   /** All hosts, in order. */
   get all(): string[] {
-    return this.#hosts.machines.map(({ name }) => name).sort();
+    return this.#hosts.hosts.map(({ name }) => name).sort();
   }
 
   /** Resolves when pods with volumes, a Service, an Ingress and DNS work on all nodes. Throws otherwise. */
@@ -110,7 +110,7 @@ export class SingleBinaryCluster {
     const nodes = await this.kubectl("get pods -l app=everywhere -o jsonpath='{.items[*].spec.nodeName}'");
     assert.equal(nodes.split(' ').sort(), names);
     // Not every distribution has a client for this request.
-    for (const node of this.#hosts.machines.filter(({ name }) => names.includes(name)))
+    for (const node of this.#hosts.hosts.filter(({ name }) => names.includes(name)))
       await this.run(`until [ "$(wget -q -O - http://${this.#hosts.addressOf(node)}/ 2>/dev/null)" = well ]; do sleep 0.2; done`);
   }
 
@@ -121,7 +121,7 @@ export class SingleBinaryCluster {
 
   /** Imports an image on this node only. */
   async importImage(archive: string, name: string): Promise<void> {
-    const node = this.#hosts.machines.find((one) => one.name === name);
+    const node = this.#hosts.hosts.find((one) => one.name === name);
     node?.give(archive, 'archive.tar');
     await node?.run('kontiki image import archive.tar; rm archive.tar');
   }

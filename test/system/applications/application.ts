@@ -14,7 +14,7 @@ export interface Application {
   /** The manifest as it is commonly published. */
   manifest: string;
   /** Whether clients are served while any one node is down. Otherwise they wait for the node that has the volume. */
-  outlivesMachine: boolean;
+  outlivesNode: boolean;
   /** Creates what the manifest needs but does not contain, such as passwords. */
   secrets?(site: Site): Promise<void>;
   /** Optional setup beyond the manifest. Runs once everything in the manifest is ready. */
@@ -82,15 +82,15 @@ export class Site {
   }
 
   /** The addresses of all nodes. */
-  get machines(): string[] {
+  get nodes(): string[] {
     const network = new LabNetwork(this.lab.state.id);
     return this.lab.state.peers.map(({ number, address }) => address ?? network.peer(number).address);
   }
 
   /** The address of a live node, round-robin. */
-  async machine(): Promise<string> {
+  async nodeName(): Promise<string> {
     const peers = await this.lab.status();
-    const liveAddresses = this.machines.filter((_, index) => peers[index]?.alive);
+    const liveAddresses = this.nodes.filter((_, index) => peers[index]?.alive);
     return liveAddresses[this.#asked++ % liveAddresses.length] as string;
   }
   #asked = 0;

@@ -47,7 +47,7 @@ export async function runFailureScenario(lab: Lab, scenario: FailureScenario): P
     await event();
     say(what);
     const untilMs = performance.now() + scenario.phaseMs;
-    const uses = ({ application }: User) => (allServe || application.outlivesMachine ? scenario.usesMin : 0);
+    const uses = ({ application }: User) => (allServe || application.outlivesNode ? scenario.usesMin : 0);
     await Promise.all(users.map((user) => user.succeeds(uses(user), untilMs).then(() => user.rest())));
   };
   const victim = String(scenario.victim);

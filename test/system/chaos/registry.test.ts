@@ -19,7 +19,7 @@ import { execute, Lab } from '../../support/lab.ts';
 
 const test = suite('registry');
 const lab = new Lab();
-const { start, push, tellsOrigin } = imageOrigins(lab);
+const { start, push, reportsOrigin } = imageOrigins(lab);
 
 test.before(() => lab.up(5, { agent: { insecureRegistries: [sharedHost] } }));
 test.after(() => lab.down());
@@ -61,7 +61,7 @@ test('a registry that dies during a roll-out stops no pod', async () => {
     await registry.stop();
     isRunning = false;
     await lab.eventually('all new pods', async () => ((await list()).items.filter(isNew).length === nodes ? true : undefined));
-    await tellsOrigin('rolled-', /Pulled from peer-\d.*\. Could not check for a newer image: .*ECONNREFUSED/);
+    await reportsOrigin('rolled-', /Pulled from peer-\d.*\. Could not check for a newer image: .*ECONNREFUSED/);
     await lab.ask((client) => client.delete(daemonSets, 'rolled', { namespace: 'default' }));
   } finally {
     if (isRunning) await registry.stop();
@@ -110,7 +110,7 @@ test('in a large cluster a worker takes from another one what no registry gives'
   }
   await create(lab, pod('far', second, `${sharedHost}/team/far:1`));
   await podsReady(lab, 'far');
-  await tellsOrigin('far', new RegExp(`Pulled from ${first}\\.`));
+  await reportsOrigin('far', new RegExp(`Pulled from ${first}\\.`));
   await endPods(lab, 'near', 'far');
 });
 

@@ -19,7 +19,7 @@ class Ledger {
   /** The resourceVersion of each object, by name. */
   readonly known = new Map<string, string>();
   readonly wrong: string[] = [];
-  readonly told: string[] = [];
+  readonly received: string[] = [];
 
   added({ metadata = {} }: V1ConfigMap): void {
     if (this.known.has(metadata.name ?? '')) this.wrong.push(`${metadata.name} was added twice`);
@@ -36,12 +36,12 @@ class Ledger {
 
   deleted({ metadata = {} }: V1ConfigMap): void {
     if (!this.known.delete(metadata.name ?? '')) this.wrong.push(`${metadata.name} was deleted before it was added`);
-    this.told.push(`delete ${metadata.name}`);
+    this.received.push(`delete ${metadata.name}`);
   }
 
   #note(what: string, { name = '', resourceVersion = '' }: { name?: string; resourceVersion?: string }): void {
     this.known.set(name, resourceVersion);
-    this.told.push(`${what} ${name}`);
+    this.received.push(`${what} ${name}`);
   }
 }
 
@@ -102,7 +102,7 @@ test('the watch resumes where it was after a server restart', async ({ cluster }
     await until(`the state after restart ${round}`, agrees);
   }
   assert.equal(ledger.wrong, []);
-  const own = ledger.told.filter((line) => !line.includes('kube-root-ca'));
+  const own = ledger.received.filter((line) => !line.includes('kube-root-ca'));
   assert.equal(own, ['add a', 'add b', 'update a', 'add new-1', 'update a', 'add new-2', 'delete b']);
   await follower.stop();
 });
@@ -126,7 +126,7 @@ test('a watch whose start is compacted starts over, and delivers nothing twice',
   assert.ok(cluster.store.compactedRevision > from, 'the history does not reach back');
   await until('the new state', agrees);
   assert.equal(ledger.wrong, []);
-  const own = ledger.told.filter((line) => !line.includes('kube-root-ca'));
+  const own = ledger.received.filter((line) => !line.includes('kube-root-ca'));
   assert.equal(own, ['add keeps', 'add changes', 'add goes', 'delete goes', 'update changes']);
   await core.createNamespacedConfigMap({ namespace, body: { metadata: { name: 'later' } } });
   await until('what comes later', agrees);

@@ -100,10 +100,10 @@ test('it misses no event when the leader dies, and converges to the desired stat
     assert.is((await core.readNamespacedConfigMap({ namespace, name })).metadata?.name, name);
 
   await lab.eventually('the end of the deleted ones', async () => {
-    const gone = running.told.filter(({ type }) => type === 'delete').map(({ name }) => name);
+    const gone = running.received.filter(({ type }) => type === 'delete').map(({ name }) => name);
     return gone.sort().join() === 'a,e' ? true : undefined;
   });
-  const observedVersions = running.told.filter(({ type }) => type !== 'delete').map(({ version }) => version);
+  const observedVersions = running.received.filter(({ type }) => type !== 'delete').map(({ version }) => version);
   assert.equal(
     written.filter((version) => !observedVersions.includes(version)),
     [],

@@ -101,7 +101,7 @@ export interface InformerEvent {
 }
 
 export class Operator {
-  readonly told: InformerEvent[] = [];
+  readonly received: InformerEvent[] = [];
   restarts = 0;
   readonly #core: CoreV1Api;
   readonly #custom: CustomObjectsApi;
@@ -121,7 +121,7 @@ export class Operator {
     for (const type of ['add', 'update', 'delete'] as const) {
       this.#informer.on(type, (shelf) => {
         const { name } = shelf.metadata;
-        this.told.push({ type, name, version: versionOf(shelf) });
+        this.received.push({ type, name, version: versionOf(shelf) });
         this.#waiting.add(name);
         this.#work();
       });
@@ -188,18 +188,18 @@ export class Operator {
     const { name, uid = '' } = metadata;
     const owner = { apiVersion: `${group}/${version}`, kind: 'Shelf', name, uid, controller: true, blockOwnerDeletion: true };
     const wanted = Array.from({ length: spec.books }, (_, index) => `${name}-book-${index}`);
-    for (const book of wanted) {
+    for (const record of wanted) {
       const body = {
         ...{ apiVersion: 'v1', kind: 'ConfigMap' },
-        metadata: { name: book, namespace, labels: { shelf: name }, ownerReferences: [owner] },
+        metadata: { name: record, namespace, labels: { shelf: name }, ownerReferences: [owner] },
         data: { color: spec.color },
       };
       await this.#objects.patch(body, undefined, undefined, manager, true, PatchStrategy.ServerSideApply);
     }
     const { items } = await this.#core.listNamespacedConfigMap({ namespace, labelSelector: `shelf=${name}` });
-    for (const { metadata: book } of items) {
-      if (book?.name && !wanted.includes(book.name)) {
-        await ignore(404, this.#core.deleteNamespacedConfigMap({ namespace, name: book.name }));
+    for (const { metadata: record } of items) {
+      if (record?.name && !wanted.includes(record.name)) {
+        await ignore(404, this.#core.deleteNamespacedConfigMap({ namespace, name: record.name }));
       }
     }
   }

@@ -15,7 +15,7 @@ export const sharedHosts = [sharedHost, privateHost];
 const sleep = 'sleep 1000';
 
 export function addSharedImageTests(test: AddTest, lab: Lab): void {
-  const { start, push, tellsOrigin } = imageOrigins(lab);
+  const { start, push, reportsOrigin } = imageOrigins(lab);
 
   test('a private image of an unreachable registry is available only to pods with its secret', async () => {
     const { name, password, line } = exampleAccount;
@@ -46,7 +46,7 @@ export function addSharedImageTests(test: AddTest, lab: Lab): void {
     await run('stranger', 'peer-3', 'wrong');
     await run('nobody', 'peer-2');
     await podsReady(lab, 'second');
-    await tellsOrigin('second', /Pulled from peer-1\./);
+    await reportsOrigin('second', /Pulled from peer-1\./);
     for (const refused of ['stranger', 'nobody']) {
       const isRefused = (pod: Pod | undefined) =>
         /^(ErrImagePull|ImagePullBackOff)$/.test(pod?.status?.containerStatuses?.[0]?.state?.waiting?.reason ?? '');
@@ -71,7 +71,7 @@ export function addSharedImageTests(test: AddTest, lab: Lab): void {
       );
       await runPod(lab, 'copy', { command: `cat /name; ${sleep}`, container, spec: { nodeName: 'peer-2' } });
       await lab.prints(name, ['logs', 'copy']);
-      await tellsOrigin('copy', /Pulled from peer-1 and its registry\./);
+      await reportsOrigin('copy', /Pulled from peer-1 and its registry\./);
       await endPods(lab, 'origin', 'copy');
     } finally {
       await registry.stop();

@@ -64,7 +64,7 @@ export function addStorageDriverTests(test: AddTest, lab: Lab): void {
     const backendState = new BackendState();
     const drivers = lab.state.peers.slice(0, 2).map((peer) => {
       const kubelet = join(peer.dataDir, 'agent', 'kubelet');
-      return new CsiDriver({ name, nodeId: `id-${peer.name}`, kubelet, store, books: backendState });
+      return new CsiDriver({ name, nodeId: `id-${peer.name}`, kubelet, store, state: backendState });
     });
     for (const driver of drivers) await driver.start();
     const run = async (node: string) => {

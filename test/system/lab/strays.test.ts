@@ -42,8 +42,8 @@ test("the host's own routes win, also later ones, but not a default route that i
 });
 
 test('a host that uses a DNS server at such an address keeps its route to it, and the user is notified', () => {
-  const [told, way] = onHost('echo nameserver 10.77.3.4 > /etc/resolv.conf; refuse; way 10.77.3.4');
-  assert.match(told as string, /10\.77\.3\.4.*kontiki dev shell 1/);
+  const [reported, way] = onHost('echo nameserver 10.77.3.4 > /etc/resolv.conf; refuse; way 10.77.3.4');
+  assert.match(reported as string, /10\.77\.3\.4.*kontiki dev shell 1/);
   assert.is(way, 'via 192.168.7.1');
 });
 

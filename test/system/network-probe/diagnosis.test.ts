@@ -12,7 +12,7 @@ import { type TestNode, TestNodes } from '../network/test-hosts.ts';
 
 const test = suite('diagnosis on a real kernel');
 const nodes = new TestNodes();
-const probes: { machine: TestNode; process: ProbeProcess; ownIps: string[]; serviceIps: readonly string[] }[] = [];
+const probes: { host: TestNode; process: ProbeProcess; ownIps: string[]; serviceIps: readonly string[] }[] = [];
 const { signal } = new AbortController();
 
 test.before(async () => {
@@ -29,7 +29,7 @@ test.before(async () => {
       await network.attach('s', process.namespaces.server),
     ];
     await service.setBackends(server.ips);
-    probes.push({ machine: node, process, ownIps: [client.ip, server.ip], serviceIps: service.ips });
+    probes.push({ host: node, process, ownIps: [client.ip, server.ip], serviceIps: service.ips });
   }
 });
 
@@ -40,12 +40,12 @@ test.after(async () => {
 
 /** The cause that the first node diagnoses after `command`; undefined if nothing is lost. */
 async function causeAfter(command: string): Promise<string | undefined> {
-  const [{ machine, process, ownIps, serviceIps }, other] = probes as [(typeof probes)[0], (typeof probes)[0]];
-  const { executor, nodeIp } = machine;
-  machine.run('sh', '-ec', command);
+  const [{ host, process, ownIps, serviceIps }, other] = probes as [(typeof probes)[0], (typeof probes)[0]];
+  const { executor, nodeIp } = host;
+  host.run('sh', '-ec', command);
   const peer = {
     name: 'other',
-    nodeIps: [other.machine.nodeIp],
+    nodeIps: [other.host.nodeIp],
     ips: other.ownIps.slice(1),
     unreachable: [],
     unavailable: false,
@@ -78,6 +78,6 @@ for (const [command, expected] of [
   test(`${command}: ${expected ?? 'nothing is lost'}`, async () => assert.is(await causeAfter(command), expected));
 }
 
-test('the trace leaves no table behind', () => assert.is(probes[0]!.machine.run('nft', 'list', 'tables'), ''));
+test('the trace leaves no table behind', () => assert.is(probes[0]!.host.run('nft', 'list', 'tables'), ''));
 
 test.run();

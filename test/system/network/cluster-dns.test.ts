@@ -40,9 +40,9 @@ function world() {
       network: {
         families: ['IPv4'],
         setDnsAddresses: async (addresses) => void reported.push(`addresses ${addresses}`),
-        setDnsListeners: async ([place]) => {
+        setDnsListeners: async ([location]) => {
           const alive = processes.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
-          reported.push(`port ${place?.udp}, ${alive.length} live`);
+          reported.push(`port ${location?.udp}, ${alive.length} live`);
         },
       },
       warn: (message) => reported.push(message),

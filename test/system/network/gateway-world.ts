@@ -13,7 +13,7 @@ import { merged } from '../../../src/routing/ingress/merged.ts';
 import type { Routing } from '../../../src/routing/model.ts';
 import type { testCa } from '../../unit/api/certificates.ts';
 
-type Authority = Awaited<ReturnType<typeof testCa>>;
+type TestCa = Awaited<ReturnType<typeof testCa>>;
 
 export interface Request {
   port?: number;
@@ -158,7 +158,7 @@ export async function askBy(
   routing: Routing,
   requests: readonly Request[],
   serviceNames: readonly string[],
-  authority: Authority,
+  authority: TestCa,
   systemAuthorities = rootCertificates[0]!,
 ): Promise<Answer[]> {
   const dir = mkdtempSync('/tmp/kontiki-gateway-');

@@ -532,8 +532,8 @@ test('what comes by UDP is shared among pods by weight, in each family', () => {
   const backend = (service: string, weight: number) => ({ namespace: 'default', service, port: 53, weight });
   const outcomeWith = (...backends: ReturnType<typeof backend>[]) =>
     datagramFrontends([{ port: 53, backends }], ({ service }) => (pods[service] ?? []).map((ip) => ({ ip, port: 53 }))).map(
-      ({ family, port, backends: places }) =>
-        `${family} ${port} ${[...Map.groupBy(places, ({ ip }) => ip)].map(([ip, all]) => `${ip}*${all.length}`)}`,
+      ({ family, port, backends: locations }) =>
+        `${family} ${port} ${[...Map.groupBy(locations, ({ ip }) => ip)].map(([ip, all]) => `${ip}*${all.length}`)}`,
     );
   assert.equal(outcomeWith(backend('b', 1), backend('none', 1)), ['IPv4 53 10.0.0.2*1,10.0.0.3*1']);
   assert.equal(outcomeWith(backend('a', 3), backend('b', 1)), ['IPv4 53 10.0.0.1*48,10.0.0.2*8,10.0.0.3*8', 'IPv6 53 fd00::1*1']);
@@ -543,8 +543,8 @@ test('requests are routed by the routes, and modified by the filters', async () 
   const weighted = Array.from({ length: 200 }, () => ({ host: 'weights.test' }));
   const requests = [...cases.map(([, request]) => request), ...weighted];
   const answers = await askAll(world, requests, ['a', 'b', 'c', 'h2c', 'tls', 'safe', 'wrong'], authority);
-  const wrong = cases.flatMap(([name, , tell, expected], index) => {
-    const outcomeWith = tell(answers[index] as Answer);
+  const wrong = cases.flatMap(([name, , report, expected], index) => {
+    const outcomeWith = report(answers[index] as Answer);
     return outcomeWith === expected ? [] : [`${name}: ${outcomeWith}, not ${expected}`];
   });
   assert.equal(wrong, []);

@@ -13,7 +13,7 @@ import { type TestNode, TestNodes } from './test-hosts.ts';
 
 interface RunningPod extends PodWithIp {
   name: string;
-  machine: TestNode;
+  host: TestNode;
   process: ChildProcess;
   answers: Interface;
 }
@@ -53,7 +53,7 @@ test.before(async () => {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
     const answers = createInterface(process.stdout);
-    pods.set(name, { ...placedPod(name, ip), name, machine: node, process, answers });
+    pods.set(name, { ...placedPod(name, ip), name, host: node, process, answers });
     await once(answers, 'line');
   }
 });
@@ -71,14 +71,14 @@ async function ask({ process, answers }: RunningPod, targets: [host: string, por
 
 /** The verdict of `kontiki why connection`. */
 function explained(from: string, to: string, policies: NetworkPolicy[]) {
-  const [source, target] = [podOf(from), podOf(to)].map(({ name, pod, ip, machine }) => ({ name, pod, ip, node: machine.name }));
+  const [source, target] = [podOf(from), podOf(to)].map(({ name, pod, ip, host }) => ({ name, pod, ip, node: host.name }));
   return judge(source as End, target as End, { protocol: 'tcp', port: 80 }, { policies, namespaces, pods: [...pods.values()] });
 }
 
 async function enforce(policies: NetworkPolicy[]): Promise<void> {
   const all = [...pods.values()];
   for (const node of members) {
-    const own = all.filter((pod) => pod.machine === node);
+    const own = all.filter((pod) => pod.host === node);
     await node.network.setPolicies(isolationsOf(own, { policies, namespaces, pods: all }));
   }
 }
@@ -124,7 +124,7 @@ test('policies apply to the pod behind a Service; a pod reaches itself, and node
     assert.is(probe(host, backend.ip, 80), 'hello', host.name);
     assert.is(probe(host, '10.43.0.10', 8000), 'hello', host.name);
     const node: End = { name: host.name, node: host.name };
-    const end: End = { name: backend.name, pod: backend.pod, ip: backend.ip, node: backend.machine.name };
+    const end: End = { name: backend.name, pod: backend.pod, ip: backend.ip, node: backend.host.name };
     const view = { policies: closed, namespaces, pods: [...pods.values()] };
     assert.is(judge(node, end, { protocol: 'tcp', port: 80 }, view).state, 'passes');
   }
@@ -138,7 +138,7 @@ test('policies apply to the pod behind a Service; a pod reaches itself, and node
 });
 
 test('a pod without egress reaches only its own node, and `why` reports that', async () => {
-  const { name, pod, ip, machine } = podOf('y/a');
+  const { name, pod, ip, host } = podOf('y/a');
   const servers = members.map(({ netnsFile }) =>
     spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', program], { stdio: ['pipe', 'pipe', 'inherit'] }),
   );
@@ -147,10 +147,10 @@ test('a pod without egress reaches only its own node, and `why` reports that', a
     await enforce(closed);
     const view = { policies: closed, namespaces, pods: [...pods.values()] };
     for (const to of members) {
-      const isOwn = to === machine;
+      const isOwn = to === host;
       assert.equal(await ask(podOf('y/a'), [[to.nodeIp, 80]]), [isOwn ? 'open' : 'ECONNREFUSED']);
       const target = { name: to.name, ip: to.nodeIp, node: to.name };
-      const verdict = judge({ name, pod, ip, node: machine.name }, target, { protocol: 'tcp', port: 80 }, view);
+      const verdict = judge({ name, pod, ip, node: host.name }, target, { protocol: 'tcp', port: 80 }, view);
       assert.is(verdict.state, isOwn ? 'passes' : 'refused');
     }
   } finally {

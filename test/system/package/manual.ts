@@ -101,7 +101,7 @@ await countChecks(30, async (dir, signal, say) => {
       });
     }
     await check('pods run on all three', async () => {
-      for (const node of hostPool.machines) await node.run('kontiki image import image.tar');
+      for (const node of hostPool.hosts) await node.run('kontiki image import image.tar');
       await first.run('kubectl wait --for=condition=Ready node --all --timeout=120s');
       await first.run(`kubectl create deployment web --image=test:1 --replicas=3 -- sleep 1000000`);
       await first.run('kubectl rollout status deployment web --timeout=120s');
@@ -115,7 +115,7 @@ await countChecks(30, async (dir, signal, say) => {
       const containers = () =>
         first.run("kubectl get pods -l app=web -o jsonpath='{.items[*].status.containerStatuses[*].containerID}'");
       const before = await containers();
-      await hostPool.machines[1]?.run(`rm /etc/default/kontiki
+      await hostPool.hosts[1]?.run(`rm /etc/default/kontiki
         old=$(systemctl show -P MainPID kontiki)
         apt-get install -y --reinstall ./kontiki_*.deb
         until [ "$(systemctl show -P MainPID kontiki)" != "$old" ] && systemctl is-active kontiki; do sleep 0.2; done
@@ -130,7 +130,7 @@ await countChecks(30, async (dir, signal, say) => {
       );
     });
     await check('a machine that is switched off ends its pods in order, and others run them', async () => {
-      const second = hostPool.machines[1] as NamespaceHost;
+      const second = hostPool.hosts[1] as NamespaceHost;
       await first.run(`kubectl create -f - <<< '${JSON.stringify(reportingPod('machine-2'))}'
         kubectl wait --for=condition=Ready pod/telling --timeout=120s`);
       await second.switchOff();
@@ -138,7 +138,7 @@ await countChecks(30, async (dir, signal, say) => {
       await first.run(`while kubectl get pods -l app=web -o wide | grep machine-2; do sleep 0.5; done
         kubectl rollout status deployment web --timeout=120s`);
     });
-    const last = hostPool.machines[2] as NamespaceHost;
+    const last = hostPool.hosts[2] as NamespaceHost;
     await check('purged, the package leaves the machine as it was', async () => {
       await last.run('apt-get -y purge kontiki; ! command -v kontiki');
       const [before, now] = [untouched, await last.run(traces)].map((text) => text.split('\n')) as [string[], string[]];

@@ -26,20 +26,20 @@ export class NamespaceHosts {
   /** Not below /tmp, which may be in memory: overlays need a real disk. */
   readonly #dir = mkdtempSync('/var/tmp/ktk-room-');
   readonly #switch = new Switch(basename(this.#dir));
-  readonly machines: NamespaceHost[] = [];
+  readonly hosts: NamespaceHost[] = [];
 
   /** `root`: a distribution's files, which are not modified. Several directories are separated by `:`; the first takes precedence. */
   async add(name: string, root: string): Promise<NamespaceHost> {
     const node = new NamespaceHost(name, this.#switch.connect(), join(this.#dir, name));
-    this.machines.push(node);
+    this.hosts.push(node);
     await node.start(root);
     return node;
   }
 
-  addressOf = (node: NamespaceHost) => `10.0.0.${this.machines.indexOf(node) + 1}`;
+  addressOf = (node: NamespaceHost) => `10.0.0.${this.hosts.indexOf(node) + 1}`;
 
   async close(): Promise<void> {
-    for (const node of this.machines) await node.close();
+    for (const node of this.hosts) await node.close();
     this.#switch.close();
     rmSync(this.#dir, { recursive: true });
   }

@@ -29,7 +29,7 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
   const pause = (minMs: number, maxMs: number) => delay(systemClock, minMs + random.int(maxMs - minMs));
 
   /** Fails a database's node, and reports the downtime of each database on it. */
-  async function leave(name: string, fail: (node: Node) => Promise<void>): Promise<{ machine: Node; text: string }> {
+  async function leave(name: string, fail: (node: Node) => Promise<void>): Promise<{ host: Node; text: string }> {
     const node = await nodeOf(name);
     const host = new Node(lab, node);
     const peer = (Number(node.replace('peer-', '')) % 3) + 1;
@@ -47,15 +47,15 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
     const [results] = await Promise.all([Promise.all(failovers), fail(host)]);
     renew();
     const texts = results.map(({ ms, text }, index) => `${there[index]} elsewhere after ${(ms / 1_000).toFixed(1)} s (${text})`);
-    return { machine: host, text: `${node}: ${texts.join('; ')}` };
+    return { host, text: `${node}: ${texts.join('; ')}` };
   }
 
   return [
     async function die(name) {
-      const { machine, text } = await leave(name, (found) => found.die());
+      const { host, text } = await leave(name, (found) => found.die());
       await pause(0, 10_000);
       await lab.dev('heal');
-      await dev('start', machine.name);
+      await dev('start', host.name);
       return `switched off ${text}`;
     },
     async function cutOff(name) {
@@ -65,9 +65,9 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
       return `cut off ${text}`;
     },
     async function freeze(name) {
-      const { machine, text } = await leave(name, (found) => found.freeze());
+      const { host, text } = await leave(name, (found) => found.freeze());
       await pause(0, 10_000);
-      await machine.thaw();
+      await host.thaw();
       return `froze ${text}`;
     },
     async function freezeShortly(name) {

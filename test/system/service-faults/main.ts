@@ -39,7 +39,7 @@ const nextTo = (node: number) => (node % nodeCount) + 1;
 
 /** A failed client attempt. */
 interface Failure {
-  machine: number;
+  nodeIndex: number;
   name: string;
   problem: string;
   fromMs: number;
@@ -129,7 +129,7 @@ async function watchFrom(lab: Lab, node: number, ips: Record<string, string>, fa
     const { name, problem } = attempt;
     // Until all targets have been reached, they are still being set up.
     if (problem === undefined) reached.add(name);
-    else if (reached.size === targets.length) failures.push({ ...attempt, machine: node, problem });
+    else if (reached.size === targets.length) failures.push({ ...attempt, nodeIndex: node, problem });
     if (reached.size === targets.length) ready.resolve();
   });
   await Promise.race([ready.promise, once(child, 'exit').then(() => Promise.reject(new Error('the clients ended')))]);
@@ -137,7 +137,7 @@ async function watchFrom(lab: Lab, node: number, ips: Record<string, string>, fa
 }
 
 /** When a node was unreachable. Node 0: all pods were being replaced, which no client may notice. */
-type Cut = { machine: number; fromMs: number; toMs: number };
+type Cut = { nodeIndex: number; fromMs: number; toMs: number };
 
 async function breakThings(lab: Lab, endMs: number): Promise<Cut[]> {
   const random = seededRandom(seed);
@@ -158,7 +158,7 @@ async function breakThings(lab: Lab, endMs: number): Promise<Cut[]> {
       await lab.kontiki('dev', 'cut', String(node));
       await delay(systemClock, holdMs);
       await lab.kontiki('dev', 'heal');
-      cuts.push({ machine: node, fromMs, toMs: Date.now() });
+      cuts.push({ nodeIndex: node, fromMs, toMs: Date.now() });
     } else {
       await lab.kontiki('dev', kind, String(node));
       await delay(systemClock, holdMs);
@@ -169,10 +169,10 @@ async function breakThings(lab: Lab, endMs: number): Promise<Cut[]> {
   return cuts;
 }
 
-function isExcused({ machine, name, fromMs, toMs }: Failure, cuts: readonly Cut[]): boolean {
-  const used = name === neighbour ? [machine, nextTo(machine)] : [machine];
+function isExcused({ nodeIndex, name, fromMs, toMs }: Failure, cuts: readonly Cut[]): boolean {
+  const used = name === neighbour ? [nodeIndex, nextTo(nodeIndex)] : [nodeIndex];
   return cuts.some((cut) => {
-    const untilMs = (used.includes(cut.machine) ? cut.toMs : cut.fromMs) + noticeMs;
+    const untilMs = (used.includes(cut.nodeIndex) ? cut.toMs : cut.fromMs) + noticeMs;
     return fromMs <= untilMs && toMs >= cut.fromMs;
   });
 }
@@ -195,8 +195,8 @@ try {
   console.log(
     `${failures.length} connections failed, ${failures.length - unexcused.length} of them because a machine was cut off`,
   );
-  for (const { machine, name, problem, fromMs, toMs } of unexcused) {
-    problems.push(`peer-${machine}, ${name}: "${problem}" after ${toMs - fromMs} ms at ${new Date(fromMs).toISOString()}`);
+  for (const { nodeIndex, name, problem, fromMs, toMs } of unexcused) {
+    problems.push(`peer-${nodeIndex}, ${name}: "${problem}" after ${toMs - fromMs} ms at ${new Date(fromMs).toISOString()}`);
   }
   const logs = (app: string) => lab.ok(['logs', '-l', `app=${app}`, '--tail=5', '--prefix']);
   if ((await logs('stranger')).includes('reached')) problems.push('a stranger has reached the protected pods');

@@ -41,7 +41,7 @@ async function probeForever(name: string, host: string, port: number): Promise<n
 }
 
 for (const target of targets) {
-  const [name = '', place = ''] = target.split('=');
-  const colon = place.lastIndexOf(':');
-  void probeForever(name, place.slice(0, colon), Number(place.slice(colon + 1)));
+  const [name = '', location = ''] = target.split('=');
+  const colon = location.lastIndexOf(':');
+  void probeForever(name, location.slice(0, colon), Number(location.slice(colon + 1)));
 }

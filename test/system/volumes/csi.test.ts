@@ -52,7 +52,7 @@ const podsHere = () => (existsSync(join(kubelet, 'pods')) ? readdirSync(join(kub
 async function bound(volume: string, csi: object = {}, spec: object = {}): Promise<string> {
   const created = { name: volume, capacityRange: { requiredBytes: 1 << 20 }, volumeCapabilities: [{ accessMode: { mode: 1 } }] };
   const handle = `id-${volume}`;
-  driver.books.volumes.delete(handle);
+  driver.state.volumes.delete(handle);
   await call('csi.v1.Controller/CreateVolume', created);
   const claim = await lab.api.create(r.persistentVolumeClaims, {
     metadata: { name: volume, namespace },
@@ -128,7 +128,7 @@ test('a volume is staged once for all pods, waits for its attachment, and outliv
   assert.is(await lab.shell('two', 'cat /data/file'), 'kept\n');
   assert.not(driver.log.includes('NodeUnstageVolume'));
   await end('two');
-  const { staged, published } = driver.books.volumes.get(handle)!;
+  const { staged, published } = driver.state.volumes.get(handle)!;
   assert.equal([...staged, ...published], []);
   assert.not(written.includes('csinodes'), 'the driver was known all the time');
   lab.api.guard = () => {};
@@ -173,7 +173,7 @@ test("an inline volume passes the pod's identity to its driver, and is deleted w
   assert.equal(Object.keys(renewed.secrets as object).sort(), [tokensKey, 'password']);
   assert.not(tokensKey in (renewed.volumeContext as object));
   await end('inline');
-  assert.is(driver.books.volumes.has(`id-${request.volumeId}`), false);
+  assert.is(driver.state.volumes.has(`id-${request.volumeId}`), false);
   const handle = await bound('persistent');
   await attach(handle);
   await lab.createPod('refused', pod('persistent'));
@@ -200,7 +200,7 @@ test('a raw device of a driver is one in its pod, also after the agent has start
   await lab.startAgent();
   assert.is(await lab.shell('raw', 'head -c 4 /dev/xvda'), 'kept');
   await end('raw');
-  const { staged, published, device } = driver.books.volumes.get(handle)!;
+  const { staged, published, device } = driver.state.volumes.get(handle)!;
   assert.equal([...staged, ...published, device], [undefined]);
 });
 
@@ -232,7 +232,7 @@ test('a pod that is deleted does not wait for a driver that hangs while it mount
   await until('it hangs', () => driver.log.at(-1) === 'NodePublishVolume');
   await end('stuck');
   driver.before = () => {};
-  assert.is(driver.books.volumes.get(handle)!.staged.size, 0);
+  assert.is(driver.state.volumes.get(handle)!.staged.size, 0);
 });
 
 test("driver pods find the kubelet's directories, and share their mounts with the host", async () => {
@@ -293,10 +293,10 @@ test('a process killed in the middle of a call leaves nothing that its successor
     assert.equal(mountsOf(options.kubelet), []);
     execFileSync('umount', ['--lazy', options.kubelet]);
     assert.equal(
-      [...other.books.volumes.values()].flatMap(({ staged, published }) => [...staged, ...published]),
+      [...other.state.volumes.values()].flatMap(({ staged, published }) => [...staged, ...published]),
       [],
     );
-    assert.is(other.books.volumes.size, calls.length);
+    assert.is(other.state.volumes.size, calls.length);
   } finally {
     await volumes.close();
     await other.stop();
@@ -317,7 +317,7 @@ test('a partitioned node releases attached volumes, and its pods get them back l
   // If the host stalls for long, the lease expires and the pod restarts.
   const waitForOutput = (script: string, text: string) => until(script, async () => (await lab.shell('fenced', script)) === text);
   await waitForOutput('echo kept > /data/file; cat /data/file', 'kept\n');
-  const { staged } = driver.books.volumes.get(handle)!;
+  const { staged } = driver.state.volumes.get(handle)!;
   await until('it is staged', () => staged.size === 1);
   remainingMs = 0;
   await until('the volume is free', () => staged.size === 0);

@@ -77,9 +77,9 @@ function startAgent(nodeName: string): void {
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=200m', 'tmpfs', dataDir]);
   mkdirSync(dir);
   const parts = { nodeName, dataDir, client, clock, random, logger, executor, keepFree: () => 0, events: { record() {} } };
-  const places = { volumes: dir, replicasDir: join(dataDir, 'volume-copies') };
+  const locations = { volumes: dir, replicasDir: join(dataDir, 'volume-copies') };
   const linux = { launcher: linuxLauncher(executor, dataDir), files: linuxFiles };
-  const process = new MirrorProcess({ ...parts, ...places, ...linux, nodeName, address: '127.0.0.1', port: 0 });
+  const process = new MirrorProcess({ ...parts, ...locations, ...linux, nodeName, address: '127.0.0.1', port: 0 });
   const mirrors = new Mirrors({
     files: linuxReplicaFiles,
     ...parts,

@@ -49,7 +49,7 @@ if (!usable || unknown.length > 0 || (only !== undefined && !(only >= 1 && only 
   process.exit(2);
 }
 
-const planned = planYear(kinds, { seed, count, machines: nodes, backup });
+const planned = planYear(kinds, { seed, count, nodeCount: nodes, backup });
 const chosen = planned.filter(({ number, event }) => {
   if (only === undefined || number === only) return true;
   return planned[only - 1]?.event.needsBackup && event === backup && number < only;
@@ -72,10 +72,10 @@ try {
   await owner.install(applications);
   await owner.allIsWell();
   console.log(`${dateOf(0)}   ${nodes} machines with ${applications.map(({ name }) => name).join(', ')} (${seconds(startMs)})`);
-  for (const { number, day, event, machine, seed: own } of chosen) {
+  for (const { number, day, event, nodeIndex, seed: own } of chosen) {
     if (performance.now() - startMs > minutes * 60_000) break;
     current = number;
-    const victim = owner.machines[machine - 1]!;
+    const victim = owner.nodes[nodeIndex - 1]!;
     const beginMs = performance.now();
     console.log(`${dateOf(day)}   ${number}. ${event.name} (${victim.name}; ${event.manual})`);
     const remark = await event.happen(owner, victim, seededRandom(own));

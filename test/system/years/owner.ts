@@ -40,7 +40,7 @@ export interface Backup {
 export class Owner {
   readonly lab: Lab;
   readonly versions: Map<string, string>;
-  readonly machines: Node[];
+  readonly nodes: Node[];
   /** The backup location, outside all nodes. */
   readonly safe: string;
   readonly snapshot: string;
@@ -54,7 +54,7 @@ export class Owner {
   constructor(lab: Lab, count: number, versions: Map<string, string>) {
     this.lab = lab;
     this.versions = versions;
-    this.machines = Array.from({ length: count }, (_, index) => new Node(lab, index + 1, [...versions.values()][0] as string));
+    this.nodes = Array.from({ length: count }, (_, index) => new Node(lab, index + 1, [...versions.values()][0] as string));
     this.safe = `${lab.dir}/safe`;
     this.snapshot = `${this.safe}/kontiki.snapshot`;
     this.clusterKey = `${this.safe}/cluster.key`;
@@ -62,7 +62,7 @@ export class Owner {
   }
 
   get #program(): string {
-    return (this.machines[0] as Node).program;
+    return (this.nodes[0] as Node).program;
   }
 
   otherVersion(): { version: string; program: string } {
@@ -72,7 +72,7 @@ export class Owner {
   }
 
   async begin(diskMiB: number): Promise<void> {
-    const words = ['dev', 'up', '--no-ports', '--nodes', String(this.machines.length), '--disk', String(diskMiB)];
+    const words = ['dev', 'up', '--no-ports', '--nodes', String(this.nodes.length), '--disk', String(diskMiB)];
     const { code, stderr } = await execute(this.#program, [...words, '--dir', this.lab.dir], { timeoutMs: healingMs });
     if (code !== 0) throw new Error(`no cluster: ${stderr}`);
   }
@@ -90,16 +90,16 @@ export class Owner {
       for (const name of image.names) await this.#registry.push(archive, name.includes('/') ? name : `library/${name}`);
     }
     const agent = { registryMirrors: { 'docker.io': [`http://${registryHost}`] } };
-    for (const node of this.machines) node.configure({ agent });
-    await Promise.all(this.machines.map((node) => node.stop()));
-    await Promise.all(this.machines.map((node) => node.start()));
+    for (const node of this.nodes) node.configure({ agent });
+    await Promise.all(this.nodes.map((node) => node.stop()));
+    await Promise.all(this.nodes.map((node) => node.start()));
     this.#keepDaemons();
     this.users = await Promise.all(applications.map((application) => install(this.lab, application, habits)));
   }
 
   /** Runs the service managers of all nodes. */
   #keepDaemons(): void {
-    const timer = setInterval(() => void Promise.all(this.machines.map((node) => node.keep())), keepingMs);
+    const timer = setInterval(() => void Promise.all(this.nodes.map((node) => node.keep())), keepingMs);
     this.#stopKeeping = () => clearInterval(timer);
   }
 
@@ -111,7 +111,7 @@ export class Owner {
 
   /** Another available node on which to run commands. */
   another(...than: Node[]): Node {
-    return this.machines.find((node) => !than.includes(node)) as Node;
+    return this.nodes.find((node) => !than.includes(node)) as Node;
   }
 
   kubectl(...args: string[]): Promise<string> {
@@ -137,7 +137,7 @@ export class Owner {
 
   /** The volumes that `kontiki volume list` shows on a node's disk. */
   async volumesOf({ name }: Node): Promise<{ namespace: string; claim: string }[]> {
-    const rows = JSON.parse(await (this.machines[0] as Node).kontiki(['volume', 'list', '-o', 'json'])) as ListedVolume[];
+    const rows = JSON.parse(await (this.nodes[0] as Node).kontiki(['volume', 'list', '-o', 'json'])) as ListedVolume[];
     return rows
       .filter(({ machine, claim }) => machine === name && claim !== null)
       .map((row) => {
@@ -200,10 +200,10 @@ export class Owner {
   async allIsWell(): Promise<void> {
     await this.lab.eventually('all machines and pods ready', () => this.#health(), healingMs);
     await Promise.all(this.users.map((user) => user.succeeds(2)));
-    await this.compareBooks();
+    await this.compareLedgers();
   }
 
-  async compareBooks(): Promise<void> {
+  async compareLedgers(): Promise<void> {
     for (const { site, application } of this.users) {
       const { ledger, numbers } = application.allocator as DataRecord;
       await this.lab.eventually(
@@ -225,9 +225,9 @@ export class Owner {
   #lost: string | undefined;
 
   async #health(): Promise<true> {
-    const members = JSON.parse(await (this.machines[0] as Node).kontiki(['member', 'list', '-o', 'json'])) as MemberView[];
+    const members = JSON.parse(await (this.nodes[0] as Node).kontiki(['member', 'list', '-o', 'json'])) as MemberView[];
     const names = members.map(({ name }) => name).sort();
-    const expected = this.machines.map(({ name }) => name).sort();
+    const expected = this.nodes.map(({ name }) => name).sort();
     if (names.join() !== expected.join()) throw new Error(`the members are ${names.join(', ')}`);
     const nodes = (JSON.parse(await this.kubectl('get', 'nodes', '-o', 'json')) as { items: Conditions[] }).items;
     const unavailable = nodes.filter((node) => !isReady(node) || node.spec?.unschedulable);

@@ -5,7 +5,7 @@ import { files } from '../applications/cases/files.ts';
 const ledger = new Ledger();
 
 async function curl(site: Site, path: string, ...options: string[]): Promise<string> {
-  const address = await site.machine();
+  const address = await site.nodeName();
   const words = ['-sSf', '--max-time', '20', '--resolve', `files.example:80:${address}`, ...options];
   return site.atHome('curl', [...words, `http://files.example/${path}`]);
 }
@@ -18,7 +18,7 @@ export const pages: Application = {
   name: 'pages',
   images: files.images,
   manifest: manifestOf('files').replace('4Gi', '64Mi'),
-  outlivesMachine: false,
+  outlivesNode: false,
   use: (site) =>
     ledger.write(async (number) => {
       const text = `the words of page ${number}`;

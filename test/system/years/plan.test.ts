@@ -8,7 +8,7 @@ import { planYear } from './plan.ts';
 const backup = { name: 'backup' };
 const kinds = [backup, { name: 'power' }, { name: 'clock' }, { name: 'fire', needsBackup: true as const }];
 const seeds = Array.from({ length: 50 }, (_, seed) => seed);
-const plan = (seed: number, count: number, events = kinds) => planYear(events, { seed, count, machines: 5, backup });
+const plan = (seed: number, count: number, events = kinds) => planYear(events, { seed, count, nodeCount: 5, backup });
 const names = (seed: number, count: number) => plan(seed, count).map(({ event }) => event.name);
 
 test('nothing that needs a backup happens before there is one, also where backups were not chosen', () => {
@@ -30,9 +30,9 @@ test('every event occurs before any repeats, on increasing days and on existing 
       year.map(({ number }) => number),
       [1, 2, 3, 4, 5, 6, 7, 8],
     );
-    for (const [index, { day, machine }] of year.entries()) {
+    for (const [index, { day, nodeIndex }] of year.entries()) {
       assert.ok(day > (year[index - 1]?.day ?? 0) && day < 2 * 365);
-      assert.ok(machine >= 1 && machine <= 5);
+      assert.ok(nodeIndex >= 1 && nodeIndex <= 5);
     }
   }
 });

@@ -9,7 +9,7 @@ export interface Planned<Kind> {
   day: number;
   event: Kind;
   /** The first victim. */
-  machine: number;
+  nodeIndex: number;
   /** The seed for the event's other choices. */
   seed: number;
 }
@@ -21,7 +21,7 @@ const daysPerYear = 365;
 /** Every event occurs once, in seeded order, before any repeats. `backup` precedes the first event that needs it. */
 export function planYear<K extends Kind>(
   events: readonly K[],
-  { seed, count, machines, backup }: { seed: number; count: number; machines: number; backup: K },
+  { seed, count, nodeCount, backup }: { seed: number; count: number; nodeCount: number; backup: K },
 ): Planned<K>[] {
   const random = seededRandom(seed);
   const planned: Planned<K>[] = [];
@@ -29,7 +29,7 @@ export function planYear<K extends Kind>(
   let day = 0;
   const add = (event: K) => {
     day += 1 + random.int(Math.max(1, Math.floor((2 * daysPerYear) / count) - 1));
-    planned.push({ number: planned.length + 1, day, event, machine: 1 + random.int(machines), seed: random.int(2 ** 32) });
+    planned.push({ number: planned.length + 1, day, event, nodeIndex: 1 + random.int(nodeCount), seed: random.int(2 ** 32) });
     bag = bag.filter((other) => other !== event);
   };
   while (planned.length < count) {

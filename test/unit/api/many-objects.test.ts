@@ -38,7 +38,7 @@ async function withWidgets(names: string[]) {
     scanned.records += result.records.length;
     return result;
   };
-  return { ...cluster, looked: scanned, target: { resolved, namespace: namespace as string | undefined, user: systemUser } };
+  return { ...cluster, scanned, target: { resolved, namespace: namespace as string | undefined, user: systemUser } };
 }
 
 /** Makes each clock read advance time by more than a time slice. */
@@ -56,7 +56,7 @@ const summarize = (notices: (ObjectNotice | BookmarkNotice)[]) =>
   notices.map((notice) => (notice.type === 'BOOKMARK' ? 'BOOKMARK' : `${notice.type} ${notice.record.key.split('/').at(-1)}`));
 
 test('one name is one key: neither a list nor a watch scans its neighbours', async () => {
-  const { client, registry, looked, target } = await withWidgets(['fan', 'fan-1', 'fan2', 'other']);
+  const { client, registry, scanned, target } = await withWidgets(['fan', 'fan-1', 'fan2', 'other']);
   const fieldSelector = 'metadata.name=fan';
   const names = async (where: typeof target, request: object) =>
     (await registry.list(where, request)).entries.map(({ object }) => object.metadata.name).join();
@@ -69,12 +69,12 @@ test('one name is one key: neither a list nor a watch scans its neighbours', asy
   assert.is(await names(everywhere, { fieldSelector: `metadata.namespace=${namespace}` }), 'fan,fan-1,fan2,other');
   assert.is(await names(everywhere, { fieldSelector: 'metadata.namespace=kube-system' }), '');
   assert.is(await names(everywhere, { fieldSelector }), 'fan');
-  looked.records = 0;
+  scanned.records = 0;
 
   const notices: (ObjectNotice | BookmarkNotice)[] = [];
   const prepared = await registry.watch(target, { fieldSelector });
   const stop = prepared.start({ onNotice: (notice) => notices.push(notice), onEnd: () => undefined });
-  assert.is(looked.records, 1);
+  assert.is(scanned.records, 1);
   await client.patch(widgets, 'fan-1', 'merge', { metadata: { labels: { x: '1' } } }, { namespace });
   await client.create(widgets, { metadata: { name: 'fan-3' } }, { namespace });
   await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x: '1' } } }, { namespace });

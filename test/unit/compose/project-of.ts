@@ -12,11 +12,11 @@ export interface Given extends Partial<Omit<ConvertOptions, 'files'>> {
   merged?: readonly string[];
 }
 
-export function converted(compose: string, { files = {}, environment = {}, merged = [], ...wish }: Given = {}): Converted {
+export function converted(compose: string, { files = {}, environment = {}, merged = [], ...requested }: Given = {}): Converted {
   const all: Record<string, string | FoundFile> = { 'compose.yaml': compose, ...files };
   const paths = ['compose.yaml', ...merged].map((file) => `/shop/${file}`);
   return convert(
-    { volumeSize: '10Gi', files: paths, ...wish },
+    { volumeSize: '10Gi', files: paths, ...requested },
     {
       environment,
       find(path) {

@@ -236,9 +236,9 @@ test('a file that was put aside is used again, in a way that earlier releases ca
     await written(path, one(index), ...(index % 7 === 0 ? [{ compactTo: meta(index - 3, 1) }] : []));
     const files = [...readFiles(path)].filter(([name]) => name.endsWith('.log'));
     for (const [name] of files) inodes.add(statSync(join(path, name)).ino);
-    for (const [place, [name, bytes]] of files.entries()) {
+    for (const [position, [name, bytes]] of files.entries()) {
       const end = endOf(bytes);
-      const next = files[place + 1]?.[1];
+      const next = files[position + 1]?.[1];
       const blankTo = next && !isBlank(next) ? bytes.length : Math.min(end + 512, bytes.length);
       assert.ok(isBlank(bytes, end, blankTo), `${name} after entry ${index}`);
     }

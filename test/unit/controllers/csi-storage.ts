@@ -19,7 +19,7 @@ export const name = 'folders.example.com';
 /** Two nodes with the same driver. */
 export class Storage extends Cluster {
   readonly store!: string;
-  readonly books!: BackendState;
+  readonly state!: BackendState;
   readonly drivers!: Map<string, CsiDriver>;
   /** The volumes that nodes have mounted. */
   readonly mounted!: Map<string, Set<string>>;
@@ -43,7 +43,7 @@ export class Storage extends Cluster {
     const driverVolumesOn = async (node: string) =>
       [...(mounted.get(node) ?? [])].map((handle) => ({ driver: name, handle, begun: true }));
     super({ scheduler, drivers: { callDriver, driverVolumesOn } });
-    Object.assign(this, { store, books: driverState, drivers, mounted });
+    Object.assign(this, { store, state: driverState, drivers, mounted });
   }
 
   /** `max`: the node's volume limit; if set, its volumes are also reachable only from this node. */
@@ -61,8 +61,8 @@ export class Storage extends Cluster {
       nodeId: `id-${node}`,
       kubelet: '/none',
       store: this.store,
-      books: this.books,
-      ...(capacity ? { room: capacity } : {}),
+      state: this.state,
+      ...(capacity ? { capacity } : {}),
       ...(controller ? { controller } : {}),
       ...more,
     };
@@ -106,7 +106,7 @@ export class Storage extends Cluster {
 
   /** `VOLUME@NODE` of each established attachment. */
   attached(): string[] {
-    return [...this.books.volumes.values()].flatMap(({ id, attached }) => [...attached].map((node) => `${id}@${node}`));
+    return [...this.state.volumes.values()].flatMap(({ id, attached }) => [...attached].map((node) => `${id}@${node}`));
   }
 
   attachments() {

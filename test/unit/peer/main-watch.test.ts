@@ -30,10 +30,10 @@ test('a hung main thread is reported with its stack, leadership is transferred, 
   const signal = await new Promise((resolve) => child.once('close', (_, by) => resolve(by)));
   assert.is(signal, 'SIGKILL');
   const lines = text.trim().split('\n');
-  const [told, after] = lines.map((line) => JSON.parse(line) as { level: string; code?: string; stack?: string[] });
-  assert.is(told?.level, 'error', text);
-  assert.is(told?.code, 'MainThreadUnresponsive');
-  assert.match(told?.stack?.[0] ?? '', /^spinForEver .*hanging-main\.ts:\d+$/);
+  const [reported, after] = lines.map((line) => JSON.parse(line) as { level: string; code?: string; stack?: string[] });
+  assert.is(reported?.level, 'error', text);
+  assert.is(reported?.code, 'MainThreadUnresponsive');
+  assert.match(reported?.stack?.[0] ?? '', /^spinForEver .*hanging-main\.ts:\d+$/);
   assert.is(after?.code, 'LeadershipTransferred');
 });
 

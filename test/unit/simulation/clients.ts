@@ -138,12 +138,12 @@ export class Clients {
   #askWrite(call: Call, transaction: Transaction, leader: SimulatedPeer): void {
     const data = encodeTransaction(transaction);
     const propose = () =>
-      attempt(() => leader.propose(data, (result) => this.#carry(() => this.#told(call, transaction, result))));
+      attempt(() => leader.propose(data, (result) => this.#carry(() => this.#reported(call, transaction, result))));
     this.#carryTo(leader, propose);
     if (this.#outside.doubles()) this.#carryTo(leader, propose);
   }
 
-  #told(call: Call, transaction: Transaction, result: TransactionResult): void {
+  #reported(call: Call, transaction: Transaction, result: TransactionResult): void {
     if (this.#calls[call.client] !== call) return;
     if (result.ok) {
       this.#answered(call, { value: call.value, modRevision: call.value === '' ? 0 : result.revision }, true);

@@ -21,7 +21,7 @@ export interface RegisterOperation {
 
 /** What has taken effect so far: as many operations of each client, and together, and the value that they left. */
 interface Configuration {
-  places: number[];
+  positions: number[];
   done: number;
   value: Value;
 }
@@ -39,34 +39,34 @@ export function contradiction(operations: readonly RegisterOperation[]): string 
   }
   const lists = [...clients.values()];
   const tried = new Set<string>();
-  const open: Configuration[] = [{ places: lists.map(() => 0), done: 0, value: '' }];
+  const open: Configuration[] = [{ positions: lists.map(() => 0), done: 0, value: '' }];
   let furthest = open[0]!;
   while (open.length > 0) {
     const configuration = open.pop()!;
-    const { places, done, value } = configuration;
+    const { positions, done, value } = configuration;
     let firstAnswer = Number.POSITIVE_INFINITY;
     for (let client = 0; client < lists.length; client++) {
-      firstAnswer = Math.min(firstAnswer, lists[client]![places[client]!]?.answeredAt ?? Number.POSITIVE_INFINITY);
+      firstAnswer = Math.min(firstAnswer, lists[client]![positions[client]!]?.answeredAt ?? Number.POSITIVE_INFINITY);
     }
     if (firstAnswer === Number.POSITIVE_INFINITY) return undefined;
     if (done > furthest.done) furthest = configuration;
     const able: { client: number; after: Value; idle: boolean | undefined }[] = [];
     for (let client = 0; client < lists.length; client++) {
-      const next = lists[client]![places[client]!];
+      const next = lists[client]![positions[client]!];
       const after = next && next.calledAt <= firstAnswer ? next.effect(value) : undefined;
       if (after !== undefined) able.push({ client, after, idle: next?.idle });
     }
     // What never changes anything may as well come first: every order that has it later is also one with it here.
     const idle = able.find((one) => one.idle);
     for (const { client, after } of idle ? [idle] : able) {
-      const then = places.with(client, places[client]! + 1);
+      const then = positions.with(client, positions[client]! + 1);
       const key = `${then} ${after}`;
       if (tried.has(key)) continue;
       tried.add(key);
-      open.push({ places: then, done: done + 1, value: after });
+      open.push({ positions: then, done: done + 1, value: after });
     }
     if (tried.size > configurationsMax) return `not decided after ${configurationsMax} configurations`;
   }
-  const waiting = lists.flatMap((list, client) => list[furthest.places[client]!]?.text ?? []);
+  const waiting = lists.flatMap((list, client) => list[furthest.positions[client]!]?.text ?? []);
   return `no order explains the answers; stuck at: ${waiting.join('; ')} after "${furthest.value}"`;
 }

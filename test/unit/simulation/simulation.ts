@@ -402,7 +402,7 @@ class Simulation {
     if (this.#replacements.size === 0) return;
     for (const core of this.#leading) {
       for (const former of this.#replacements.keys()) {
-        if (isMember(core.membership, former)) attempt(() => this.#replaceBy(core, former, this.#inPlaceOf(former)));
+        if (isMember(core.membership, former)) attempt(() => this.#replaceBy(core, former, this.#insteadOf(former)));
       }
     }
   }
@@ -413,9 +413,9 @@ class Simulation {
   }
 
   /** The one that came last: rot may meet a newcomer too. */
-  #inPlaceOf(former: PeerId): PeerId {
+  #insteadOf(former: PeerId): PeerId {
     const next = this.#replacements.get(former);
-    return next === undefined ? former : this.#inPlaceOf(next);
+    return next === undefined ? former : this.#insteadOf(next);
   }
 
   /** Everything works again: a leader must appear, all its members catch up, and all clients get their answers. */

@@ -39,7 +39,7 @@ test('a certificate that lacks a proof, has expired, is not signed by its key, o
   const expiredValidity = der(derTag.sequence, der(0x17, Buffer.from('700101000000Z')), der(0x17, Buffer.from('710101000000Z')));
   const bad = {
     'no proof': forged(raw, (parts, own) => parts.with(6, own).slice(0, 7)),
-    past: forged(raw, (parts, own) => parts.with(6, own).with(4, expiredValidity)),
+    expired: forged(raw, (parts, own) => parts.with(6, own).with(4, expiredValidity)),
     'another signature': forged(raw, (parts) => parts),
     'cut off': raw.subarray(0, raw.length - 10),
     nothing: Buffer.alloc(0),

@@ -9,15 +9,15 @@ async function ask(site: Site, address: string): Promise<void> {
 export const dnsmasq: Application = {
   name: 'dnsmasq',
   images: [{ names: ['dockurr/dnsmasq:2.90'], packages: ['dnsmasq-base', 'busybox'] }],
-  outlivesMachine: true,
+  outlivesNode: true,
   manifest: manifestOf('dnsmasq'),
   use: async (site) => {
-    await ask(site, await site.machine());
+    await ask(site, await site.nodeName());
     // Its pods use the host network, but cluster DNS.
     await site.shell(await site.readyPod('app=dnsmasq'), 'getent hosts kubernetes.default.svc.cluster.local');
   },
   check: async (site) => {
-    for (const address of site.machines) await ask(site, address);
-    return `answers of ${site.machines.length} machines`;
+    for (const address of site.nodes) await ask(site, address);
+    return `answers of ${site.nodes.length} machines`;
   },
 };

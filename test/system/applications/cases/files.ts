@@ -17,7 +17,7 @@ let uploads = 0;
 
 /** Runs curl in the LAN. The file is piped, since its size need not be known. */
 async function curl(site: Site, path: string, options: string, before = '', after = ''): Promise<string> {
-  const address = await site.machine();
+  const address = await site.nodeName();
   const command = `${before} curl -sSf --max-time 300 --resolve files.example:80:${address} ${options} http://files.example/${path} ${after}`;
   return site.atHome('bash', ['-o', 'pipefail', '-c', command], undefined, 310_000);
 }
@@ -34,7 +34,7 @@ export const files: Application = {
       cmd: ['/start'],
     },
   ],
-  outlivesMachine: false,
+  outlivesNode: false,
   manifest: manifestOf('files'),
   use: async (site) => {
     const number = ++uploads;

@@ -20,7 +20,7 @@ async function git(site: Site, ...args: string[]): Promise<string> {
   const ssh = `ssh -i ${site.lab.dir}/git-key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null ${alive} -o LogLevel=ERROR`;
   return site.atHome('env', [`GIT_SSH_COMMAND=${ssh}`, 'git', '-c', 'user.name=a', '-c', 'user.email=a@example.com', ...args]);
 }
-const repository = async (site: Site) => `ssh://git@${await site.machine()}/testing`;
+const repository = async (site: Site) => `ssh://git@${await site.nodeName()}/testing`;
 
 export const gitServer: Application = {
   name: 'git',
@@ -33,7 +33,7 @@ export const gitServer: Application = {
       cmd: ['/start'],
     },
   ],
-  outlivesMachine: false,
+  outlivesNode: false,
   manifest: manifestOf('git'),
   secrets: async (site) => {
     const key = `${site.lab.dir}/git-key`;

@@ -15,7 +15,7 @@ export const monitoring: Application = {
   images: [
     { names: ['victoriametrics/victoria-metrics:v1.79.5'], packages: ['victoria-metrics'], entrypoint: ['victoria-metrics'] },
   ],
-  outlivesMachine: false,
+  outlivesNode: false,
   manifest: manifestOf('monitoring'),
   use: async (site) => {
     // What a dashboard shows for this pod.

@@ -56,7 +56,7 @@ export const postgres: Application = {
       env: ['PATH=/usr/lib/postgresql/15/bin:/usr/sbin:/usr/bin:/sbin:/bin'],
     },
   ],
-  outlivesMachine: false,
+  outlivesNode: false,
   manifest: manifestOf('postgres'),
   secrets: async (site) => {
     await site.kubectl(['create', 'secret', 'generic', 'postgres', '--from-literal=password=only for this test']);

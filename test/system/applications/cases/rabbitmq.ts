@@ -51,7 +51,7 @@ export const rabbitmq: Application = {
       cmd: ['/worker'],
     },
   ],
-  outlivesMachine: true,
+  outlivesNode: true,
   manifest: manifestOf('rabbitmq'),
   secrets: async (site) => {
     await site.kubectl(['create', 'secret', 'generic', 'erlang-cookie', '--from-literal=cookie=only-for-this-test']);

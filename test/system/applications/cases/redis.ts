@@ -12,7 +12,7 @@ const numbers = async (site: Site) =>
 export const redis: Application = {
   name: 'redis',
   images: [{ names: ['redis:7'], packages: ['redis-server', 'redis-sentinel'] }],
-  outlivesMachine: true,
+  outlivesNode: true,
   manifest: manifestOf('redis'),
   use: (site) =>
     ledger.write(async (number) => {

@@ -29,7 +29,7 @@ export const registry: Application = {
       cmd: ['docker-registry', 'serve', '/config.yml'],
     },
   ],
-  outlivesMachine: false,
+  outlivesNode: false,
   manifest: manifestOf('registry'),
   use: (site) =>
     ledger.write(async (number) => {

@@ -26,7 +26,7 @@ export const wireguard: Application = {
       entrypoint: ['/start'],
     },
   ],
-  outlivesMachine: true,
+  outlivesNode: true,
   manifest: manifestOf('wireguard'),
   secrets: async (site) => {
     const pair = async () => {
@@ -35,7 +35,7 @@ export const wireguard: Application = {
     };
     const [server, laptop] = [await pair(), await pair()];
     // The second node's address routes to the pod wherever it runs.
-    const endpoint = `${site.machines.at(-1)}:51820`;
+    const endpoint = `${site.nodes.at(-1)}:51820`;
     const serverConfig = `[Interface]\nPrivateKey = ${server.key}\nListenPort = 51820\n[Peer]\nPublicKey = ${laptop.publicKey}\nAllowedIPs = 10.13.13.2/32\n`;
     const laptopConfig = `[Interface]\nPrivateKey = ${laptop.key}\n[Peer]\nPublicKey = ${server.publicKey}\nAllowedIPs = 10.13.13.0/24\nEndpoint = ${endpoint}\nPersistentKeepalive = 5\n`;
     const literals = [`--from-literal=server.conf=${serverConfig}`, `--from-literal=laptop.conf=${laptopConfig}`];

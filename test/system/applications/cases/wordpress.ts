@@ -37,7 +37,7 @@ exec apachectl -D FOREGROUND
 
 /** A request from a browser in the LAN, for the site's host name. */
 async function curl(site: Site, path: string, ...args: string[]): Promise<string> {
-  const address = await site.machine();
+  const address = await site.nodeName();
   return site.atHome('curl', [
     '-sSf',
     '--max-time',
@@ -75,7 +75,7 @@ export const wordpress: Application = {
       cmd: ['/start'],
     },
   ],
-  outlivesMachine: false,
+  outlivesNode: false,
   manifest: manifestOf('wordpress'),
   secrets: async (site) => {
     await site.kubectl(['create', 'secret', 'generic', 'mysql-pass', `--from-literal=password=${password}`]);

@@ -6,16 +6,16 @@ export const allLost: YearEvent = {
   manual: 'recovery.md: Restore a cluster from a snapshot; storage.md: Lost volumes',
   needsBackup: true,
   happen: async (owner, first) => {
-    await Promise.all(owner.machines.map((node) => node.switchOff()));
-    for (const node of owner.machines) {
+    await Promise.all(owner.nodes.map((node) => node.switchOff()));
+    for (const node of owner.nodes) {
       node.wipe();
       rmSync(node.config.noteFile, { force: true });
     }
     await first.kontiki(['backup', 'restore', owner.snapshot, '--cluster-key', owner.clusterKey, '--yes']);
     await first.start();
-    for (const node of owner.machines.filter((other) => other !== first)) {
+    for (const node of owner.nodes.filter((other) => other !== first)) {
       await node.join(await first.kontiki(['member', 'add']));
     }
-    return owner.replaceVolumes(...owner.machines);
+    return owner.replaceVolumes(...owner.nodes);
   },
 };

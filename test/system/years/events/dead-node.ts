@@ -9,7 +9,7 @@ export const deadNode: YearEvent = {
   happen: async (owner, victim) => {
     await victim.switchOff();
     await new Promise((resolve) => setTimeout(resolve, repairMs));
-    await Promise.all(owner.users.filter(({ application }) => application.outlivesMachine).map((user) => user.succeeds(2)));
+    await Promise.all(owner.users.filter(({ application }) => application.outlivesNode).map((user) => user.succeeds(2)));
     await victim.start();
   },
 };

@@ -10,7 +10,7 @@ export const looseCable: YearEvent = {
     const network = new LabNetwork(owner.lab.state.id);
     await network.cut(
       [victim.number],
-      owner.machines.map(({ number }) => number),
+      owner.nodes.map(({ number }) => number),
     );
     await new Promise((resolve) => setTimeout(resolve, looseMs));
     await network.heal();

@@ -4,7 +4,7 @@ export const lostQuorum: YearEvent = {
   name: 'a flood: all machines but one seem to be lost, and are dry again weeks later',
   manual: 'recovery.md: Recover from quorum loss',
   happen: async (owner, survivor) => {
-    const lost = owner.machines.filter((node) => node !== survivor);
+    const lost = owner.nodes.filter((node) => node !== survivor);
     await Promise.all(lost.map((node) => node.switchOff()));
     await survivor.stop();
     await survivor.kontiki(['quorum', 'recover', '--yes']);

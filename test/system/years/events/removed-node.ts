@@ -12,7 +12,7 @@ export const removedNode: YearEvent = {
         'move',
         claim,
         '--to',
-        owner.machines[victim.number % owner.machines.length]!.name,
+        owner.nodes[victim.number % owner.nodes.length]!.name,
         '-n',
         namespace,
       ]);

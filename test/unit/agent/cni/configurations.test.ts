@@ -144,12 +144,12 @@ test('a mistake in the annotation is named', () => {
 });
 
 test('wishes reach the plugins that can fulfil them, and others are refused', () => {
-  const [wish] = selectedNetworks(podWith([{ name: 'home', ips: ['10.0.0.5/24'], 'cni-args': { a: 1 } }]));
-  const [plugin] = withCapabilityArgs([{ type: 'macvlan', ipam: { type: 'static' }, args: { cni: { b: 2 } } }], wish!);
+  const [requested] = selectedNetworks(podWith([{ name: 'home', ips: ['10.0.0.5/24'], 'cni-args': { a: 1 } }]));
+  const [plugin] = withCapabilityArgs([{ type: 'macvlan', ipam: { type: 'static' }, args: { cni: { b: 2 } } }], requested!);
   assert.equal([plugin!.capabilities, plugin!.args], [{ ips: true }, { cni: { b: 2, a: 1 } }]);
   const dhcp = [{ type: 'macvlan', ipam: { type: 'dhcp' } }];
   assert.match(
-    messageOf(() => withCapabilityArgs(dhcp, wish!)),
+    messageOf(() => withCapabilityArgs(dhcp, requested!)),
     /^network home does not support per-pod ips: none of its plugins \(macvlan\)/,
   );
 });

@@ -204,7 +204,7 @@ async function edgeIn(dir: string) {
   const settled = () => settle().then(() => server.settled(systemClock, stopping.signal));
   await settled();
   return {
-    ...{ client, commands, looked: synced, nextPorts, settled },
+    ...{ client, commands, synced, nextPorts, settled },
     becomeEdge() {
       labels.edge = 'yes';
       server.labelsChanged();
@@ -224,7 +224,7 @@ test('a node starts serving a class when it gets the label that the class select
   }));
 
 test("pod changes do not recompute a node's routes, and unrelated Services cost nothing", () =>
-  withEdge(async ({ client, commands, becomeEdge, looked, nextPorts, settled }) => {
+  withEdge(async ({ client, commands, becomeEdge, synced, nextPorts, settled }) => {
     const addService = (name: string) => client.create(r.services, { metadata: { name }, spec: { ports: [{ port: 80 }] } });
     const addPod = (name: string, ip: string) =>
       client.create(r.endpointSlices, {
@@ -235,14 +235,14 @@ test("pod changes do not recompute a node's routes, and unrelated Services cost 
     await nextPorts();
     await addService('web');
     await settled();
-    looked.length = 0;
+    synced.length = 0;
     await addService('other');
     await addPod('other', '10.42.0.6');
     await settled();
-    assert.equal(looked, []);
+    assert.equal(synced, []);
     await addPod('web', '10.42.0.5');
     await settled();
-    assert.equal(looked, ['pods']);
+    assert.equal(synced, ['pods']);
     assert.match(commands.join('\n'), /add server \S+ 10\.42\.0\.5:8080/);
   }));
 

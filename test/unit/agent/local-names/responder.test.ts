@@ -48,16 +48,16 @@ class Network {
 
 const states = () => {
   const reported: NameState[] = [];
-  return { told: reported, report: (state: NameState) => void reported.push(state) };
+  return { reported, report: (state: NameState) => void reported.push(state) };
 };
 const data = (packet: Packet | undefined) => packet?.answers?.map((one) => (one as { data: unknown }).data);
 
 test('a free name is announced within a second, answered for, and taken back in the end', async () => {
   const network = new Network();
-  const { told, report } = states();
+  const { reported, report } = states();
   const end = network.join(1).publish({ name, addresses: ['192.0.2.1', '2001:db8::1'] }, report);
   await network.clock.advance(1_010);
-  assert.equal(told, [{ type: 'announced' }]);
+  assert.equal(reported, [{ type: 'announced' }]);
   await network.clock.advance(5_000);
   const [toAll] = await network.ask('A');
   assert.equal([data(toAll?.packet), toAll?.to], [['192.0.2.1'], undefined]);
@@ -98,12 +98,12 @@ test('who has a name keeps it, and gives it up to the next one only by going', a
   const other = network.join(2);
   const endOther = other.publish({ name, addresses: ['192.0.2.2'] }, second.report);
   await network.clock.advance(10_000);
-  assert.equal([first.told, second.told], [[{ type: 'announced' }], [{ type: 'taken', by: '192.0.2.1' }]]);
+  assert.equal([first.reported, second.reported], [[{ type: 'announced' }], [{ type: 'taken', by: '192.0.2.1' }]]);
   endOther();
   end();
   other.publish({ name, addresses: ['192.0.2.2'] }, second.report);
   await network.clock.advance(2_000);
-  assert.equal(second.told.at(-1), { type: 'announced' });
+  assert.equal(second.reported.at(-1), { type: 'announced' });
 });
 
 test('of nodes that probe for a name simultaneously, one gets it', async () => {
@@ -113,7 +113,7 @@ test('of nodes that probe for a name simultaneously, one gets it', async () => {
     for (const [at, { report }] of both.entries())
       network.join(seed + at).publish({ name, addresses: [`192.0.2.${seed + at}`] }, report);
     await network.clock.advance(10_000);
-    assert.equal(both.map(({ told }) => told.at(-1)?.type).sort(), ['announced', 'taken'], `seed ${seed}`);
+    assert.equal(both.map(({ reported }) => reported.at(-1)?.type).sort(), ['announced', 'taken'], `seed ${seed}`);
   }
 });
 
@@ -123,7 +123,7 @@ test('two who got the name while the network was cut do not both keep it', async
   network.isCut = true;
   for (const [at, { report }] of both.entries()) network.join(at + 1).publish({ name, addresses: [`192.0.2.${at + 1}`] }, report);
   await network.clock.advance(10_000);
-  const last = () => both.map(({ told }) => told.at(-1)?.type).sort();
+  const last = () => both.map(({ reported }) => reported.at(-1)?.type).sort();
   assert.equal(last(), ['announced', 'announced']);
   network.isCut = false;
   await network.ask('A');

@@ -35,7 +35,7 @@ async function following({ costMs = 1 } = {}) {
     const received: string[] = [];
     const end = new AbortController();
     const over = answers.follow(user, new URLSearchParams('of=cluster'), end.signal, (line) => received.push(line.toString()));
-    return { told: received, end: () => end.abort(), over };
+    return { received, end: () => end.abort(), over };
   };
   return { clock, asked, put, follow: subscribe };
 }
@@ -44,17 +44,17 @@ test('a changed result arrives within half a second, and an unchanged one is not
   const { clock, asked, put, follow } = await following();
   const page = follow(jane);
   await clock.advance(1_000);
-  assert.equal(page.told, ['{"pods":0}\n']);
+  assert.equal(page.received, ['{"pods":0}\n']);
   await put('pods/default/a');
   await clock.advance(500);
-  assert.equal(page.told, ['{"pods":0}\n', '{"pods":1}\n']);
+  assert.equal(page.received, ['{"pods":0}\n', '{"pods":1}\n']);
   const before = asked.length;
   await put('events/default/a');
   await clock.advance(1_000);
   assert.is(asked.length, before, 'nobody looks again for an event');
   await clock.advance(10_000);
   assert.ok(asked.length > before, 'some answers change by themselves');
-  assert.is(page.told.length, 2);
+  assert.is(page.received.length, 2);
   page.end();
   await page.over;
   await clock.advance(10_000);
@@ -71,7 +71,7 @@ test('pages of one person share the work, others have their own answers', async 
   await clock.advance(500);
   assert.equal(asked, ['jane', 'joe', 'jane', 'joe']);
   const late = follow(jane);
-  assert.equal(late.told, ['{"pods":1}\n'], 'it is known already');
+  assert.equal(late.received, ['{"pods":1}\n'], 'it is known already');
   for (const page of [...pages, late]) page.end();
   await Promise.all([...pages, late].map(({ over }) => over));
 });

@@ -40,7 +40,7 @@ function levelsWith(all: Record<string, Partial<LevelLimits>>) {
     const at = tickets.findIndex(({ state }) => state === 'seated');
     seats.leave(tickets.splice(at, 1)[0]!);
   };
-  return { levels, seats, seated, places: tickets, come, leave };
+  return { levels, seats, seated, tickets, come, leave };
 }
 
 test('flows take turns, however many requests one of them has waiting', () => {
@@ -124,23 +124,23 @@ test('an exempt level never waits, and does not use up what others may borrow', 
 
 test('in any order of arrivals and departures no seat is lost, and no request waits while one is free', () => {
   const random = seededRandom(7);
-  const { levels, seats, places, come } = levelsWith({
+  const { levels, seats, tickets, come } = levelsWith({
     high: { nominal: 5, lendable: 3 },
     low: { nominal: 3 },
     limited: { borrowable: 1 },
   });
   for (let step = 0; step < 5_000; step++) {
     if (random.float() < 0.55) come(['high', 'low', 'limited'][random.int(3)]!, `flow-${random.int(6)}`, 1 + random.int(3));
-    else if (places.length > 0) seats.leave(places.splice(random.int(places.length), 1)[0]!);
+    else if (tickets.length > 0) seats.leave(tickets.splice(random.int(tickets.length), 1)[0]!);
     for (const level of Object.values(levels)) {
-      const own = places.filter((ticket) => ticket.level === level);
+      const own = tickets.filter((ticket) => ticket.level === level);
       const sum = own.filter(({ state }) => state === 'seated').reduce((all, { width }) => all + width, 0);
       assert.is(level.seats, sum);
       assert.is(level.waiting, own.filter(({ state }) => state === 'waiting').length);
       if (level.waiting > 0) assert.ok(level.seats + (level.first()?.width ?? 0) > level.limits.nominal);
     }
   }
-  for (const ticket of places) seats.leave(ticket);
+  for (const ticket of tickets) seats.leave(ticket);
   assert.ok(Object.values(levels).every(({ seats: used, flows, queues }) => used + flows.size + queues.size === 0));
 });
 

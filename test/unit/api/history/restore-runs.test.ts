@@ -18,15 +18,15 @@ import { type ListeningApi, listeningApi } from '../listening.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 import { recordedHistory } from './recorded-history.ts';
 
-const test = suite<{ it: ListeningApi; past: HistorySource; events: AuditEvent[] }>('restorations');
+const test = suite<{ it: ListeningApi; history: HistorySource; events: AuditEvent[] }>('restorations');
 
 test.before.each(async (context) => {
   const store = await MemoryCluster.open();
   context.events = [];
   const { policy } = parsePolicy({ rules: [{ level: 'Metadata', verbs: ['create'] }] });
   const sink = { record: (event: AuditEvent) => void context.events.push(event) };
-  context.past = await recordedHistory(store);
-  context.it = await listeningApi({ store, kinds, history: context.past, audit: { policy, sink, confidential: () => [] } });
+  context.history = await recordedHistory(store);
+  context.it = await listeningApi({ store, kinds, history: context.history, audit: { policy, sink, confidential: () => [] } });
 });
 test.after.each(({ it }) => it.close());
 
@@ -101,14 +101,14 @@ test('a restore continues after the client disconnects, and writes as that user'
   assert.is(again.json<RestorationRun>().began, run.began);
 });
 
-test('when its node stops halfway, the others know its progress, and a retry writes the rest', async ({ it, past }) => {
+test('when its node stops halfway, the others know its progress, and a retry writes the rest', async ({ it, history }) => {
   const then = await lostShop(it, 30);
   const halfway = writes(it.store, 10);
   const asked = it.request(address('ns/shop', then), { method: 'POST' }).catch(() => undefined);
   await halfway;
   await it.api.close();
   await asked;
-  const other = await listeningApi({ store: it.store, kinds, history: past });
+  const other = await listeningApi({ store: it.store, kinds, history });
   try {
     const run = await until(async () => (await latest(other)).find(({ state }) => state !== 'running'));
     const { items } = await other.api.client().list(configMaps, { namespace: 'shop' });

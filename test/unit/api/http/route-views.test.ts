@@ -57,8 +57,8 @@ const serviceAt = (clusterIP: string) =>
   ({ metadata: { name: 'web', ...inDefault }, spec: { ...spec, clusterIP, externalIPs: ['10.0.0.1'] } }) as Service;
 
 function routesBy(slice: EndpointSlice) {
-  const [service, place] = [serviceAt('10.43.0.7'), { nodeName: 'here', zone: 'a' }];
-  return [frontendsOf(service, [slice], place), healthCheckOf(service, [slice], place)];
+  const [service, topology] = [serviceAt('10.43.0.7'), { nodeName: 'here', zone: 'a' }];
+  return [frontendsOf(service, [slice], topology), healthCheckOf(service, [slice], topology)];
 }
 
 function answersBy(slice: EndpointSlice, isHeadless: boolean) {

@@ -19,7 +19,7 @@ async function cluster() {
     const received: string[] = [];
     const prepared = await parts.registry.watch({ resolved, namespace, user: systemUser }, request);
     const stop = prepared.start({ onNotice: (notice) => void received.push(textOf(notice)), onEnd: () => undefined });
-    return { told: received, stop };
+    return { received, stop };
   };
   const create = (name: string) => parts.client.create(widgets, { metadata: { name } }, { namespace });
   const createElsewhere = (name: string) => {
@@ -46,9 +46,9 @@ test('a watch resumed on a lagging peer after a partition repeats nothing and mi
   await settle();
   createElsewhere('d');
   store.heal();
-  const { told, stop } = await resuming;
+  const { received, stop } = await resuming;
   await create('e');
-  assert.equal(told, ['ADDED d', 'ADDED e']);
+  assert.equal(received, ['ADDED d', 'ADDED e']);
   stop();
 });
 
@@ -59,15 +59,15 @@ test('a bookmark comes after every event up to its revision, also those of the l
   await create('b');
   await create('c');
   const resumed = await watch({ resourceVersion: String(start), allowWatchBookmarks: true });
-  assert.equal(resumed.told.splice(0), ['ADDED b', 'ADDED c']);
+  assert.equal(resumed.received.splice(0), ['ADDED b', 'ADDED c']);
   const anew = await watch({ sendInitialEvents: true, resourceVersionMatch: 'NotOlderThan', allowWatchBookmarks: true });
-  assert.equal(anew.told.splice(0), ['ADDED a', 'ADDED b', 'ADDED c', `BOOKMARK ${store.revision}`]);
+  assert.equal(anew.received.splice(0), ['ADDED a', 'ADDED b', 'ADDED c', `BOOKMARK ${store.revision}`]);
   for (let minute = 1; minute <= 3; minute++) {
     await clock.advance(bookmarkIntervalMs - 1);
     await create(`late-${minute}`);
     await clock.advance(1);
-    for (const { told } of [resumed, anew]) {
-      assert.equal(told.splice(0), [`ADDED late-${minute}`, `BOOKMARK ${store.revision}`]);
+    for (const { received } of [resumed, anew]) {
+      assert.equal(received.splice(0), [`ADDED late-${minute}`, `BOOKMARK ${store.revision}`]);
     }
   }
   for (const { stop } of [resumed, anew]) stop();

@@ -27,7 +27,7 @@ async function watched() {
       },
       onEnd: (reason) => received.push(reason),
     });
-    return { told: received, cancel };
+    return { received, cancel };
   };
   return { store, counts, put, open };
 }
@@ -45,12 +45,12 @@ test('each hears its events once, whenever it comes and goes', async () => {
     if (what === 0) ends.splice(random.int(ends.length + 1), 1)[0]?.();
     else if (what === 1) {
       const after = Math.max(first, store.revision - random.int(4));
-      const { told, cancel } = open(view, prefix, after);
+      const { received, cancel } = open(view, prefix, after);
       ends.push(() => {
         cancel();
         const due = written.filter((one) => one.prefix === prefix && one.revision > after && views[view](one as never));
         const revisions = due.map(({ revision }) => revision);
-        checks.push(() => assert.equal(told, revisions));
+        checks.push(() => assert.equal(received, revisions));
       });
     } else written.push({ prefix, revision: (await put(`${prefix}${step}`)).revision });
   }
@@ -77,7 +77,7 @@ test('a watch that starts while an event is being delivered gets it once', async
     late ??= open('all', '/a/', before);
   });
   await put('/a/1');
-  assert.equal(late?.told, [before + 1]);
+  assert.equal(late?.received, [before + 1]);
 });
 
 test('all end when a snapshot replaces the state, and the next ones go on', async () => {
@@ -90,7 +90,7 @@ test('all end when a snapshot replaces the state, and the next ones go on', asyn
   for (const { cancel } of old) cancel();
   const { revision } = await put('/a/2');
   assert.equal(
-    [...old, next].map(({ told }) => told),
+    [...old, next].map(({ received }) => received),
     [['restored'], ['restored'], [revision]],
   );
 });

@@ -88,7 +88,7 @@ test('an invalid port number is reported on the error stream', async ({ world })
 test('a server that resets its connection ends only this one: kubectl gives up all when it hears of an error', async ({
   world,
 }) => {
-  world.tellsEnds = true;
+  world.reportsEnds = true;
   world.onSession = ({ socket }) => {
     const server = withExplicitEof(socket);
     server.on('error', () => {});
@@ -103,7 +103,7 @@ test('a server that resets its connection ends only this one: kubectl gives up a
 });
 
 test('what a client sends after the pod has ended still arrives, and then its end', async ({ world }) => {
-  world.tellsEnds = true;
+  world.reportsEnds = true;
   const late = new Promise<string>((resolve) => {
     world.onSession = async ({ socket }) => {
       const server = withExplicitEof(socket);

@@ -84,7 +84,7 @@ async function cluster({ everyMs, takesMs }: { everyMs: number; takesMs: number 
   for (const scheduler of schedulers) scheduler.start();
   const readRecord = () => stored.read(new AbortController().signal);
   const stop = () => Promise.all(schedulers.map((scheduler) => scheduler.stop()));
-  return { clock, store, fails, cut, busy, overlaps, saved, decided, pruned, keepers: schedulers, news: readRecord, stop };
+  return { clock, store, fails, cut, busy, overlaps, saved, decided, pruned, schedulers, news: readRecord, stop };
 }
 
 test('one node at a time makes the backups, one per period', async () => {
@@ -166,10 +166,10 @@ test('a backup passes to its target whether an encryption choice was made', asyn
 });
 
 test('a person can have one made at any time, through a worker as well', async () => {
-  const { clock, saved, keepers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
+  const { clock, saved, schedulers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
   await clock.until(() => saved.length > 0 && busy.size === 0, 'the first is made');
   await clock.advance(minute);
-  const asked = keepers[1]!.now();
+  const asked = schedulers[1]!.now();
   await clock.advance(minute);
   assert.is((await asked).nodeName, 'two');
   assert.is((await news()).last?.savedMs, (await asked).savedMs);
@@ -184,12 +184,12 @@ test('a person can have one made at any time, through a worker as well', async (
 });
 
 test('changed settings apply at once: another target, none, and one again', async () => {
-  const { clock, saved, keepers, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
+  const { clock, saved, schedulers, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
   await clock.until(() => saved.length > 0, 'the first is made');
   const makers = async () => (await news()).makers.map(({ to, everyMs }) => `${to} ${everyMs / minute}`);
   const applySettings = async (to: string | undefined, every: number) => {
     const backupTarget = to === undefined ? undefined : { to, onRootDisk: false, s3: { addressing: 'auto' as const } };
-    for (const scheduler of keepers) scheduler.follow(backupTarget && { place: backupTarget, everyMs: every, keep: 3 });
+    for (const scheduler of schedulers) scheduler.follow(backupTarget && { place: backupTarget, everyMs: every, keep: 3 });
     await clock.advance(1_000);
   };
   await applySettings('s3://other', 10 * minute);
@@ -213,10 +213,10 @@ test('the node that made the last backup makes the next, since the others may la
 });
 
 test('a manual backup waits until the same node has finished the scheduled one', async () => {
-  const { clock, saved, overlaps, keepers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
+  const { clock, saved, overlaps, schedulers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
   await clock.until(() => busy.size > 0, 'the first is begun');
   const [name = ''] = busy;
-  const asked = keepers[names.indexOf(name)]!.now();
+  const asked = schedulers[names.indexOf(name)]!.now();
   await clock.advance(minute);
   assert.is((await asked).nodeName, name);
   assert.equal([saved, overlaps], [[name, name], []]);

@@ -48,7 +48,7 @@ export interface Remote extends RepositoryConfig {
 }
 
 export interface World extends WholeCluster {
-  machines: Record<'a' | 'b', Node>;
+  nodes: Record<'a' | 'b', Node>;
   settings: Pick<ManifestsConfig, 'undoChanges' | 'directory'>;
   /** Tier 1 has no kustomize, so by default every build fails. test/system/gitops runs the real one. */
   programs: Pick<Tools, 'kustomize'>;
@@ -178,7 +178,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   };
   const world: World = {
     ...cluster,
-    ...{ machines: nodes, settings, programs, remotes, removals, poll },
+    ...{ nodes, settings, programs, remotes, removals, poll },
     async settle() {
       await poll();
       await clock.advance(25_000);

@@ -22,7 +22,7 @@ spec:
 
 test('a definition, its objects and their namespace in one file, in any order', async () => {
   await withGitOps(async (world) => {
-    const { machines, settle, lines, store } = world;
+    const { nodes, settle, lines, store } = world;
     const boat = 'apiVersion: example.com/v1\nkind: Boat\nmetadata: {name: one, namespace: sea}\n---\n';
     const definition = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -34,11 +34,11 @@ spec:
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 ---
 `;
-    machines.a.write('sea.yaml', `${boat}${definition}apiVersion: v1\nkind: Namespace\nmetadata: {name: sea}\n`);
+    nodes.a.write('sea.yaml', `${boat}${definition}apiVersion: v1\nkind: Namespace\nmetadata: {name: sea}\n`);
     await settle();
     assert.equal(lines(), ['manifests: sea.yaml applied, 3 objects']);
     assert.ok(store.get('/registry/example.com/boats/sea/one'));
-    rmSync(join(machines.a.dir, 'sea.yaml'));
+    rmSync(join(nodes.a.dir, 'sea.yaml'));
     await settle();
     await world.confirm();
     await world.clock.advance(30_000);
@@ -49,21 +49,21 @@ spec:
 
 test('what leaves a file goes, unless another file has it; a mistake changes nothing', async () => {
   await withGitOps(async (world) => {
-    const { machines, settle, lines, client } = world;
-    machines.a.write('one.yaml', map('a') + map('b') + map('c'));
+    const { nodes, settle, lines, client } = world;
+    nodes.a.write('one.yaml', map('a') + map('b') + map('c'));
     await settle();
     const before = await world.find(r.configMaps, 'b');
-    machines.a.write('one.yaml', map('a', '2'));
-    machines.a.write('apps/two.yaml', map('b'));
+    nodes.a.write('one.yaml', map('a', '2'));
+    nodes.a.write('apps/two.yaml', map('b'));
     await settle();
     assert.equal((await world.find(r.configMaps, 'a'))?.data, { value: '2' });
     assert.is((await world.find(r.configMaps, 'b'))?.metadata.uid, before?.metadata.uid, 'it has only moved');
     assert.is(await world.find(r.configMaps, 'c'), undefined);
 
-    machines.a.write('one.yaml', `${map('d')}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: e: f\n`);
+    nodes.a.write('one.yaml', `${map('d')}apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: e: f\n`);
     await settle();
     assert.match(lines().join('\n'), /one\.yaml is invalid; the previous version stays applied\n {2}one\.yaml: yaml: line 10: /);
-    machines.a.write(
+    nodes.a.write(
       'one.yaml',
       `${map('d')}apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  ports:\n    - port: 99999\n`,
     );
@@ -73,7 +73,7 @@ test('what leaves a file goes, unless another file has it; a mistake changes not
     const events = (await client.list(r.events, { namespace: 'default' })).items;
     assert.ok(events.some(({ reason, message }) => reason === 'ManifestsRefused' && message?.startsWith('one.yaml:13: ')));
 
-    machines.a.write('one.yaml', map('a') + map('b'));
+    nodes.a.write('one.yaml', map('a') + map('b'));
     await settle();
     assert.match(lines().join('\n'), /one\.yaml:7: ConfigMap shop\/b is also defined in apps\/two\.yaml/);
   });
@@ -81,7 +81,7 @@ test('what leaves a file goes, unless another file has it; a mistake changes not
 
 test('a Job that has changed runs again; one that the cluster refuses stays', async () => {
   await withGitOps(async (world) => {
-    const { machines, settle, lines } = world;
+    const { nodes, settle, lines } = world;
     const job = (image: string, more = '') =>
       `apiVersion: batch/v1\nkind: Job\nmetadata: {name: once, namespace: ${namespace}}\nspec: {${more} template: {spec: {restartPolicy: Never, containers: [{name: c, image: "${image}"}]}}}\n`;
     const now = async () => {
@@ -89,20 +89,20 @@ test('a Job that has changed runs again; one that the cluster refuses stays', as
       const found = await world.find(r.jobs, 'once');
       return [found?.metadata.uid, found?.spec?.template.spec?.containers[0]?.image];
     };
-    machines.a.write('job.yaml', job('one'));
+    nodes.a.write('job.yaml', job('one'));
     const [first] = await now();
-    machines.a.write('job.yaml', job('two'));
+    nodes.a.write('job.yaml', job('two'));
     const [second, image] = await now();
     assert.ok(second && second !== first && image === 'two');
     assert.equal(world.removals, ['Job shop/once']);
-    machines.a.write('job.yaml', job('three', 'parallelism: -1,'));
+    nodes.a.write('job.yaml', job('three', 'parallelism: -1,'));
     assert.equal(await now(), [second, 'two']);
     assert.match(lines().join('\n'), /job\.yaml:4: Job shop\/once: .*parallelism/);
   });
 });
 
 test('a custom resource of the kind Job is not deleted for a change that the cluster refuses', async () => {
-  await withGitOps(async ({ machines, settle, find }) => {
+  await withGitOps(async ({ nodes, settle, find }) => {
     const manifests = (queue: string) => `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: jobs.example.com}
@@ -122,7 +122,7 @@ metadata: {name: train, namespace: ${namespace}}
 queue: ${queue}
 `;
     const uidAfter = async (queue: string) => {
-      machines.a.write('job.yaml', manifests(queue));
+      nodes.a.write('job.yaml', manifests(queue));
       await settle();
       return (await find({ ...r.jobs, group: 'example.com' }, 'train'))?.metadata.uid;
     };
@@ -134,8 +134,8 @@ queue: ${queue}
 
 test('manual changes are shown, and reverted on request', async () => {
   await withGitOps(async (world) => {
-    const { machines, settle, lines, client, settings, clock } = world;
-    machines.a.write('web.yaml', deployment(2) + map('a') + map('b'));
+    const { nodes, settle, lines, client, settings, clock } = world;
+    nodes.a.write('web.yaml', deployment(2) + map('a') + map('b'));
     await settle();
     const scaled = async (replicas: number) => {
       await client.patch(r.deployments, 'web', 'merge', { spec: { replicas } }, { namespace, fieldManager: 'kubectl-edit' });
@@ -152,12 +152,12 @@ test('manual changes are shown, and reverted on request', async () => {
       '  Deployment shop/web was changed manually: spec.replicas',
     ];
     assert.equal(lines(), shown);
-    machines.a.write('web.yaml', deployment(2) + map('a', '2') + map('b'));
+    nodes.a.write('web.yaml', deployment(2) + map('a', '2') + map('b'));
     await settle();
     assert.equal(lines(), shown, 'a change elsewhere in the file brings nothing back');
     const replicas = async () => ((await world.find(r.deployments, 'web')) as Deployment).spec?.replicas;
     assert.is(await replicas(), 5);
-    machines.a.write('web.yaml', deployment(2, 'web:2') + map('a', '2') + map('b'));
+    nodes.a.write('web.yaml', deployment(2, 'web:2') + map('a', '2') + map('b'));
     await settle();
     assert.is(await replicas(), 2, 'a new manifest counts');
     settings.undoChanges = true;
@@ -176,32 +176,32 @@ test('manual changes are shown, and reverted on request', async () => {
 
 test('nothing is pruned because a disk is unmounted or a node is unreachable', async () => {
   await withGitOps(async (world) => {
-    const { machines, settle, lines, store } = world;
-    machines.a.write('apps/a.yaml', map('a'));
-    machines.b.write('b.yaml', map('b'));
+    const { nodes, settle, lines, store } = world;
+    nodes.a.write('apps/a.yaml', map('a'));
+    nodes.b.write('b.yaml', map('b'));
     await settle();
-    const hidden = `${machines.a.dir}-hidden`;
-    renameSync(machines.a.dir, hidden);
+    const hidden = `${nodes.a.dir}-hidden`;
+    renameSync(nodes.a.dir, hidden);
     await settle();
-    mkdirSync(machines.a.dir);
-    machines.b.isAway = true;
+    mkdirSync(nodes.a.dir);
+    nodes.b.isAway = true;
     await store.write({ conditions: [], operations: [{ type: 'delete', key: memberKey('b') }] });
     await settle();
     assert.ok((await world.find(r.configMaps, 'a')) && (await world.find(r.configMaps, 'b')));
     assert.match(lines().join('\n'), /apps\/a\.yaml is missing, but so is its directory, or that was replaced/);
-    machines.a.write('b.yaml', '');
-    machines.a.write('apps/a.yaml', map('a'));
+    nodes.a.write('b.yaml', '');
+    nodes.a.write('apps/a.yaml', map('a'));
     await settle();
     await world.confirm();
     assert.is(await world.find(r.configMaps, 'b'), undefined, 'an empty file drops what another one had made');
-    rmSync(join(machines.a.dir, 'b.yaml'));
+    rmSync(join(nodes.a.dir, 'b.yaml'));
     await settle();
     assert.is(await world.find(r.configMaps, 'b'), undefined, 'and the old one is forgotten');
-    rmSync(machines.a.dir, { recursive: true });
-    renameSync(hidden, machines.a.dir);
+    rmSync(nodes.a.dir, { recursive: true });
+    renameSync(hidden, nodes.a.dir);
     await settle();
     assert.equal(lines().at(0), 'manifests: apps/a.yaml applied, 1 object');
-    rmSync(join(machines.a.dir, 'apps'), { recursive: true });
+    rmSync(join(nodes.a.dir, 'apps'), { recursive: true });
     await settle();
     await world.confirm();
     assert.is(await world.find(r.configMaps, 'a'), undefined);
@@ -210,25 +210,25 @@ test('nothing is pruned because a disk is unmounted or a node is unreachable', a
 
 test('identical files on several nodes count once; of differing ones the latest wins', async () => {
   await withGitOps(async (world) => {
-    const { machines, settle, lines } = world;
+    const { nodes, settle, lines } = world;
     const valueOfA = async () => (await world.find(r.configMaps, 'a'))?.data?.value;
-    for (const one of Object.values(machines)) one.write('a.yaml', map('a'), 100);
+    for (const one of Object.values(nodes)) one.write('a.yaml', map('a'), 100);
     await settle();
     assert.equal(lines(), ['manifests: a.yaml applied, 1 object']);
-    machines.b.write('a.yaml', map('a', 'new'), 50);
+    nodes.b.write('a.yaml', map('a', 'new'), 50);
     await settle();
     assert.is(await valueOfA(), 'new');
     assert.is(lines().at(-1), '  using the newest file, from b; a has a different version');
-    chmodSync(join(machines.b.dir, 'a.yaml'), 0o666);
+    chmodSync(join(nodes.b.dir, 'a.yaml'), 0o666);
     await settle();
     assert.match(lines().join('\n'), /a\.yaml is ignored because it is world-writable/);
-    chmodSync(join(machines.b.dir, 'a.yaml'), 0o644);
-    writeFileSync(join(machines.a.dir, 'a.yaml.skip'), '');
-    machines.b.write('a.yaml', map('a', 'newer'), 10);
+    chmodSync(join(nodes.b.dir, 'a.yaml'), 0o644);
+    writeFileSync(join(nodes.a.dir, 'a.yaml.skip'), '');
+    nodes.b.write('a.yaml', map('a', 'newer'), 10);
     await settle();
     assert.is(await valueOfA(), 'new', 'it is left alone');
-    rmSync(join(machines.a.dir, 'a.yaml'));
-    rmSync(join(machines.a.dir, 'a.yaml.skip'));
+    rmSync(join(nodes.a.dir, 'a.yaml'));
+    rmSync(join(nodes.a.dir, 'a.yaml.skip'));
     await settle();
     assert.is(await valueOfA(), 'newer');
     assert.equal(lines(), ['manifests: a.yaml applied, 1 object']);

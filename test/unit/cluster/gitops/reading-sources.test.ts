@@ -28,7 +28,7 @@ test('files that are no manifests are skipped and listed, and do not stop prunin
       'chart/templates/a.yaml': 'apiVersion: v1\nkind: {{ .Values.kind }}\n',
       'renovate.json': '{"extends": []}',
     };
-    world.machines.a.write('values.yaml', 'kind: Deployment\nreplicas: 2\n');
+    world.nodes.a.write('values.yaml', 'kind: Deployment\nreplicas: 2\n');
     push(world, { ...others, 'a.yaml': maps('a b c') });
     await world.settle();
     const git = Object.keys(others).map((name) => `home:${name}`);
@@ -112,7 +112,7 @@ test("an upgrade corrects what an earlier release's kustomize has built, keeps d
 
 test('in the directory, objects wait for a confirmation when a kustomization takes their file or loses its name', async () => {
   await withGitOps(async (world) => {
-    const { a } = world.machines;
+    const { a } = world.nodes;
     world.settings.directory.prune = 'auto';
     world.programs.kustomize = async (build) => Buffer.concat([(await printListed(build)) as Buffer, Buffer.from(map('made'))]);
     a.write('app/listed.yaml', map('listed'));
@@ -136,9 +136,9 @@ test('in the directory, objects wait for a confirmation when a kustomization tak
 
 test('an alias that contains itself is an error of its source alone', async () => {
   await withGitOps(async (world) => {
-    world.machines.a.write('app/kustomization.yaml', 'resources: &a [*a]\n');
-    world.machines.a.write('loop.yaml', 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: &a {a: *a}\n');
-    world.machines.a.write('other.yaml', map('other'));
+    world.nodes.a.write('app/kustomization.yaml', 'resources: &a [*a]\n');
+    world.nodes.a.write('loop.yaml', 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: &a {a: *a}\n');
+    world.nodes.a.write('other.yaml', map('other'));
     await world.settle();
     assert.equal([await world.maps(), problems(world).length], ['other', 2]);
   });
@@ -147,7 +147,7 @@ test('an alias that contains itself is an error of its source alone', async () =
 test('a misspelt field refuses the whole file', async () => {
   await withGitOps(async (world) => {
     const pod = 'apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: a, image: a, volumemounts: []}]}\n';
-    world.machines.a.write('slip.yaml', map('slip') + pod);
+    world.nodes.a.write('slip.yaml', map('slip') + pod);
     await world.settle();
     assert.match(problems(world).join(), 'volumemounts');
     assert.is(await world.maps(), '');

@@ -26,7 +26,7 @@ async function node(id: string, open: (peer: string) => RemoteHistory) {
     isTrusted: () => true,
     status: () => status,
   });
-  return { store, dir, archive, clock, disk, keeper: reconciler };
+  return { store, dir, archive, clock, disk, reconciler };
 }
 
 const noOther = (): RemoteHistory => ({ files: async () => [], read: async () => assert.unreachable() as never });
@@ -36,21 +36,21 @@ test('a node that joined later gets the earlier history', async () => {
   for (let n = 1; n <= 20; n++) write(a.store, [put(`k${n % 3}`, `${n}`)]);
   const other: RemoteHistory = {
     async files() {
-      const { files } = await historyHandlers(a.keeper)['GET /past/files']({}, AbortSignal.timeout(240_000));
+      const { files } = await historyHandlers(a.reconciler)['GET /past/files']({}, AbortSignal.timeout(240_000));
       return files.flatMap(({ name, bytes }) => parseName(name, bytes) ?? []);
     },
-    read: (name) => historyHandlers(a.keeper)['POST /past/file']({ name }, AbortSignal.timeout(240_000)),
+    read: (name) => historyHandlers(a.reconciler)['POST /past/file']({ name }, AbortSignal.timeout(240_000)),
   };
   const b = await node('b', () => other);
   const { index, term, chunks } = a.store.snapshot();
   await b.store.restore({ index, term }, chunks);
   write(a.store, [put('k1', 'last')]);
   write(b.store, [put('k1', 'last')]);
-  b.keeper.start();
+  b.reconciler.start();
   while (!b.archive.files.some(({ kind, from }) => kind === 'changes' && from === 1)) await settle();
-  await b.keeper.close();
+  await b.reconciler.close();
   for (const revision of [3, 12, 20, 21]) {
-    const [there, here] = [await a.keeper.reader.stateAt(revision), await b.keeper.reader.stateAt(revision)];
+    const [there, here] = [await a.reconciler.reader.stateAt(revision), await b.reconciler.reader.stateAt(revision)];
     assert.equal(here.list('').records, there.list('').records);
   }
 });
@@ -63,7 +63,7 @@ test('locally corrupt history is fetched from another node during a read', async
   };
   const b = await node('b', () => other);
   for (let n = 1; n <= 20; n++) for (const { store } of [a, b]) write(store, [put('k', `${n}`)]);
-  for (const { keeper } of [a, b]) await keeper.close();
+  for (const { reconciler } of [a, b]) await reconciler.close();
   const damage = ({ files }: MemoryDirectory) => {
     const [name = ''] = [...files.keys()].filter((one) => one.startsWith('changes'));
     const damaged = Buffer.from(files.get(name) ?? []);
@@ -72,7 +72,7 @@ test('locally corrupt history is fetched from another node during a read', async
   };
   const values = async () => {
     const found: string[] = [];
-    for await (const { value, missing } of b.keeper.reader.versionsOf('k')) found.push(missing ? 'missing' : `${value}`);
+    for await (const { value, missing } of b.reconciler.reader.versionsOf('k')) found.push(missing ? 'missing' : `${value}`);
     return found;
   };
   damage(b.dir);
@@ -86,13 +86,13 @@ test('locally corrupt history is fetched from another node during a read', async
 });
 
 test('a clock that is ahead for some seconds drops nothing; what is old goes', async () => {
-  const { archive, clock, keeper } = await node('a', noOther);
+  const { archive, clock, reconciler } = await node('a', noOther);
   const day = 86_400_000;
   /** The node polls once after this time. */
   const pollAfter = async (ms: number) => {
     await clock.advance(ms);
-    keeper.start();
-    await keeper.close();
+    reconciler.start();
+    await reconciler.close();
     return archive.files.length;
   };
   for (let revision = 1; revision <= 6; revision++) {
@@ -111,22 +111,22 @@ test('a clock that is ahead for some seconds drops nothing; what is old goes', a
 });
 
 test('a full disk drops the history, which restarts when there is free space', async () => {
-  const { store, dir, clock, disk, keeper } = await node('a', noOther);
+  const { store, dir, clock, disk, reconciler } = await node('a', noOther);
   write(store, [put('a', '1')]);
-  keeper.start();
-  await keeper.close();
+  reconciler.start();
+  await reconciler.close();
   assert.ok(dir.files.size > 0);
   disk.state.low = true;
-  keeper.start();
-  await keeper.close();
+  reconciler.start();
+  await reconciler.close();
   assert.is(dir.files.size, 0);
   write(store, [put('a', '2')]);
   disk.state.low = false;
-  keeper.start();
-  await keeper.close();
+  reconciler.start();
+  await reconciler.close();
   write(store, [put('a', '3')]);
   clock.advance(1);
-  assert.is(Buffer.from((await keeper.reader.stateAt(3)).get('a')?.value ?? []).toString(), '3');
+  assert.is(Buffer.from((await reconciler.reader.stateAt(3)).get('a')?.value ?? []).toString(), '3');
 });
 
 test.run();

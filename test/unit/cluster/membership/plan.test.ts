@@ -16,7 +16,7 @@ import type { LogRole, Wanted } from '../../../../src/records/cluster-records.ts
 /** 'a' is the leader. A node is written as its letter plus modifiers: see `node`. */
 interface Node {
   peer: string;
-  place: 'voter' | 'learner' | 'none';
+  role: 'voter' | 'learner' | 'none';
   match: number;
   active: boolean;
   recorded: boolean;
@@ -37,7 +37,7 @@ function node(text: string): Node {
   const has = (mark: string) => text.includes(mark);
   return {
     peer,
-    place: has('(') ? 'learner' : has('[') || has('{') ? 'none' : 'voter',
+    role: has('(') ? 'learner' : has('[') || has('{') ? 'none' : 'voter',
     match: has('0') ? 0 : has('-') ? 500 : lastIndex,
     active: !has('!') && !has('x') && !has('~'),
     recorded: !has('?'),
@@ -48,8 +48,8 @@ function node(text: string): Node {
 }
 
 function viewOf(nodes: Node[], more: Partial<ConsensusStatus> = {}): MembershipView {
-  const at = (raftRole: Node['place']) => nodes.filter((one) => one.place === raftRole).map((one) => one.peer);
-  const others = nodes.filter(({ peer, place }) => peer !== 'a' && place !== 'none');
+  const at = (raftRole: Node['role']) => nodes.filter((one) => one.role === raftRole).map((one) => one.peer);
+  const others = nodes.filter(({ peer, role }) => peer !== 'a' && role !== 'none');
   const status: ConsensusStatus = {
     ...{ id: 'a', role: 'leader', term: 3, leader: 'a', committed: lastIndex, applied: lastIndex, firstIndex: 1, lastIndex },
     membership: { voters: at('voter'), votersOutgoing: [], learners: at('learner') },
@@ -214,10 +214,10 @@ function after(nodes: Node[], step: MembershipStep): Node[] {
   if (step.type === 'exchange') {
     const { enter, leave } = step;
     return nodes.map((one) =>
-      enter.includes(one.peer) ? { ...one, place: 'voter' } : leave.includes(one.peer) ? { ...one, place: 'none' } : one,
+      enter.includes(one.peer) ? { ...one, role: 'voter' } : leave.includes(one.peer) ? { ...one, role: 'none' } : one,
     );
   }
-  const change = step.type === 'log' ? { log: step.to } : { place: raftRole[step.type] };
+  const change = step.type === 'log' ? { log: step.to } : { role: raftRole[step.type] };
   return nodes.map((one) => (one.peer === step.peer ? { ...one, ...change } : one));
 }
 
@@ -231,14 +231,14 @@ const afterNodesReact = (nodes: Node[]) =>
 
 const live = ({ peer, active, deadForMs }: Node) => peer === 'a' || (active && deadForMs === undefined);
 const isQuorum = (nodes: Node[]) => {
-  const voters = nodes.filter((one) => one.place === 'voter');
+  const voters = nodes.filter((one) => one.role === 'voter');
   return voters.length > 0 && voters.filter(live).length * 2 > voters.length;
 };
 
 const anyNode = (peer: string): fc.Arbitrary<Node> =>
   fc.record({
     peer: fc.constant(peer),
-    place: fc.constantFrom('voter', 'learner', 'none'),
+    role: fc.constantFrom('voter', 'learner', 'none'),
     match: fc.constantFrom(0, 500, 950, lastIndex),
     active: fc.oneof({ weight: 3, arbitrary: fc.constant(true) }, { weight: 1, arbitrary: fc.constant(false) }),
     recorded: fc.oneof({ weight: 7, arbitrary: fc.constant(true) }, { weight: 1, arbitrary: fc.constant(false) }),
@@ -262,7 +262,7 @@ const anyCluster = fc
   .chain((others) => fc.tuple(...[...'bcdefgh'].slice(0, others).map(anyNode)))
   .map((others) => others.map((one) => (one.recorded ? one : { ...one, deadForMs: undefined })))
   // A node that reports no log has already left the membership.
-  .map((others) => others.map((one): Node => (one.log !== 'held' ? { ...one, place: 'none' } : one)))
+  .map((others) => others.map((one): Node => (one.log !== 'held' ? { ...one, role: 'none' } : one)))
   .chain((others) => fc.tuple(fc.constant(others), fc.constantFrom(true, false), anyNode('w')))
   .map(([others, hasWitness, witness]): Node[] => {
     // A witness cannot become a worker, and votes whenever that helps.
@@ -289,28 +289,28 @@ test('whatever happens: the quorum lives through every step, healthy voters stay
         for (const peer of entering) {
           assert.ok(live(named(peer)) && named(peer).match >= 900, `${stepText(step)} is of one that can vote at once`);
           const died = nodes.map((one) => (one.peer === peer ? { ...one, active: false } : one));
-          const pair = nodes.filter(({ place }) => place === 'voter').length === 2;
+          const pair = nodes.filter(({ role }) => role === 'voter').length === 2;
           assert.ok(pair || isQuorum(died), `${stepText(step)} does not hang on ${peer}`);
         }
         for (const peer of step.type === 'exchange' ? step.leave : step.type === 'remove' ? [step.peer] : []) {
-          const { place, recorded, wanted, deadForMs } = named(peer);
+          const { role, recorded, wanted, deadForMs } = named(peer);
           const isWitnessReplaced = named(peer).log === 'witness' && entering.some((other) => named(other).log !== 'witness');
           const unwanted = isWitnessReplaced || !recorded || wanted === 'gone' || wanted === 'client';
-          if (place !== 'voter') continue;
+          if (role !== 'voter') continue;
           assert.ok(unwanted || (deadForMs ?? 0) >= deadVoterGraceMs, `${stepText(step)} has a reason`);
         }
         if (step.type === 'exchange') continue;
         const one = named(step.peer);
         if (step.type === 'log' || step.type === 'addLearner') {
-          assert.is(one.place, 'none', `${stepText(step)} is of one outside`);
+          assert.is(one.role, 'none', `${stepText(step)} is of one outside`);
           assert.ok(step.type === 'log' || one.log === 'held' || one.log === 'witness', `${stepText(step)} is of one with a log`);
         }
       }
       // In the steady state no healthy node is left that would improve the number of live voters.
-      const voting = nodes.filter(({ place }) => place === 'voter');
+      const voting = nodes.filter(({ role }) => role === 'voter');
       const idle = nodes.filter(
         (one) =>
-          one.place === 'learner' &&
+          one.role === 'learner' &&
           one.log !== 'witness' &&
           live(one) &&
           one.match >= 900 &&
@@ -318,7 +318,7 @@ test('whatever happens: the quorum lives through every step, healthy voters stay
           one.wanted === 'auto',
       );
       const healthy = voting.filter(live).length;
-      const holding = nodes.filter((one) => one.place !== 'none').length;
+      const holding = nodes.filter((one) => one.role !== 'none').length;
       const clients = nodes.filter((one) => one.log === 'none' && live(one) && one.recorded && one.wanted === 'auto');
       if (clients.length > 0) assert.ok(holding >= 3, 'nobody is a client of fewer than three');
       // A departing voter stays while a live node is catching up to replace it.

@@ -40,7 +40,7 @@ const put = (store: ClusterStore, key: string, value: Uint8Array) =>
 interface Process {
   keys: ClusterKeyFile;
   encryption: Encryption;
-  keeper: Reconciler;
+  reconciler: Reconciler;
   task: RotationTask;
 }
 
@@ -105,15 +105,15 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
     };
     const keySync = clusterKeySync({ ...common, ask: askSlowly });
     const task = new RotationTask({ ...common, encryption, api, nodeHealth, host: hostWith(clock) });
-    running.set(id, { keys, encryption, keeper: keySync, task });
+    running.set(id, { keys, encryption, reconciler: keySync, task });
     keySync.start();
   };
   const stop = async (id: string) => {
-    const { encryption, keeper } = running.get(id)!;
+    const { encryption, reconciler } = running.get(id)!;
     running.delete(id);
     encryption.close();
     let isOver = false;
-    void keeper.stop().then(() => {
+    void reconciler.stop().then(() => {
       isOver = true;
     });
     await clock.until(() => isOver, 'it stops');
@@ -137,7 +137,7 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
   };
   const begin = () =>
     store.write({ conditions: [], operations: [rotationRecord.put({ begunMs: clock.wallMs(), step: 'cluster-key' })] });
-  return { clock, store, ids, running, start, stop, told: tokenReports, disksWithKey, begin, first, revoked };
+  return { clock, store, ids, running, start, stop, reported: tokenReports, disksWithKey, begin, first, revoked };
 }
 
 async function withDir(run: (dir: string) => Promise<void>): Promise<void> {
@@ -156,7 +156,7 @@ test('whenever leaders and nodes crash, the state never needs a key that a major
       const count = seed % 2 === 0 ? 5 : 3;
       mkdirSync(join(dir, String(seed)));
       const world = await cluster(join(dir, String(seed)), count, () => random.int(20_000));
-      const { clock, store, ids, running, start, stop, told, disksWithKey, begin } = world;
+      const { clock, store, ids, running, start, stop, reported, disksWithKey, begin } = world;
       const majority = Math.floor(count / 2) + 1;
       await begin();
       const anyOf = (all: readonly string[]) => all[random.int(all.length)]!;
@@ -175,7 +175,7 @@ test('whenever leaders and nodes crash, the state never needs a key that a major
       for (let round = 0; rotationRecord.get(store) && round < 100; round++) {
         const { encryption } = running.get('m0')!;
         const [key = ''] = signingKeyIds(encryption.store.get(signingKeysKey)!.value);
-        for (const id of ids) told.set(id, key);
+        for (const id of ids) reported.set(id, key);
         await running.get('m0')!.task.round(signal);
         await clock.advance(5_000);
       }
@@ -194,7 +194,7 @@ test('whenever leaders and nodes crash, the state never needs a key that a major
 
 test('no new key is generated while the lost node is still a member, and pods keep their tokens until all have new ones', () =>
   withDir(async (dir) => {
-    const { clock, store, running, ids, told, stop, revoked } = await cluster(dir, 3);
+    const { clock, store, running, ids, reported, stop, revoked } = await cluster(dir, 3);
     const { task, encryption } = running.get('m0')!;
     const then = new HistoricalState(store.revision, new Map(store.list('/').records.map((record) => [record.key, record])));
     const lost = { nodeName: 'm2', peer: 'm2', sinceMs: clock.wallMs() };
@@ -219,10 +219,10 @@ test('no new key is generated while the lost node is still a member, and pods ke
     assert.equal([former.length, former[0]?.lostMs, former[0]?.retired], [1, lost.sinceMs, undefined]);
     const signers = () => signingKeyIds(encryption.store.get(signingKeysKey)!.value);
     assert.is(signers().length, 2);
-    told.set('m0', signers()[0]!);
+    reported.set('m0', signers()[0]!);
     await rounds(100);
     assert.is(signers().length, 2, 'm1 has not told that its pods have new tokens');
-    told.set('m1', signers()[0]!);
+    reported.set('m1', signers()[0]!);
     await rounds(70);
     assert.is(signers().length, 2, 'clients may still use what they have read');
     await rounds(10);

@@ -32,7 +32,7 @@ async function cluster() {
     store,
     client,
     lead: runLeader,
-    told: recordedEvents,
+    reported: recordedEvents,
     spec: async () => (await client.get(clusterSettings, 'cluster')).spec,
   };
 }
@@ -45,7 +45,7 @@ const watchSettingsOn = (
 ) => new SettingsWatcher({ file: fileOf(text), store, saveBackupTarget, logger });
 
 test("the leader adopts its file's settings once; the next leader adds only what is missing", async () => {
-  const { lead, spec, told } = await cluster();
+  const { lead, spec, reported } = await cluster();
   await lead('a', '');
   assert.equal(await spec(), {}, 'it is there for kubectl edit');
   await lead('a', 'scheduler: {defaultSpread: [{topologyKey: rack}], rebalancing: {pauseSeconds: 30}}');
@@ -56,7 +56,7 @@ test("the leader adopts its file's settings once; the next leader adds only what
     'SettingsTakenOver',
     `Imported cluster settings from the configuration file of ${name}: ${what}. They now apply to all nodes. To change them: kubectl edit clustersettings`,
   ];
-  assert.equal(await told(), [from('a', 'scheduler'), from('b', 'loadBalancer')]);
+  assert.equal(await reported(), [from('a', 'scheduler'), from('b', 'loadBalancer')]);
 });
 
 test("one node's small history does not truncate that of others: each file applies until a cluster-wide value is set", async () => {
@@ -132,7 +132,7 @@ test('a removed section reverts to its defaults, and no file restores it', async
 });
 
 test('an API address that is invalid for the network is skipped and reported, and the rest is still adopted', async () => {
-  const { store, client, spec, told } = await cluster();
+  const { store, client, spec, reported } = await cluster();
   const refusal = invalid('kontiki.io', 'ClusterSettings', 'cluster', [
     { type: 'Invalid', field: 'spec.api.sharedAddress', value: omitted, detail: '192.0.2.9 is in use' },
   ]);
@@ -148,7 +148,7 @@ test('an API address that is invalid for the network is skipped and reported, an
   await seedSettings({ client: refusing, nodeName: 'a', file: fileOf(text), clock, logger: silentLogger }, signal);
   assert.equal(await spec(), { loadBalancer: { addresses: ['192.0.2.1'] } });
   assert.match(
-    (await told())[0]?.[1] ?? '',
+    (await reported())[0]?.[1] ?? '',
     /^api\.sharedAddress in the configuration of a is ignored: .*192\.0\.2\.9 is in use$/,
   );
   const a = watchSettingsOn(store, text);

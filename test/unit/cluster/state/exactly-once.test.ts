@@ -116,11 +116,11 @@ test('each write takes effect once, whatever happens to leaders and peers, and n
   const problems: string[] = [];
   let [over, writes, unknown] = [false, 0, 0];
   /** How often this process was starved of CPU for half a write timeout; all writes in flight may then fail. */
-  let [stalls, lookedMs] = [0, performance.now()];
+  let [stalls, checkedMs] = [0, performance.now()];
   const watch = setInterval(() => {
     const nowMs = performance.now();
-    if (nowMs - lookedMs > requestTimeoutMs / 2) stalls++;
-    lookedMs = nowMs;
+    if (nowMs - checkedMs > requestTimeoutMs / 2) stalls++;
+    checkedMs = nowMs;
   }, 10);
 
   /** The only writer of its key: any value but its own last one is a bug. */

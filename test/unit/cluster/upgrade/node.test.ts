@@ -40,13 +40,13 @@ async function kept(content: Buffer) {
 async function node(
   content: Buffer,
   fileOverrides?: Partial<UpgradeSpec['files']['amd64']>,
-  there?: { place: string; build: string },
+  there?: { binaryPath: string; build: string },
   /** Which request for the upgrade spec gets no reply. */
   silentAt = -1,
 ) {
   const { files, sha256 } = await kept(content);
   const { version, architecture: _own, ...file } = await files.finish(sha256);
-  const binaryPath = there?.place ?? join(mkdtempSync(join(dir, 'machine-')), 'kontiki');
+  const binaryPath = there?.binaryPath ?? join(mkdtempSync(join(dir, 'machine-')), 'kontiki');
   if (!there) writeFileSync(binaryPath, programOf('1'), { mode: 0o755 });
   const order: UpgradeSpec = {
     id: 'o',
@@ -83,7 +83,7 @@ async function node(
     clock: { ...systemClock, setTimer: (_ms, callback) => systemClock.setTimer(0, callback) },
     logger: createLogger('test', 'fatal' as 'error'),
   });
-  return { part, seen, place: binaryPath, order };
+  return { part, seen, binaryPath, order };
 }
 
 async function* cutOff(all: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -94,23 +94,23 @@ async function* cutOff(all: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arra
 }
 
 test('it goes on where the connection broke, puts the program on trial and restarts once', async () => {
-  const { part, seen, place } = await node(programOf('2'));
+  const { part, seen, binaryPath } = await node(programOf('2'));
   await part.reconcile(signal);
   await part.reconcile(signal);
   assert.equal([seen.restarts, seen.fetches, seen.facts], [1, 2, undefined]);
-  assert.equal(readFileSync(`${place}.next`), programOf('2'));
-  assert.equal(readFileSync(`${place}.old`), programOf('1'));
+  assert.equal(readFileSync(`${binaryPath}.next`), programOf('2'));
+  assert.equal(readFileSync(`${binaryPath}.old`), programOf('1'));
   // The script waits in the background for a while; without this file it does nothing then.
-  rmSync(`${place}.starts`, { force: true });
+  rmSync(`${binaryPath}.starts`, { force: true });
 });
 
 test('a temporarily unavailable cluster is not blamed on the binary, which is not fetched again', async () => {
-  const { part, seen, place } = await node(programOf('2'), undefined, undefined, 1);
+  const { part, seen, binaryPath } = await node(programOf('2'), undefined, undefined, 1);
   await part.reconcile(signal).then(
     () => assert.unreachable(),
     (error: Error) => assert.is(error.message, 'no quorum'),
   );
-  assert.equal([seen.facts, seen.restarts, readFileSync(place, 'utf8')], [undefined, 0, String(programOf('1'))]);
+  assert.equal([seen.facts, seen.restarts, readFileSync(binaryPath, 'utf8')], [undefined, 0, String(programOf('1'))]);
   const { fetches } = seen;
   await part.reconcile(signal);
   assert.equal([seen.fetches, seen.restarts], [fetches, 1]);
@@ -118,17 +118,17 @@ test('a temporarily unavailable cluster is not blamed on the binary, which is no
 
 test('a version on trial is confirmed when its turn is over, or there is another order', async () => {
   for (const change of [{ turn: undefined }, { id: 'next', turn: undefined, changed: [] }]) {
-    const { part, place, order } = await node(programOf('2'));
+    const { part, binaryPath, order } = await node(programOf('2'));
     await part.reconcile(signal);
-    const start = () => writeFileSync(`${place}.starts`, 'a start\n');
+    const start = () => writeFileSync(`${binaryPath}.starts`, 'a start\n');
     start();
-    const now = await node(programOf('2'), undefined, { place, build: '2-b' });
+    const now = await node(programOf('2'), undefined, { binaryPath, build: '2-b' });
     await now.part.reconcile(signal);
-    assert.ok(existsSync(`${place}.starts`), 'it is still its turn');
+    assert.ok(existsSync(`${binaryPath}.starts`), 'it is still its turn');
     Object.assign(now.order, change);
     await now.part.reconcile(signal);
-    assert.equal(readFileSync(place), programOf('2'));
-    assert.equal([existsSync(`${place}.starts`), now.seen.restarts, order.id], [false, 0, 'o']);
+    assert.equal(readFileSync(binaryPath), programOf('2'));
+    assert.equal([existsSync(`${binaryPath}.starts`), now.seen.restarts, order.id], [false, 0, 'o']);
   }
 });
 
@@ -138,22 +138,22 @@ test('what is damaged, or does not run here, is refused, and the daemon runs on'
     [programOf('2', 'echo this machine has no room >&2; exit 1'), {}, /no room/],
     [programOf('2', 'echo 3'), {}, /the binary reports 3/],
   ] as const) {
-    const { part, seen, place } = await node(content, fileOverrides);
+    const { part, seen, binaryPath } = await node(content, fileOverrides);
     await part.reconcile(signal);
     assert.is(seen.restarts, 0);
     assert.equal([seen.facts?.failed?.order, seen.facts?.failed?.what], ['o', 'refused']);
     assert.match(seen.facts?.failed?.detail ?? '', why);
-    assert.equal(readFileSync(place), programOf('1'));
+    assert.equal(readFileSync(binaryPath), programOf('1'));
     await part.reconcile(signal);
     assert.is(seen.fetches, 2, 'it does not try again');
   }
 });
 
 test('nothing happens without its turn', async () => {
-  const { part, seen, place, order } = await node(programOf('2'));
+  const { part, seen, binaryPath, order } = await node(programOf('2'));
   order.turn = 'other';
   await part.reconcile(signal);
-  assert.equal([seen.fetches, existsSync(`${place}.next`)], [0, false]);
+  assert.equal([seen.fetches, existsSync(`${binaryPath}.next`)], [0, false]);
 });
 
 test('another file is no program of Kontiki, and a damaged one is refused', async () => {

@@ -48,7 +48,7 @@ test('each signer signs what is its own, and nothing else', () => {
     [serving, asked({ ...node, ipAddresses: ['10.0.0.1'] })],
     [serving, asked({ ...node, dnsNames: ['n1'] })],
   ];
-  for (const [one, wish] of fine) assert.is(refusalOf(one, wish, ['front-proxy-client']), undefined);
+  for (const [one, requested] of fine) assert.is(refusalOf(one, requested, ['front-proxy-client']), undefined);
   const wrong: [Spec, RequestedCertificate, RegExp][] = [
     [client, asked({ commonName: '' }), /common name is required/],
     [client, asked({ commonName: 'front-proxy-client' }), /reserved/],
@@ -65,7 +65,7 @@ test('each signer signs what is its own, and nothing else', () => {
     [serving, asked({ ...node, dnsNames: ['n1'], uris: ['spiffe://x'] }), /URI/],
     [spec(nodeServingSigner, ['client auth', 'digital signature']), asked({ ...node, dnsNames: ['n1'] }), /usages/],
   ];
-  for (const [one, wish, why] of wrong) assert.match(refusalOf(one, wish, ['front-proxy-client']) ?? '', why);
+  for (const [one, requested, why] of wrong) assert.match(refusalOf(one, requested, ['front-proxy-client']) ?? '', why);
 });
 
 test('only a node’s requests for itself are auto-approved, given the permission', () => {

@@ -62,7 +62,7 @@ test('a driver that rejects PVC metadata is retried without it, unless its direc
     await storage.claim('other');
     await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
     assert.match(storage.events('ProvisioningFailed')[0]!, 'invalid parameter "csi.storage.k8s.io/pvc/name"');
-    assert.is(storage.books.volumes.size, 1);
+    assert.is(storage.state.volumes.size, 1);
   }));
 
 test.run();

@@ -50,7 +50,7 @@ test('a claim gets a volume from its driver, grows it, and takes it along when i
     const resources = { requests: { storage: '2Gi' } };
     await storage.client.patch(r.persistentVolumeClaims, 'db', 'merge', { spec: { resources } }, { namespace });
     await storage.until(() => inProgress(storage.found('db'))[0]?.type === 'FileSystemResizePending', 'it waits for a pod');
-    assert.is(storage.books.volumes.get(id)?.bytes, 2 * 2 ** 30);
+    assert.is(storage.state.volumes.get(id)?.bytes, 2 * 2 ** 30);
     await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
     await storage.until(() => storage.client.all(r.persistentVolumes).length === 0, 'the volume is gone');
     assert.equal(readdirSync(storage.store), []);
@@ -65,7 +65,7 @@ test("a volume can grow again after a driver's side-car has grown it: nothing is
     const volume = storage.found('db')!.spec!.volumeName!;
     const { metadata } = await storage.pod('db', 'db', 'one');
     const path = publishedPath(metadata.uid!, volume).replace('/var/lib/kubelet', '/none');
-    storage.books.volumes.get(`id-${volume}`)!.published.add(path);
+    storage.state.volumes.get(`id-${volume}`)!.published.add(path);
     await storage.until(() => storage.readyPods().length === 1, 'it runs');
     const grown = { storage: '2Gi' };
     await storage.client.patch(r.persistentVolumes, volume, 'merge', { spec: { capacity: grown } });
@@ -128,7 +128,7 @@ test('a volume is deleted although the secret of its class has gone with the nam
     await storage.client.delete(r.secrets, 'key', { namespace });
     await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
     await storage.until(() => storage.client.all(r.persistentVolumes).length === 0, 'the volume is gone');
-    assert.is(storage.books.volumes.size, 0);
+    assert.is(storage.state.volumes.size, 0);
   }));
 
 test('a volume is fully expanded for a pod whose init container fails until there is more space', () =>
@@ -139,7 +139,7 @@ test('a volume is fully expanded for a pod whose init container fails until ther
     await storage.claim('db');
     await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
     const { metadata } = await storage.pod('db', 'db', 'one');
-    const [volume] = storage.books.volumes.values();
+    const [volume] = storage.state.volumes.values();
     volume!.published.add(
       publishedPath(metadata.uid!, storage.found('db')!.spec!.volumeName!).replace('/var/lib/kubelet', '/none'),
     );
@@ -167,7 +167,7 @@ test('a volume that is smaller than requested is released, and its PVC shows why
     await storage.claim('db');
     const why = 'created volume capacity 5 less than requested capacity 1073741824';
     await storage.until(() => storage.events('ProvisioningFailed').some((message) => message.endsWith(why)), 'it is told');
-    assert.equal([storage.books.volumes.size, storage.client.all(r.persistentVolumes)], [0, []]);
+    assert.equal([storage.state.volumes.size, storage.client.all(r.persistentVolumes)], [0, []]);
     bytes = 2 ** 30;
     await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
   }));
@@ -186,11 +186,11 @@ test('volumes that are too small are not made again and again for a claim that i
       if (method.endsWith('CreateVolume')) throw new GrpcError('DeadlineExceeded', 'context deadline exceeded');
     };
     await storage.claim('db');
-    await storage.until(() => storage.books.volumes.size === 1, 'it is made');
+    await storage.until(() => storage.state.volumes.size === 1, 'it is made');
     await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
     await storage.clock.advance(1_000);
     driver.after = () => {};
-    await storage.until(() => storage.books.volumes.size === 0, 'it is given back');
+    await storage.until(() => storage.state.volumes.size === 0, 'it is given back');
     const calls = storage.log('CreateVolume');
     await storage.clock.advance(120_000);
     assert.is(storage.log('CreateVolume'), calls);
@@ -328,7 +328,7 @@ test('a volume has the attributes of its class, and gets those of another one wh
       const { status } = storage.found('db')!;
       return status?.currentVolumeAttributesClassName === to && !status.modifyVolumeStatus;
     };
-    const setting = () => [...storage.books.volumes.values()][0]?.mutable;
+    const setting = () => [...storage.state.volumes.values()][0]?.mutable;
     await addClass('silver', '100');
     await addClass('gold', '1000');
     await storage.claim('db', '1Gi', { volumeAttributesClassName: 'silver' });
@@ -423,7 +423,7 @@ test('a driver that hangs delays no other, and is asked again', () =>
     assert.is(storage.events('ProvisioningFailed')[0], why);
     driver.before = () => {};
     await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
-    assert.is(storage.books.volumes.size, 1);
+    assert.is(storage.state.volumes.size, 1);
   }));
 
 test('a volume whose making was never confirmed is deleted, even if its claim is gone', () =>
@@ -436,11 +436,11 @@ test('a volume whose making was never confirmed is deleted, even if its claim is
     };
     driver.after = late;
     await storage.claim('db');
-    await storage.until(() => storage.books.volumes.size === 1, 'it is made');
+    await storage.until(() => storage.state.volumes.size === 1, 'it is made');
     await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
     await storage.clock.advance(1_000);
     driver.after = () => {};
-    await storage.until(() => storage.books.volumes.size === 0, 'it is deleted');
+    await storage.until(() => storage.state.volumes.size === 0, 'it is deleted');
   }));
 
 test('a PVC that reuses a name gets its own volume, although its predecessor’s was never confirmed', () =>
@@ -452,14 +452,14 @@ test('a PVC that reuses a name gets its own volume, although its predecessor’s
       if (method.endsWith('CreateVolume')) throw new GrpcError('DeadlineExceeded', 'context deadline exceeded');
     };
     await storage.claim('db');
-    await storage.until(() => storage.books.volumes.size === 1, 'it is made');
+    await storage.until(() => storage.state.volumes.size === 1, 'it is made');
     await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
     await storage.claim('db');
     await storage.clock.advance(1_000);
     driver.after = () => {};
     await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
     assert.is(storage.found('db')?.spec?.volumeName, `pvc-${storage.found('db')?.metadata.uid}`);
-    await storage.until(() => storage.books.volumes.size === 1, 'the other one is deleted');
+    await storage.until(() => storage.state.volumes.size === 1, 'the other one is deleted');
   }));
 
 test('volumes are made where their pods run, and a node has no more than its driver can attach', () =>

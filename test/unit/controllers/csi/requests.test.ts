@@ -56,7 +56,7 @@ test('a volume is expanded on its node when the driver has no controller expansi
     await storage.until(isBound(storage), 'it is bound');
     const { metadata } = await storage.pod('db', 'db', 'one');
     const path = publishedPath(metadata.uid!, volumeOf(storage).metadata.name).replace('/var/lib/kubelet', '/none');
-    [...storage.books.volumes.values()][0]!.published.add(path);
+    [...storage.state.volumes.values()][0]!.published.add(path);
     const spec = { resources: { requests: { storage: '2Gi' } } };
     await storage.client.patch(r.persistentVolumeClaims, 'db', 'merge', { spec }, { namespace });
     await storage.until(() => storage.found('db')?.status?.capacity?.storage === '2Gi', 'it has grown');
@@ -81,8 +81,8 @@ test('a volume that a driver has made without the content of the snapshot is giv
     await storage.storageClass();
     await storage.claim('db');
     await storage.until(isBound(storage), 'it is bound');
-    const [{ id, dir, bytes } = assert.unreachable() as never] = storage.books.volumes.values();
-    storage.books.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { dir, bytes });
+    const [{ id, dir, bytes } = assert.unreachable() as never] = storage.state.volumes.values();
+    storage.state.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { dir, bytes });
     const spec = { deletionPolicy: 'Retain', driver: name, source: { snapshotHandle: 'snap-old' } } as const;
     const volumeSnapshotRef = { name: 'old', namespace };
     await storage.client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, {
@@ -110,7 +110,7 @@ test('a volume that a driver has made without the content of the snapshot is giv
     await storage.claim('copy', '1Gi', { dataSource: { apiGroup: s.snapshotGroup, kind: 'VolumeSnapshot', name: 'old' } });
     await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
     assert.match(storage.events('ProvisioningFailed')[0]!, 'volume content source missing');
-    assert.is(storage.books.volumes.size, 1);
+    assert.is(storage.state.volumes.size, 1);
     isSilent = false;
     await storage.until(isBound(storage, 'copy'), 'it is bound');
   }));

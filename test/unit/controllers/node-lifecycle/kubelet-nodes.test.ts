@@ -30,7 +30,7 @@ async function renew(cluster: Cluster, name: string): Promise<void> {
   else await cluster.client.create(r.leases, { metadata: { name }, spec }, inLeases);
 }
 
-for (const [how, tell] of [
+for (const [how, report] of [
   ['its lease', renew],
   ['its status', beat],
 ] as const) {
@@ -42,7 +42,7 @@ for (const [how, tell] of [
     await clock.until(() => cluster.readyPods().length === 2, 'its pods run');
     assert.ok(cluster.readyPods().every(({ spec }) => spec?.nodeName === 'virtual'));
     for (let count = 0; count < 30; count++) {
-      await tell(cluster, 'virtual');
+      await report(cluster, 'virtual');
       await clock.advance(20_000);
       assert.is(stateOf(cluster, 'virtual'), 'True');
     }

@@ -55,7 +55,7 @@ function cluster(workers: number) {
     });
     all.set(id, { introductions, admitted, connected });
   }
-  return { clock, members, all, sent, world, machine: (id: string) => all.get(id)! };
+  return { clock, members, all, sent, world, node: (id: string) => all.get(id)! };
 }
 
 /** A query's result and duration. */
@@ -72,27 +72,27 @@ async function timed<T>(clock: ManualClock, question: Promise<T>): Promise<[T, n
 const ids = (found: { id: string }[]) => found.map(({ id }) => id).sort();
 
 test('a worker meets those that it names, and both let each other in', async () => {
-  const { clock, sent, machine } = cluster(20);
-  const seeker = machine('w1');
+  const { clock, sent, node } = cluster(20);
+  const seeker = node('w1');
   const found = await seeker.introductions.guests(['node-w2', 'node-w3', 'node-w1', 'node-gone']);
   assert.equal(found, [
     { id: 'w2', nodeName: 'node-w2' },
     { id: 'w3', nodeName: 'node-w3' },
   ]);
   assert.equal([...seeker.admitted.keys()], ['w2', 'w3']);
-  assert.equal([...machine('w2').admitted], [['w1', ['/ip4/10.0.0.1/tcp/2']]]);
+  assert.equal([...node('w2').admitted], [['w1', ['/ip4/10.0.0.1/tcp/2']]]);
   assert.equal([clock.monotonicMs(), clock.timers], [0, 0], 'nobody waits for more than there are');
   const frames = sent.length;
   assert.equal(ids(await seeker.introductions.guests(['node-w2'])), ['w2']);
   assert.equal(await seeker.introductions.guests([]), []);
   assert.is(sent.length, frames, 'they know each other');
-  machine('w2').connected.add('w1');
-  assert.equal(ids(await machine('w2').introductions.guests([])), ['w1'], 'a connection that is there can be used');
+  node('w2').connected.add('w1');
+  assert.equal(ids(await node('w2').introductions.guests([])), ['w1'], 'a connection that is there can be used');
 });
 
 test('who cannot reach another one is called by it', async () => {
-  const { sent, machine } = cluster(20);
-  const { introductions, connected } = machine('w1');
+  const { sent, node } = cluster(20);
+  const { introductions, connected } = node('w1');
   introductions.missed('w2');
   assert.equal(sent, [], 'no guest');
   await introductions.guests(['node-w2']);
@@ -105,39 +105,39 @@ test('who cannot reach another one is called by it', async () => {
 });
 
 test('a few are enough, however many have what is wanted', async () => {
-  const { sent, machine } = cluster(300);
+  const { sent, node } = cluster(300);
   const all = Array.from({ length: 16 }, (_, at) => `node-w${at + 100}`);
-  const found = await machine('w1').introductions.guests(all);
+  const found = await node('w1').introductions.guests(all);
   assert.equal(ids(found), ['w100', 'w101', 'w102', 'w103']);
   assert.is(sent.length, 1 + 1 + 3 * 4);
 });
 
 test('a node with links to all others requests no introduction', async () => {
-  const { all, sent, machine } = cluster(15);
+  const { all, sent, node } = cluster(15);
   for (const { introductions } of all.values()) assert.equal(await introductions.guests(['node-w2']), []);
   const large = cluster(20);
-  assert.equal(await large.machine('holder').introductions.guests(['node-w2']), []);
+  assert.equal(await large.node('holder').introductions.guests(['node-w2']), []);
   assert.equal([sent, large.sent], [[], []]);
-  assert.is(machine('w1').admitted.size, 0);
+  assert.is(node('w1').admitted.size, 0);
 });
 
 test('nodes that are unreachable or run an earlier release cause no long wait', async () => {
-  const { clock, world, machine } = cluster(20);
+  const { clock, world, node } = cluster(20);
   world.away.add('w2');
-  assert.equal(await machine('w1').introductions.guests(['node-w2']), []);
+  assert.equal(await node('w1').introductions.guests(['node-w2']), []);
   assert.is(clock.monotonicMs(), 0);
   world.silent.add('w3');
   for (const silent of ['w3', 'holder']) {
     world.silent.add(silent);
-    const [found, ms] = await timed(clock, machine('w1').introductions.guests(['node-w3', 'node-w4']));
+    const [found, ms] = await timed(clock, node('w1').introductions.guests(['node-w3', 'node-w4']));
     assert.equal([ids(found), ms], [['w4'], 300]);
   }
 });
 
 test('an image that no Node lists is found, and all that want it ask the others once', async () => {
-  const { clock, sent, world, machine } = cluster(200);
+  const { clock, sent, world, node } = cluster(200);
   world.have.push('w7 a:1', 'w8 a:1', 'w9 a:1', 'w10 b:1');
-  const search = (id: string, image = 'a:1') => timed(clock, machine(id).introductions.hosts(image));
+  const search = (id: string, image = 'a:1') => timed(clock, node(id).introductions.hosts(image));
   const [found, ms] = await search('w1');
   assert.equal([ids(found).slice(0, 2), ms], [['w7', 'w8'], 0]);
   for (let number = 20; number < 100; number++) {
@@ -149,36 +149,36 @@ test('an image that no Node lists is found, and all that want it ask the others 
   assert.equal(await search('w1', 'none:1'), [[], 1_000]);
   const [byHolder] = await search('holder');
   assert.ok(byHolder.length >= 2, 'it has links to all, but does not ask all');
-  for (let number = 0; number < 40; number++) void machine('w1').introductions.hosts(`none:${number}`);
+  for (let number = 0; number < 40; number++) void node('w1').introductions.hosts(`none:${number}`);
   await clock.advance(1_000);
   assert.is(sent.filter((type) => type === 'find').length, 20 * 200, 'not for any number of images at once');
 });
 
 test('a small cluster needs no search', async () => {
-  const { clock, sent, machine } = cluster(15);
-  assert.equal(await timed(clock, machine('w1').introductions.hosts('a:1')), [[], 0]);
+  const { clock, sent, node } = cluster(15);
+  assert.equal(await timed(clock, node('w1').introductions.hosts('a:1')), [[], 0]);
   assert.equal(sent, ['search', 'asked']);
 });
 
 test('who was removed is let in no more, and a worker can neither introduce nor remove anybody', async () => {
-  const { machine } = cluster(20);
+  const { node } = cluster(20);
   const frame = (message: object) => Buffer.concat([Uint8Array.of(7), Buffer.from(JSON.stringify(message))]);
   const guest = { id: 'thief', nodeName: 'node-thief', addresses: [] };
-  const { introductions, admitted } = machine('w2');
+  const { introductions, admitted } = node('w2');
   introductions.receive('w1', frame({ type: 'admit', number: 1, guest }));
   introductions.receive('w1', frame({ type: 'meet', number: 1, host: guest }));
   assert.is(admitted.size, 0);
   introductions.receive('holder', frame({ type: 'admit', number: 1, guest }));
   introductions.receive('w1', frame({ type: 'removed', peer: 'thief' }));
   assert.is(admitted.size, 1);
-  machine('holder').introductions.removed(['thief']);
+  node('holder').introductions.removed(['thief']);
   await settle();
   assert.is(admitted.size, 0);
 });
 
 test('the control-plane node queries only for members, and malformed messages are ignored', () => {
-  const { machine, sent } = cluster(20);
-  const { introductions } = machine('holder');
+  const { node, sent } = cluster(20);
+  const { introductions } = node('holder');
   const frame = (message: unknown, kind = 7) => Buffer.concat([Uint8Array.of(kind), Buffer.from(JSON.stringify(message))]);
   introductions.receive('stranger', frame({ type: 'seek', number: 1, names: ['node-w1'] }));
   introductions.receive('w1', frame({ type: 'admitted', number: 1, guest: 'stranger' }));

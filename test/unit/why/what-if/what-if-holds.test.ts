@@ -328,13 +328,13 @@ test('apply: objects that need each other, in one file', async () => {
       },
       { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'shop' } },
     ];
-    const { text, objects: told, pods, harm } = await tryApply(world, objects);
+    const { text, objects: reported, pods, harm } = await tryApply(world, objects);
     assert.is(harm, 'some');
     assert.match(text, /^If all\.yaml were applied now:\n {2}Namespace shop, CustomResourceDefinition boats\.example\.com, /);
     assert.match(text, /\n {2}ConfigMap shop\/Bad_Name would be rejected: .*\(all\.yaml:1\)\n/);
     assert.match(text, /\n {2}Ship shop\/two would be rejected: the cluster does not serve kind Ship in example\.com\/v2/);
     assert.match(text, /\n {2}1 new pod could not be scheduled: 3 nodes checked: all lack cpu/);
-    assert.is(told.find(({ object }) => object === 'Boat shop/one')?.change, 'created');
+    assert.is(reported.find(({ object }) => object === 'Boat shop/one')?.change, 'created');
     assert.equal(pods.map(({ pod: name, fate }) => `${name} ${fate}`).sort(), [
       'shop/big waits',
       'shop/web-0 moves',

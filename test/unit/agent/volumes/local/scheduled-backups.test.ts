@@ -30,7 +30,7 @@ async function node(
     saved: string[];
     /** The id of each backup, and the reason that was logged for its retention. */
     series: { id: string; reason: unknown }[];
-    told: string[];
+    reported: string[];
     fail: { with?: string; removing?: string };
     /** The last one wins. */
     recipients: (string | null)[];
@@ -39,7 +39,7 @@ async function node(
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
   const client = new MemoryClient({ clock, random });
   const volumes = new Informer({ client, resource: persistentVolumes, clock, random, logger: silentLogger });
-  const [saved, told, fail] = [[] as string[], [] as string[], {} as { with?: string; removing?: string }];
+  const [saved, reported, fail] = [[] as string[], [] as string[], {} as { with?: string; removing?: string }];
   const recipients: (string | null)[] = [];
   const series: { id: string; reason: unknown }[] = [];
   let reason: unknown;
@@ -54,7 +54,7 @@ async function node(
     annotate: async ({ metadata }, annotations) => {
       await client.patch(persistentVolumes, metadata.name, 'merge', { metadata: { annotations } });
     },
-    warn: (volume, reason, message) => told.push(`${volume.metadata.name} ${reason}: ${message}`),
+    warn: (volume, reason, message) => reported.push(`${volume.metadata.name} ${reason}: ${message}`),
     save: async ({ dir, id, owner, isUndecided }: VolumeBackupTask, signal) => {
       series.push({ id, reason });
       await delay(clock, 60_000, signal);
@@ -67,13 +67,13 @@ async function node(
   });
   const running = volumes.start(stop.signal);
   const ended = backups.run(stop.signal);
-  await work({ client, clock, saved, series, told, fail, recipients });
+  await work({ client, clock, saved, series, reported, fail, recipients });
   stop.abort(new Error('end of test'));
   await Promise.all([running, ended]);
 }
 
 test("this node's volumes whose PVCs request it are backed up in each period", async () => {
-  await node({ everyMs: hour }, async ({ client, clock, saved, told, fail }) => {
+  await node({ everyMs: hour }, async ({ client, clock, saved, reported, fail }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('b', 'two', { [backupWanted]: 'true' }));
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('c', 'one', { [backupWanted]: 'false' }));
@@ -82,15 +82,15 @@ test("this node's volumes whose PVCs request it are backed up in each period", a
     const { metadata } = await client.get(persistentVolumes, 'a');
     assert.match(metadata.annotations?.[backedUp] ?? '', /^2030-01-01T02:0/);
     fail.removing = 'forbidden';
-    await clock.until(() => told.length > 0, 'it is told', hour);
-    assert.equal(told.splice(0), [
+    await clock.until(() => reported.length > 0, 'it is told', hour);
+    assert.equal(reported.splice(0), [
       'a BackupFailed: The volume was backed up, but its old backups could not be pruned: forbidden',
     ]);
     await clock.advance(hour / 2);
-    assert.equal([saved.length, told], [4, []]);
+    assert.equal([saved.length, reported], [4, []]);
     fail.with = 'full';
-    await clock.until(() => told.length > 1, 'it is tried again', hour);
-    assert.equal(new Set(told), new Set(['a BackupFailed: Volume backup failed: full']));
+    await clock.until(() => reported.length > 1, 'it is tried again', hour);
+    assert.equal(new Set(reported), new Set(['a BackupFailed: Volume backup failed: full']));
   });
 });
 
@@ -119,17 +119,19 @@ test('each backup is encrypted for the key that the cluster has then', async () 
 });
 
 test('a backup stops when its volume is to move, and a missing backup target is reported on the PVC', async () => {
-  await node({ everyMs: hour }, async ({ client, clock, saved, told }) => {
+  await node({ everyMs: hour }, async ({ client, clock, saved, reported }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(40_000);
     await client.patch(persistentVolumes, 'a', 'merge', { metadata: { annotations: { [moveTarget]: 'two' } } });
     await clock.advance(hour);
-    assert.equal([saved, told], [[], []]);
+    assert.equal([saved, reported], [[], []]);
   });
-  await node(undefined, async ({ client, clock, told }) => {
+  await node(undefined, async ({ client, clock, reported }) => {
     await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(60_000);
-    assert.equal(told, ['a BackupFailed: Volume backup failed: backup.to is not set; to set it: kubectl edit clustersettings']);
+    assert.equal(reported, [
+      'a BackupFailed: Volume backup failed: backup.to is not set; to set it: kubectl edit clustersettings',
+    ]);
   });
 });
 

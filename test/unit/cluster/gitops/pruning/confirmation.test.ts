@@ -36,11 +36,11 @@ spec:
 
 /** Applies `text` beside enough other objects, runs `between`, and removes the file. */
 async function dropFile(world: World, text: string, between?: () => Promise<unknown>): Promise<void> {
-  world.machines.a.write('base.yaml', maps('b1 b2 b3 b4 b5 b6 b7 b8'));
-  world.machines.a.write('app.yaml', text);
+  world.nodes.a.write('base.yaml', maps('b1 b2 b3 b4 b5 b6 b7 b8'));
+  world.nodes.a.write('app.yaml', text);
   await world.settle();
   await between?.();
-  world.machines.a.remove('app.yaml');
+  world.nodes.a.remove('app.yaml');
   await world.settle();
 }
 
@@ -108,7 +108,7 @@ test('with the opt-in, a Namespace waits only if it holds a PVC that does not co
 
 test('more than half waits: a truncated file, a replaced commit, most files of the directory', async () => {
   await withGitOps(async (world) => {
-    const { a } = world.machines;
+    const { a } = world.nodes;
     const home = { git: 'file:///home', path: '', commit: commitOf({ 'a.yaml': maps('g h i j') }) };
     world.remotes.set('home', home);
     a.write('one.yaml', maps('a b c'));
@@ -159,12 +159,12 @@ test('the keep marks of Kontiki, Flux, Argo CD and Helm are honoured', async () 
 
 test('a Namespace or CRD stays while it holds something kept or wanted, even with the opt-in', async () => {
   await withGitOps(async (world) => {
-    const { client, machines } = world;
+    const { client, nodes } = world;
     world.settings.directory.prune = 'auto';
     await dropFile(world, space('kept') + claim('kept', keep) + space('wanted') + space('ends') + crd, async () => {
       const metadata = { name: 'db', annotations: { 'kontiki.io/on-removal': 'Keep' } };
       await client.create(r.endpoints, { metadata }, { namespace: 'ends' });
-      machines.a.write('other.yaml', claim('wanted'));
+      nodes.a.write('other.yaml', claim('wanted'));
       await client.create(
         rings,
         { metadata: { name: 'one', annotations: { 'helm.sh/resource-policy': 'keep' } } },

@@ -21,8 +21,8 @@ function withSources(run: (world: World, home: Remote) => Promise<void>): Promis
     };
     world.remotes.set('home', home);
     world.settings.directory.prune = 'auto';
-    world.machines.a.write('base.yaml', maps('a b'));
-    world.machines.a.write('db.yaml', map('db'));
+    world.nodes.a.write('base.yaml', maps('a b'));
+    world.nodes.a.write('db.yaml', map('db'));
     await world.settle();
     assert.is(await world.maps(), all);
     await run(world, home);
@@ -34,7 +34,7 @@ const alerts = ({ store }: World) => failingManifests(manifestStatus(store)).map
 
 test('a file that is renamed and gets a typo loses nothing, and its objects move once it is fixed', async () => {
   await withSources(async (world) => {
-    const { a } = world.machines;
+    const { a } = world.nodes;
     a.write('database.yaml', map('db').replace('kind', ' kind'));
     a.remove('db.yaml');
     await world.settle();
@@ -57,8 +57,8 @@ test('a file that is renamed and gets a typo loses nothing, and its objects move
 
 test('a file that becomes empty prunes nothing, here or elsewhere, until that is confirmed', async () => {
   await withSources(async (world) => {
-    world.machines.a.write('db.yaml', '');
-    world.machines.a.write('base.yaml', map('a'));
+    world.nodes.a.write('db.yaml', '');
+    world.nodes.a.write('base.yaml', map('a'));
     await world.settle();
     assert.is(await world.maps(), all);
     assert.equal(world.pending(), { 'ConfigMap shop/b': 'delete empty', 'ConfigMap shop/db': 'delete empty' });
@@ -114,7 +114,7 @@ test('a file of a commit that is emptied in any form, cut off or given an ignore
 
 test('a file of the directory that is cut off within a line prunes nothing', async () => {
   await withSources(async (world) => {
-    world.machines.a.write('base.yaml', map('a').slice(0, map('a').indexOf('\ndata')));
+    world.nodes.a.write('base.yaml', map('a').slice(0, map('a').indexOf('\ndata')));
     await world.settle();
     assert.equal(world.pending(), { 'ConfigMap shop/b': 'delete truncated' });
   });
@@ -122,7 +122,7 @@ test('a file of the directory that is cut off within a line prunes nothing', asy
 
 test('a directory that is not read in full is reported before anything is dropped', async () => {
   await withSources(async (world) => {
-    const { b } = world.machines;
+    const { b } = world.nodes;
     b.write('1/2/3/4/5/6/new.yaml', map('new'));
     await world.settle();
     assert.equal(alerts(world), ['ManifestsNotApplied manifests/directory/the directory on b']);
@@ -136,7 +136,7 @@ test('a directory that is not read in full is reported before anything is droppe
 test('an entry of a commit that is not read, or a failed fetch, stops pruning in all sources', async () => {
   await withSources(async (world, home) => {
     home.commit = commitOf({ 'g.yaml': maps('g h new') }, { apps: { why: 'is a submodule', mayBeDirectory: true } });
-    world.machines.a.remove('db.yaml');
+    world.nodes.a.remove('db.yaml');
     await world.settle();
     assert.is(await world.maps(), `${all} new`, 'the rest is applied');
     assert.equal(manifestStatus(world.store).find(({ name }) => name === 'home')?.unread, ['apps is a submodule']);
@@ -157,7 +157,7 @@ test('an object that moves to a repository survives, although the repository is 
   await withSources(async (world, home) => {
     const uid = async () => (await world.find(configMaps, 'db'))?.metadata.uid;
     const before = await uid();
-    world.machines.a.remove('db.yaml');
+    world.nodes.a.remove('db.yaml');
     await world.poll();
     await world.clock.advance(5_000);
     home.commit = commitOf({ 'g.yaml': maps('g h i db') });
@@ -187,9 +187,9 @@ test('a repository that is removed, renamed or pointed elsewhere waits for a con
 test('a skipped file keeps its objects, in a repository too', async () => {
   await withSources(async (world, home) => {
     home.commit = commitOf({ 'g.yaml': maps('g h'), 'i.yaml': map('i', '2'), 'i.yaml.skip': '' });
-    world.machines.a.write('later.yaml', map('db'));
-    world.machines.a.write('later.yaml.skip', '');
-    world.machines.a.remove('db.yaml');
+    world.nodes.a.write('later.yaml', map('db'));
+    world.nodes.a.write('later.yaml.skip', '');
+    world.nodes.a.remove('db.yaml');
     await world.settle();
     assert.equal([await world.maps(), alerts(world)], [all, []]);
   });
@@ -197,7 +197,7 @@ test('a skipped file keeps its objects, in a repository too', async () => {
 
 test('a file that gets an ignored name, or loses objects while it is renamed, waits', async () => {
   await withSources(async (world) => {
-    const { a } = world.machines;
+    const { a } = world.nodes;
     renameSync(join(a.dir, 'db.yaml'), join(a.dir, 'database.ymal'));
     a.remove('base.yaml');
     a.write('basis.yaml', map('a'));
@@ -210,7 +210,7 @@ test('a file that gets an ignored name, or loses objects while it is renamed, wa
 
 test('a directory that is not read in full, or is still being written, prunes nothing', async () => {
   await withSources(async (world) => {
-    const { a, b } = world.machines;
+    const { a, b } = world.nodes;
     const unchanged = async (why: string) => assert.is(await world.maps(), all, why);
     a.write('1/2/3/4/5/6/db.yaml', map('db'));
     a.remove('db.yaml');
@@ -234,7 +234,7 @@ test('a directory that is not read in full, or is still being written, prunes no
 
 test('an unmounted or emptied directory prunes nothing, also under a new leader', async () => {
   await withSources(async (world) => {
-    const { a } = world.machines;
+    const { a } = world.nodes;
     renameSync(a.dir, `${a.dir}-disk`);
     mkdirSync(a.dir);
     await world.restart();
@@ -250,7 +250,7 @@ test('an unmounted or emptied directory prunes nothing, also under a new leader'
 
 test('copies that differ between nodes, and an older copy that takes over, wait', async () => {
   await withSources(async (world) => {
-    const { a, b } = world.machines;
+    const { a, b } = world.nodes;
     b.write('base.yaml', maps('a b'));
     await world.settle();
     b.write('base.yaml', maps('a c'));
@@ -274,7 +274,7 @@ test('what a restore brings back is not pruned again by itself', async () => {
     });
     // The leader first sees the files of the snapshot.
     await world.clock.advance(15_000);
-    world.machines.a.remove('db.yaml');
+    world.nodes.a.remove('db.yaml');
     await world.settle();
     assert.equal(world.pending(), { 'ConfigMap shop/db': 'delete restored', 'ConfigMap shop/i': 'delete restored' });
     home.commit = commitOf({ 'g.yaml': map('g') });

@@ -13,13 +13,13 @@ const settings = (spec: string) =>
 
 test('an object that a source only modified loses only its fields', async () => {
   await withGitOps(async (world) => {
-    const { client, machines } = world;
+    const { client, nodes } = world;
     await client.create(r.configMaps, { metadata: { name: 'mine' }, data: { own: 'yes' } }, byHand);
     await client.create(r.clusterSettings, { metadata: { name: 'cluster' }, spec: { history: { keep: '30d' } } });
-    machines.a.write('extras.yaml', labelled(namespace) + map('mine') + settings('{manifests: {undoChanges: true}}'));
+    nodes.a.write('extras.yaml', labelled(namespace) + map('mine') + settings('{manifests: {undoChanges: true}}'));
     await world.settle();
     assert.equal((await world.find(r.configMaps, 'mine'))?.data, { own: 'yes', value: '1' });
-    machines.a.remove('extras.yaml');
+    nodes.a.remove('extras.yaml');
     await world.settle();
     assert.equal((await world.find(r.namespaces, namespace))?.metadata.labels, { 'kubernetes.io/metadata.name': namespace });
     assert.equal((await world.find(r.configMaps, 'mine'))?.data, { own: 'yes' });
@@ -30,9 +30,9 @@ test('an object that a source only modified loses only its fields', async () => 
 
 test('ClusterSettings is never deleted, and a retention period is not reset unasked', async () => {
   await withGitOps(async (world) => {
-    world.machines.a.write('settings.yaml', settings('{history: {keep: 30d}}'));
+    world.nodes.a.write('settings.yaml', settings('{history: {keep: 30d}}'));
     await world.settle();
-    world.machines.a.remove('settings.yaml');
+    world.nodes.a.remove('settings.yaml');
     await world.settle();
     assert.equal(world.pending(), { 'ClusterSettings cluster': 'release data' });
     await world.confirm();
@@ -42,10 +42,10 @@ test('ClusterSettings is never deleted, and a retention period is not reset unas
 
 test('an object that was deleted and created again by hand is not deleted', async () => {
   await withGitOps(async (world) => {
-    const { client, machines } = world;
+    const { client, nodes } = world;
     world.settings.directory.prune = 'auto';
-    machines.a.write('base.yaml', map('base'));
-    machines.a.write('one.yaml', maps('same other'));
+    nodes.a.write('base.yaml', map('base'));
+    nodes.a.write('one.yaml', maps('same other'));
     await world.settle();
     for (const [name, value] of [
       ['same', '1'],
@@ -55,7 +55,7 @@ test('an object that was deleted and created again by hand is not deleted', asyn
       await client.create(r.configMaps, { metadata: { name }, data: { value } }, byHand);
     }
     await world.settle();
-    machines.a.remove('one.yaml');
+    nodes.a.remove('one.yaml');
     await world.settle();
     assert.equal([await world.maps(), world.pending()], ['base other same', {}]);
     assert.equal((await world.find(r.configMaps, 'same'))?.data, { value: '1' });
@@ -64,15 +64,15 @@ test('an object that was deleted and created again by hand is not deleted', asyn
 
 test('an inventory of release 0.2.0 does not record who created an object, so nothing is pruned unconfirmed', async () => {
   await withGitOps(async (world) => {
-    const { machines, store, client } = world;
+    const { nodes, store, client } = world;
     world.settings.directory.prune = 'auto';
     await client.create(r.namespaces, { metadata: { name: 'by-hand' } }, { fieldManager: 'kubectl-create' });
-    machines.a.write('base.yaml', map('base'));
-    machines.a.write('old.yaml', maps('a b leaving') + labelled('by-hand') + labelled('default'));
+    nodes.a.write('base.yaml', map('base'));
+    nodes.a.write('old.yaml', maps('a b leaving') + labelled('by-hand') + labelled('default'));
     await world.settle();
     await world.restart(async () => {
-      machines.a.write('old.yaml', map('a', '2') + map('b') + labelled('by-hand') + labelled('default'));
-      await machines.a.check();
+      nodes.a.write('old.yaml', map('a', '2') + map('b') + labelled('by-hand') + labelled('default'));
+      await nodes.a.check();
       const { id, version, sinceMs, isDone, objects } = appliedSources(store).at(-1)!.source;
       const old = objects.map(({ resource, namespace, name, manifest, owned }) => ({
         ...{ resource, namespace, name, manifest, owned },
@@ -82,10 +82,10 @@ test('an inventory of release 0.2.0 does not record who created an object, so no
       await store.write({ conditions: [], operations: [{ type: 'put', key: `${manifestsPrefix}applied/${id}`, value }] });
     });
     await world.settle();
-    machines.a.write('base.yaml', maps('base b'));
-    machines.a.write('old.yaml', map('new'));
+    nodes.a.write('base.yaml', maps('base b'));
+    nodes.a.write('old.yaml', map('new'));
     await world.settle();
-    machines.a.write('base.yaml', map('base'));
+    nodes.a.write('base.yaml', map('base'));
     await world.settle();
     assert.equal(world.pending(), {
       'ConfigMap shop/a': 'delete unknown',
@@ -109,7 +109,7 @@ test('an object whose manifest changes its API group stays', async () => {
     world.settings.directory.prune = 'auto';
     const uids = new Set<string | undefined>();
     for (const apiVersion of ['apps/v1', 'extensions/v1beta1', 'apps/v1']) {
-      world.machines.a.write('web.yaml', web(apiVersion));
+      world.nodes.a.write('web.yaml', web(apiVersion));
       await world.settle();
       uids.add((await world.find(r.deployments, 'web'))?.metadata.uid);
       assert.equal(world.lines(), ['manifests: web.yaml applied, 1 object']);

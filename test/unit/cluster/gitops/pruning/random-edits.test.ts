@@ -68,7 +68,7 @@ class User {
   #write(path: string, text: string | undefined): void {
     if (text === undefined) this.files.delete(path);
     else this.files.set(path, text);
-    const { a } = this.#world.machines;
+    const { a } = this.#world.nodes;
     if (path.startsWith('git/')) this.#push();
     else if (text === undefined) a.remove(path);
     else a.write(path, text);
@@ -102,7 +102,7 @@ class User {
   }
 
   repair(): void {
-    const { dir } = this.#world.machines.a;
+    const { dir } = this.#world.nodes.a;
     if (this.#isUnmounted) renameSync(`${dir}-disk`, dir);
     this.#isUnmounted = false;
     this.#home.fetchError = undefined;
@@ -163,7 +163,7 @@ class User {
         this.#home.fetchError = 'no route to host';
       },
       unmount: () => {
-        const { dir } = this.#world.machines.a;
+        const { dir } = this.#world.nodes.a;
         renameSync(dir, `${dir}-disk`);
         mkdirSync(dir);
         this.#isUnmounted = true;

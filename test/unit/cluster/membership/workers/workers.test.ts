@@ -217,7 +217,7 @@ test('a newcomer holds the log from the start when it will be needed', () => {
     ['oo', 'held'],
     ['ooo', 'none'],
   ];
-  for (const [before, place] of table) assert.is(initialLogRole(others(before)), place, before);
+  for (const [before, role] of table) assert.is(initialLogRole(others(before)), role, before);
 });
 
 test("a log role changes only from the expected one, and others' changes to a record are preserved", async () => {

@@ -30,24 +30,24 @@ function node(next: string, limits = { startsMax: 2, worksSeconds: 20, confirmed
       limits,
     );
   const outputOf = (word: string) => spawnSync(binaryPath, [word], { encoding: 'utf8' }).stdout.trim();
-  return { place: binaryPath, dir, program, says: outputOf };
+  return { binaryPath, dir, program, says: outputOf };
 }
 
 const trial = { order: 'o', build: 'new' };
 
 test('a binary that fails to start is retried, then the previous one is restored and reports it', async () => {
-  const { place, program, says } = node('echo new; exit 1');
+  const { binaryPath, program, says } = node('echo new; exit 1');
   await program('old').try(trial);
   assert.equal(['up', 'up', 'up', 'up'].map(says), ['new', 'new', 'old', 'old']);
   const after = program('old');
   assert.equal(after.facts.failed, { order: 'o', what: 'returned' });
   await after.works();
   assert.not.ok(after.isOnTrial);
-  assert.not.ok(existsSync(`${place}.next`));
+  assert.not.ok(existsSync(`${binaryPath}.next`));
 });
 
 test('other commands use the old binary meanwhile; once confirmed, the new one replaces it', async () => {
-  const { place, dir, program, says } = node('echo new');
+  const { binaryPath, dir, program, says } = node('echo new');
   await program('old').try(trial);
   assert.equal([says('status'), says('up')], ['old', 'new']);
   const now = program('new');
@@ -59,16 +59,16 @@ test('other commands use the old binary meanwhile; once confirmed, the new one r
   await now.goBack();
   assert.equal([says('up'), program('old').facts.failed], ['old', undefined]);
   assert.equal(readdirSync(dir), ['kontiki']);
-  assert.match(readFileSync(place, 'utf8'), /old/);
+  assert.match(readFileSync(binaryPath, 'utf8'), /old/);
 });
 
 asRoot(test)('an upgrade leaves no program that belongs to a user, also if an earlier release began it', async () => {
-  const { place, program, says } = node('echo new');
-  const owners = () => ['', '.old'].map((suffix) => statSync(`${place}${suffix}`)).map(({ uid, gid }) => `${uid}:${gid}`);
-  chownSync(place, 1000, 1000);
+  const { binaryPath, program, says } = node('echo new');
+  const owners = () => ['', '.old'].map((suffix) => statSync(`${binaryPath}${suffix}`)).map(({ uid, gid }) => `${uid}:${gid}`);
+  chownSync(binaryPath, 1000, 1000);
   await program('old').try(trial);
   assert.equal([owners(), says('status'), says('up')], [['0:0', '0:0'], 'old', 'new']);
-  chownSync(`${place}.old`, 1000, 1000);
+  chownSync(`${binaryPath}.old`, 1000, 1000);
   await program('new').confirm();
   assert.equal(owners(), ['0:0', '0:0']);
 });
@@ -78,9 +78,9 @@ for (const [what, works] of [
   ['is not confirmed', true],
 ] as const) {
   test(`a program that ${what} in time is ended, and the one before it comes back`, async () => {
-    const { place, program, says } = node('exec sleep 60', { startsMax: 2, worksSeconds: 1, confirmedSeconds: 1 });
+    const { binaryPath, program, says } = node('exec sleep 60', { startsMax: 2, worksSeconds: 1, confirmedSeconds: 1 });
     await program('old').try(trial);
-    const daemon: ChildProcess = spawn(place, ['up'], { stdio: 'ignore' });
+    const daemon: ChildProcess = spawn(binaryPath, ['up'], { stdio: 'ignore' });
     if (works) await program('new').works();
     const [, signal] = await once(daemon, 'exit');
     assert.is(signal, 'SIGKILL');

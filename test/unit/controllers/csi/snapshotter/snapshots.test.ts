@@ -60,8 +60,8 @@ const withSnapshots = (run: (snapshots: Snapshots) => Promise<void>) =>
 
 test('a snapshot is taken, waited for, restored, and deleted with its object', () =>
   withSnapshots(async ({ storage, take, found, contents, ready, end }) => {
-    const { books } = storage;
-    books.snapshots.delays = 2;
+    const { state } = storage;
+    state.snapshots.delays = 2;
     await take('monday', { persistentVolumeClaimName: 'db' });
     await ready('monday');
     assert.is(storage.log('CreateSnapshot'), 3);
@@ -89,7 +89,7 @@ test('a snapshot is taken, waited for, restored, and deleted with its object', (
     for (const each of ['small', 'raw']) await storage.client.delete(r.persistentVolumeClaims, each, { namespace });
     await end('monday');
     await storage.until(() => !found('monday') && contents().length === 0, 'all of it is gone');
-    assert.is(books.snapshots.taken.size, 0);
+    assert.is(state.snapshots.taken.size, 0);
     assert.not(readdirSync(storage.store).includes(snapshotId));
   }));
 
@@ -105,15 +105,15 @@ test('a snapshot that is deleted stays until a claim that waits for it has its c
     await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is tried');
     await end('monday');
     await storage.clock.advance(20_000);
-    assert.equal([storage.books.snapshots.taken.size, storage.events('SnapshotDeletePending').length], [1, 1]);
+    assert.equal([storage.state.snapshots.taken.size, storage.events('SnapshotDeletePending').length], [1, 1]);
     one.before = () => {};
     await storage.until(() => storage.found('again')?.status?.phase === 'Bound', 'restored');
-    await storage.until(() => !found('monday') && storage.books.snapshots.taken.size === 0, 'it is gone');
+    await storage.until(() => !found('monday') && storage.state.snapshots.taken.size === 0, 'it is gone');
   }));
 
 test('a volume whose claim is deleted stays until its snapshot is taken', () =>
   withSnapshots(async ({ storage, take, found, ready }) => {
-    const { books } = storage;
+    const { state } = storage;
     const one = storage.drivers.get('one')!;
     one.before = ({ name }) => {
       if (name.endsWith('CreateSnapshot')) throw new GrpcError('Unavailable', 'not now');
@@ -122,17 +122,17 @@ test('a volume whose claim is deleted stays until its snapshot is taken', () =>
     await storage.until(() => found('last')?.status?.error, 'it is tried');
     await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
     await storage.clock.advance(20_000);
-    assert.is(books.volumes.size, 1);
+    assert.is(state.volumes.size, 1);
     one.before = () => {};
     await ready('last');
-    await storage.until(() => books.volumes.size === 0, 'it is deleted');
+    await storage.until(() => state.volumes.size === 0, 'it is deleted');
   }));
 
 test('a snapshot of the driver that was there first gets its object, and is kept', () =>
   withSnapshots(async ({ storage, take, found, contents, ready, end }) => {
-    const { books, client } = storage;
-    const { id, dir } = [...books.volumes.values()][0]!;
-    books.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { dir, bytes: 5 * 2 ** 20 });
+    const { state, client } = storage;
+    const { id, dir } = [...state.volumes.values()][0]!;
+    state.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { dir, bytes: 5 * 2 ** 20 });
     const content = (name: string, snapshotHandle: string, of: string) =>
       client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, {
         metadata: { name },
@@ -159,7 +159,7 @@ test('a snapshot of the driver that was there first gets its object, and is kept
         .sort(),
       ['given', 'lost'],
     );
-    assert.equal([...books.snapshots.taken.keys()], ['snap-old']);
+    assert.equal([...state.snapshots.taken.keys()], ['snap-old']);
   }));
 
 test('a snapshot whose creation was never confirmed is not leaked, and a refused one reports why', () =>
@@ -169,12 +169,12 @@ test('a snapshot whose creation was never confirmed is not leaked, and a refused
       if (name.endsWith('CreateSnapshot')) throw new GrpcError('DeadlineExceeded', 'context deadline exceeded');
     };
     await take('late', { persistentVolumeClaimName: 'db' });
-    await storage.until(() => storage.books.snapshots.taken.size === 1, 'it is taken');
+    await storage.until(() => storage.state.snapshots.taken.size === 1, 'it is taken');
     await end('late');
     await storage.clock.advance(1_000);
     one.after = () => {};
     await storage.until(() => !found('late') && contents().length === 0, 'it is gone');
-    assert.is(storage.books.snapshots.taken.size, 0);
+    assert.is(storage.state.snapshots.taken.size, 0);
     one.before = ({ name }: Call) => {
       if (name.endsWith('CreateSnapshot')) throw new GrpcError('ResourceExhausted', 'the shelf is full');
     };
