@@ -44,9 +44,9 @@ export async function verifySnapshot(content: AsyncIterable<Uint8Array>): Promis
   return { bytes, sha256, header, records, objects: sorted };
 }
 
-export function bytesOf(file: string): AsyncIterable<Uint8Array> {
-  if (file === '-') return process.stdin as AsyncIterable<Uint8Array>;
-  return createReadStream(file, { highWaterMark: readBytes }) as AsyncIterable<Uint8Array>;
+/** Opens the file on the first read, so that the reader gets the error if that fails. */
+export async function* bytesOf(file: string): AsyncGenerator<Uint8Array> {
+  yield* file === '-' ? process.stdin : createReadStream(file, { highWaterMark: readBytes });
 }
 
 function kindOf(key: string): string | undefined {
