@@ -3,8 +3,9 @@ import type { Random } from '../../../src/lib/random.ts';
 import { isReady } from '../../../src/machinery/conditions.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import type { PodSpec } from '../../../src/machinery/types.ts';
-import { containerSpec, runningContainers } from '../agent/index.ts';
+import { containerHooks, containerSpec, type RunningContainer, runningContainers } from '../agent/index.ts';
 import { pick } from '../cluster/cluster.ts';
+import type { SimHost } from '../kernel/index.ts';
 import { attempt, defineAspect, durationMs } from './aspect.ts';
 import { watchContainers } from './invariants/containers.ts';
 import { watchSurplusPods } from './invariants/surplus-pods.ts';
@@ -17,27 +18,32 @@ const weights = {
   'change image': 1,
   'container crash': 2,
   'agent pause': 1,
+  'agent crash amid a change': 2,
+  'leader crash amid a change': 1,
   reboot: 1.5,
 };
 const namespace = 'pods';
+const slowReplicas = 2;
+const changeTimeoutMs = 15_000;
 
 /** Slow to start and to stop, so that faults meet it in between. */
-const slowSet = {
+const slowSet = (terminationGracePeriodSeconds: number) => ({
   metadata: { name: 'slow', namespace },
   spec: {
-    replicas: 2,
+    replicas: slowReplicas,
     serviceName: 'slow',
     podManagementPolicy: 'Parallel',
     selector: { matchLabels: { set: 'slow' } },
     template: {
       metadata: { labels: { set: 'slow' } },
       spec: {
+        terminationGracePeriodSeconds,
         initContainers: [{ ...containerSpec({ runSeconds: 1 }), name: 'init' }],
         containers: [containerSpec({ stopSeconds: 12, readySeconds: 3 })],
       },
     },
   },
-};
+});
 
 function barePod(random: Random): PodSpec {
   const restartPolicy = pick(random, ['Always', 'OnFailure', 'Never'] as const)!;
@@ -75,10 +81,27 @@ export const pods = defineAspect(weights, (cluster) => {
     await send(random, (api, signal) => api.delete(r.pods, name, { ...options, signal }));
   }
 
+  const waiting: Record<'agent' | 'daemon', ((host: SimHost | undefined) => void)[]> = { agent: [], daemon: [] };
+  const changed = (process: keyof typeof waiting, host: SimHost | undefined) => {
+    for (const listener of waiting[process].splice(0)) listener(host);
+  };
+  for (const hook of Object.values(containerHooks(world))) hook.add(({ host }: RunningContainer) => changed('agent', host));
+  state.onChange(r.pods, () => changed('daemon', cluster.leader?.host));
+
+  /** Most bugs of recovery need a crash in the milliseconds between two steps, which a random time rarely hits. */
+  async function crashAmidChange(random: Random, name: keyof typeof waiting): Promise<void> {
+    const next = new Promise<SimHost | undefined>((resolve) => waiting[name].push(resolve));
+    const host = await Promise.race([next, cluster.sleep(changeTimeoutMs)]);
+    if (!host) return;
+    await cluster.sleep(50 ** random.float());
+    cluster.note(`${host.name}: SIGKILL to the ${name}`);
+    [...host.processes].find((process) => process.name === `${host.name}/${name}`)?.kill();
+  }
+
   return {
     async setUp(random) {
       await send(random, (api, signal) => api.create(r.namespaces, { metadata: { name: namespace } }, { signal }));
-      await send(random, (api, signal) => api.create(r.statefulSets, slowSet, { signal }));
+      await send(random, (api, signal) => api.create(r.statefulSets, slowSet(pick(random, [0, 5, 30])!), { signal }));
     },
     actions: {
       async 'create bare pod'(random) {
@@ -107,6 +130,8 @@ export const pods = defineAspect(weights, (cluster) => {
         for (const process of node?.host.processes ?? []) if (process.name.endsWith('/agent')) process.pause(ms);
         await cluster.sleep(ms);
       },
+      'agent crash amid a change': (random) => crashAmidChange(random, 'agent'),
+      'leader crash amid a change': (random) => crashAmidChange(random, 'daemon'),
       async reboot(random) {
         const node = anyNode(random);
         if (!node?.isReady) return;
@@ -128,7 +153,7 @@ export const pods = defineAspect(weights, (cluster) => {
           ({ metadata, status }) =>
             `pod ${namespace}/${metadata.name} is still ${metadata.deletionTimestamp ? 'terminating' : status?.phase}`,
         ),
-        ...(set && set.status?.readyReplicas !== slowSet.spec.replicas ? [`StatefulSet ${namespace}/slow is not ready`] : []),
+        ...(set && set.status?.readyReplicas !== slowReplicas ? [`StatefulSet ${namespace}/slow is not ready`] : []),
         ...containerProblems(),
       ];
     },

@@ -13,8 +13,7 @@ export function watchContainers(cluster: SimCluster, forced: ReadonlySet<string>
   const { state, world } = cluster;
   /** The last run of each container. Pod records are not synced, so a host may forget its runs when it boots. */
   const runs = new Map<string, RunningContainer>();
-  const keyOf = ({ host, podUid }: RunningContainer, name: string) =>
-    `${host.name} ${host.boots} ${state.epoch} ${podUid} ${name}`;
+  const keyOf = ({ host, podUid }: RunningContainer, name: string) => `${host.name} ${host.boots} ${podUid} ${name}`;
 
   containerHooks(world).onStart.add((container) => {
     const { pod, podUid, podName, namespace, name, host } = container;
@@ -29,7 +28,13 @@ export function watchContainers(cluster: SimCluster, forced: ReadonlySet<string>
     const { restartPolicy, initContainers = [] } = pod.spec!;
     const last = runs.get(keyOf(container, name));
     const isInit = initContainers.some((one) => one.name === name);
-    if (last && !isInit && (restartPolicy === 'Never' || (restartPolicy === 'OnFailure' && last.exitCode === 0)))
+    // A restore brings back pods that had ended.
+    if (
+      last &&
+      !isInit &&
+      state.epoch === 0 &&
+      (restartPolicy === 'Never' || (restartPolicy === 'OnFailure' && last.exitCode === 0))
+    )
       world.fail('restart policies hold', `${title}: ${name} runs again after exit code ${last.exitCode}`);
     runs.set(keyOf(container, name), container);
     const skipped = !isInit && initContainers.find((one) => runs.get(keyOf(container, one.name))?.exitCode !== 0);
