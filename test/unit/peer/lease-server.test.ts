@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
+import { json, text } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { awaitEndpointSync } from '../../../src/agent/lease-watch.ts';
@@ -53,6 +53,12 @@ test('a client that gives up cancels the barrier', async () => {
   };
   assert.instance(await awaitEndpointSync(socketPath, 19, client.signal).catch((error: unknown) => error), Error);
   await canceled.promise;
+});
+
+test('an HTTP/1.0 response ends its connection, which the lease guards of 1061250c and e16c4e04 wait for', async () => {
+  const connection = await linuxSockets.dial(socketPath);
+  connection.write('GET /lease HTTP/1.0\r\n\r\n');
+  assert.match(await text(connection), '{"remainingMs":4321}');
 });
 
 test('an endless request ends its connection', async () => {
