@@ -171,10 +171,10 @@ function readdir(path: string, options?: Options) {
     : names;
 }
 
-/** Makes the content durable. The caller accounts for the time. */
-export function makeDurable(target: string | number): void {
+/** Returns what makes the file's content durable, even if it has been closed or removed by then. */
+export function syncOf(target: string | number): () => void {
   const { disk, entry } = typeof target === 'number' ? opened(target) : existing(target);
-  disk.sync(entry);
+  return () => disk.sync(entry);
 }
 
 function cp(from: string, to: string): void {

@@ -3,7 +3,7 @@ import childProcess from 'node:child_process';
 import fs from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { Readable } from 'node:stream';
-import { descriptors, diskOf, firstDescriptor, isDurableOnWrite, makeDurable, operations } from '../file-system.ts';
+import { diskOf, firstDescriptor, isDurableOnWrite, operations, syncOf } from '../file-system.ts';
 import type { SimProcess } from '../process.ts';
 import { replace } from './replace.ts';
 
@@ -25,7 +25,7 @@ function syncs(name: Name, [target, , options]: unknown[]): boolean {
 function callBlocking(process: SimProcess, name: Name, args: unknown[]): unknown {
   const result = call(name, args);
   if (syncs(name, args)) {
-    makeDurable(args[0] as Target);
+    syncOf(args[0] as Target)();
     process.block(diskOf(args[0] as Target).latencyMs(true));
   }
   return result;
@@ -40,11 +40,10 @@ function callLater(
   try {
     const isSync = syncs(name, args);
     const latencyMs = isSync ? diskOf(args[0] as Target).latencyMs(true) : 0;
-    const open = descriptors.get(args[0] as number);
     const result = call(name, args);
+    const sync = isSync ? syncOf(args[0] as Target) : undefined;
     process.post(() => {
-      if (isSync && open) open.disk.sync(open.entry);
-      else if (isSync) makeDurable(args[0] as Target);
+      sync?.();
       done(null, result, args[1]);
     }, latencyMs);
   } catch (error) {
