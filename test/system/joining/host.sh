@@ -44,4 +44,5 @@ perl -e 'print "\n~.\r~.", map { chr($_ % 256) } 1 .. 300000' >>/run/kontiki
 /usr/sbin/sshd
 runsvdir /etc/service &
 echo started
-while :; do sleep 1000 & wait; done
+# The host ends with its test, also with one that is killed.
+while read -r; do :; done

@@ -96,7 +96,9 @@ export class Hosts {
       '--norc',
     ];
     const outside = spawn('nsenter', [`--net=/run/netns/${namespace}`, ...unshare, ...script], {
-      stdio: ['ignore', 'pipe', 'pipe'],
+      stdio: 'pipe',
+      // Linux shares the CPU between sessions. In one session, a joining daemon would miss its timeouts on a busy computer.
+      detached: true,
     });
     let errors = '';
     outside.stderr.on('data', (text) => {
