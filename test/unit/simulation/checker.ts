@@ -1,4 +1,4 @@
-/** What must always hold, whatever fails. Everything the peers do is told to the checker; it throws at the first violation. */
+/** Raft's invariants. Peers report all that they do, and the checker throws at the first violation. */
 import type { RaftCore } from '../../../src/consensus/core.ts';
 import type { Message } from '../../../src/consensus/messages.ts';
 import type { Entry, PeerId } from '../../../src/consensus/types.ts';
@@ -132,7 +132,7 @@ export class Checker {
     this.#requests.set(requestId, revision);
   }
 
-  /** A client was told that its proposal is committed. */
+  /** A proposal was acknowledged to its client. */
   acknowledge(index: number, term: number, content: string): void {
     must(this.#committed[index]?.term === term, () => `acknowledged ${index}/${term} is not committed`);
     must(this.#entries.get(keyOf(index, term))?.content === content, () => `acknowledged ${index}/${term} is another proposal`);

@@ -1,6 +1,6 @@
 /**
  * Clients that put, compare-and-swap, delete and read keys through any peer, lose answers, ask again under the same request id,
- * and remember when they called and what they were told. At the end their histories must be linearizable key by key.
+ * and record their calls and responses. At the end their histories must be linearizable key by key.
  */
 import type { PeerId } from '../../../src/consensus/types.ts';
 import type { Random } from '../../../src/lib/random.ts';

@@ -1,4 +1,4 @@
-/** The operators of a simulated cluster: which members they change next. They know which machines are lost for good. */
+/** The operators of a simulated cluster: which members they change next. They know which nodes are permanently lost. */
 import { changedMembership } from '../../../src/consensus/membership.ts';
 import type { Membership, MembershipChange, PeerId } from '../../../src/consensus/types.ts';
 import type { Random } from '../../../src/lib/random.ts';

@@ -40,7 +40,7 @@ export interface Outside {
   isWitness?: boolean;
 }
 
-/** How often things happened, so that a test can tell that they did. */
+/** Event counts, so that a test can require coverage. */
 export interface Counts {
   writes: number;
   reads: number;

@@ -9,7 +9,7 @@ const ticks = 1500;
 /** `npm run sim` has as many as one likes. */
 const seeds = Array.from({ length: 200 }, (_, n) => n + 1);
 
-test('under 200 seeds of faults nothing promised is broken, and healed clusters go on', async () => {
+test('200 seeds of faults break no invariant, and healed clusters make progress', async () => {
   const sum: Partial<Counts> = {};
   for (const seed of seeds) {
     const { failure, tick, counts } = await simulate({ seed, ticks });
@@ -20,7 +20,7 @@ test('under 200 seeds of faults nothing promised is broken, and healed clusters 
   for (const [what, count] of Object.entries(sum)) assert.ok(count > 100, `${what} happened only ${count} times`);
 });
 
-test('each peer tells the state of random moments as a watcher wrote it down, whatever failed meanwhile', async () => {
+test('each peer’s history matches what a watcher recorded at random moments, despite faults', async () => {
   let compared = 0;
   for (const seed of seeds.slice(0, 12)) {
     const { failure, moments, counts } = await simulate({ seed, ticks, historyMoments: 12 });

@@ -46,7 +46,7 @@ export interface SimulationResult {
   /** The tick at which it was noticed. */
   tick: number;
   counts: Counts;
-  /** How often the witness has led. */
+  /** How often the witness was the leader. */
   witnessLed: number;
   /** How many moments of the past were compared. */
   moments: number;
@@ -242,7 +242,7 @@ class Simulation {
     peer.crash();
   }
 
-  /** The others see that their connections broke; some see nothing, as when a machine loses its power. */
+  /** The others see that their connections broke; some see nothing, as after a power loss. */
   #disconnect(peer: SimulatedPeer): void {
     for (const { core } of this.#peers) if (this.#faults.stream('disconnects').int(3) > 0) core?.disconnected(peer.id);
   }
@@ -308,7 +308,7 @@ class Simulation {
     );
   }
 
-  // What is on the disk cannot be read any more: the machine comes back as a new peer in the place of the old one.
+  // The disk is unreadable: the node returns as a new peer that replaces the old one.
   #rot(peer: SimulatedPeer): void {
     this.#counts.rots++;
     const { forgets = false } = this.#options;
@@ -325,7 +325,7 @@ class Simulation {
     this.#starting.push(next);
   }
 
-  // The machine comes back as a new peer: with an empty disk, or with an old copy of the lost one.
+  // The node returns as a new peer: with an empty disk, or with an old copy of the lost one.
   #loseDisk(): void {
     const random = this.#faults.stream('disksLost');
     const peer = this.#peers[random.int(this.#peers.length)]!;
