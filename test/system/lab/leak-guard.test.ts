@@ -8,14 +8,14 @@ const source = new URL('../../../src/cli/lab-state/leak-guard.ts', import.meta.u
 /** Runs the steps on a host with a default route and its own /run. `refuse` and `allow` print what the functions return. */
 function onHost(steps: string): string[] {
   const node = (call: string) =>
-    `"$0" --disable-warning=ExperimentalWarning --input-type=module -e 'import * as strays from "${source}"; console.log((await strays.${call}()) ?? "done")'`;
+    `"$0" --disable-warning=ExperimentalWarning --input-type=module -e 'import * as guard from "${source}"; console.log((await guard.${call}()) ?? "done")'`;
   const script = `
     mount -t tmpfs tmpfs /run && mkdir /run/netns
     cp /dev/null /run/resolv.conf; mount --bind /run/resolv.conf /etc/resolv.conf
     ip link set lo up; ip link add way0 type veth peer name way1; ip link set way0 up; ip link set way1 up
     ip address add 192.168.7.2/24 dev way0; ip route add default via 192.168.7.1
-    refuse() { ${node('refuseStrays')}; }
-    allow() { ${node('allowStrays')}; }
+    refuse() { ${node('blockLeakedTraffic')}; }
+    allow() { ${node('unblockLeakedTraffic')}; }
     way() { ip route get "$1" 2>/dev/null | grep -o 'via [^ ]*' || echo refused; }
     ${steps}`;
   const words = ['--net', '--mount', '--propagation=private', 'sh', '-ec', script, process.execPath];
