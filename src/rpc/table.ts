@@ -191,7 +191,7 @@ function isOwnStep(from: LogRole, to: LogRole): boolean {
   return (from === 'called' && to === 'held') || (from === 'dismissed' && to === 'none');
 }
 
-/** A worker writes only records that name itself. It may take over another node's lease, which may have expired, but not release it. */
+/** A worker writes only records that name itself. It may not release another node's lease; the handler refuses to take over a live one. */
 function ownBackups(request: BackupRecordRequest, { nodeName }: CallingNode): BackupRecordRequest | false {
   const { name, argument } = request;
   const areOwn = (...records: ({ nodeName: string } | undefined)[]) => records.every((one) => one?.nodeName === nodeName);

@@ -1,8 +1,11 @@
 /** Workers read and write the backup records through a control-plane node. */
 
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { BackupRecordRequest } from '../../rpc/messages/backup.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
+import { LeaseExpiry } from './lease.ts';
 import type { BackupRecords } from './record.ts';
 
 type Answer<Request extends BackupRecordRequest> = Awaited<ReturnType<BackupRecords[Request['name']]>>;
@@ -18,11 +21,24 @@ export function remoteBackupRecords(relay: Pick<RpcClient, 'call'>): BackupRecor
   };
 }
 
-export function recordHandlers(records: BackupRecords): Handlers<'POST /cluster/backups'> {
+export function recordHandlers(records: BackupRecords, clock: Clock): Handlers<'POST /cluster/backups'> {
+  const expiry = new LeaseExpiry(clock);
+  const read = async (signal: AbortSignal) => {
+    const state = await records.read(signal);
+    return { state, hasExpired: state.turn !== undefined && expiry.hasExpired(state.turn) };
+  };
+  /** A worker is not trusted to wait for another node's lease: this node must have seen it expire too. */
+  const moveTurn: BackupRecords['moveTurn'] = async ({ from, to }, signal) => {
+    if (from && to && from.nodeName !== to.nodeName) {
+      const { state, hasExpired } = await read(signal);
+      if (!hasExpired || !isDeepStrictEqual(state.turn, from)) return false;
+    }
+    return records.moveTurn({ from, to }, signal);
+  };
   return {
     'POST /cluster/backups': async ({ name, argument }, signal) => {
-      if (name === 'read') return { answer: await records.read(signal) };
-      if (name === 'moveTurn') return { answer: await records.moveTurn(argument, signal) };
+      if (name === 'read') return { answer: (await read(signal)).state };
+      if (name === 'moveTurn') return { answer: await moveTurn(argument, signal) };
       if (name === 'setMaker') await records.setMaker(argument, signal);
       else if (name === 'setLast') await records.setLast(argument, signal);
       else throw new NodeError('MemberRefused', `this node runs an older version that does not support the backup call ${name}`);

@@ -50,7 +50,7 @@ export function backupPart(
   showBackups(report);
   node.run(backups);
   const handlers = {
-    ...recordHandlers(records),
+    ...recordHandlers(records, clock),
     'POST /backup': () => backups.now(),
     'POST /snapshot': ({ encrypted }) => snapshots.open({ mustBeEncrypted: encrypted === true }),
     'GET /backup-settings': async () => ({ settings: backupSettings(shared.now) }),

@@ -12,30 +12,44 @@ const renewEveryMs = 10_000;
 /** The work is aborted after this long without a renewal. */
 const holdMs = 40_000;
 /** A lease that is not renewed for this long expires, and others may acquire it. */
-export const leaseDurationMs = 90_000;
+const leaseDurationMs = 90_000;
+
+/** The clocks of nodes differ, so each node measures for itself how long the lease has been unchanged. */
+export class LeaseExpiry {
+  readonly #clock: Clock;
+  #seen: { lease: BackupLeaseRecord; sinceMs: number } | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Call it with each lease that is read. */
+  hasExpired(lease: BackupLeaseRecord): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (!isDeepStrictEqual(this.#seen?.lease, lease)) this.#seen = { lease, sinceMs: nowMs };
+    return nowMs - this.#seen!.sinceMs >= leaseDurationMs;
+  }
+}
 
 export class BackupLease {
   readonly #records: BackupRecords;
   readonly #nodeName: string;
   readonly #clock: Clock;
   readonly #random: Random;
-  /** Another node's lease, and since when it is unchanged (monotonic time). */
-  #seen: { turn: BackupLeaseRecord; sinceMs: number } | undefined;
+  readonly #expiry: LeaseExpiry;
 
   constructor(records: BackupRecords, nodeName: string, clock: Clock, random: Random) {
     this.#records = records;
     this.#nodeName = nodeName;
     this.#clock = clock;
     this.#random = random;
+    this.#expiry = new LeaseExpiry(clock);
   }
 
   /** Whether this node may acquire the lease that it has read. */
   isFree(lease: BackupLeaseRecord | undefined): boolean {
     // This node's own lease is left over from a killed daemon.
-    if (!lease || lease.nodeName === this.#nodeName) return true;
-    const nowMs = this.#clock.monotonicMs();
-    if (!isDeepStrictEqual(this.#seen?.turn, lease)) this.#seen = { turn: lease, sinceMs: nowMs };
-    return nowMs - this.#seen!.sinceMs >= leaseDurationMs;
+    return !lease || lease.nodeName === this.#nodeName || this.#expiry.hasExpired(lease);
   }
 
   /**

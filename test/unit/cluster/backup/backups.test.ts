@@ -174,13 +174,35 @@ test('a person can have one made at any time, through a worker as well', async (
   assert.is((await asked).nodeName, 'two');
   assert.is((await news()).last?.savedMs, (await asked).savedMs);
 
-  const routes = recordHandlers({ read: news } as never);
+  const routes = recordHandlers({ read: news } as never, clock);
   const relay = {
     call: (name: keyof typeof routes, body: never, signal: AbortSignal) => routes[name](body, signal),
   };
   const records = remoteBackupRecords(relay as never);
   assert.equal(await records.read(new AbortController().signal), await news());
   await stop();
+});
+
+test("a worker gets another node's lease only after the control plane has seen it expire", async () => {
+  const clock = new ManualClock();
+  const { signal } = new AbortController();
+  const stored = new StoredBackupRecords((await storeOfOne()).store);
+  const handlers = recordHandlers(stored, clock);
+  const worker = remoteBackupRecords({ call: (_: unknown, body: never) => handlers['POST /cluster/backups'](body, signal) } as never);
+  const held = (beat: number) => ({ nodeName: 'one', id: 'a', beat });
+  const own = { nodeName: 'worker', id: 'b', beat: 0 };
+  const take = (beat: number) => worker.moveTurn({ from: held(beat), to: own }, signal);
+  await stored.moveTurn({ to: held(0) }, signal);
+  assert.is(await take(0), false);
+  assert.is(await take(1), false);
+  await clock.advance(2 * minute);
+  await stored.moveTurn({ from: held(0), to: held(1) }, signal);
+  assert.equal((await worker.read(signal)).turn, held(1));
+  await clock.advance(minute);
+  assert.is(await take(1), false, 'the renewal has restarted the wait');
+  await clock.advance(minute / 2);
+  assert.is(await take(1), true);
+  assert.is(await worker.moveTurn({ from: own, to: { ...own, beat: 1 } }, signal), true, 'it renews its own lease at once');
 });
 
 test('changed settings apply at once: another target, none, and one again', async () => {
