@@ -86,12 +86,12 @@ export function recordReset(files: Files, config: MembershipPaths): void {
  * Gives an empty data directory the recorded identity. Since its log is lost, the cluster replaces that identity: see
  * replacement.ts.
  */
-export function restoreIdentity(files: Files, note: MembershipFile | undefined, dataDir: string): void {
+export function restoreIdentity(files: Files, note: MembershipFile | undefined, dataDir: string, witness?: true): void {
   if (!note?.identity) throw new TypeError('the node has left its cluster');
   const { nodeName, members, identity } = note;
   const paths = pathsOf(dataDir);
   files.write(paths.members, JSON.stringify(members));
-  saveIdentity(files, paths, { ...identity, nodeName, member: true, founder: false, logged: true });
+  saveIdentity(files, paths, { ...identity, nodeName, member: true, founder: false, logged: true, witness });
 }
 
 interface Rejoining {

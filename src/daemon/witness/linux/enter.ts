@@ -14,7 +14,7 @@ import { multiaddrOf } from '../../../cluster/membership/multiaddr.ts';
 import type { Joining } from '../../../cluster/membership/node.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { chooseNodeIp } from '../../../config/linux/node-ip.ts';
-import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../../data-dir/identity.ts';
+import { type Identity, openIdentity, readIdentity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { makePrivate } from '../../../data-dir/linux/private-directory.ts';
 import { linuxHost } from '../../../host/linux/index.ts';
@@ -72,8 +72,7 @@ export async function prepareWitness(config: NodeConfig, join: Joining | undefin
   }
   function rejoin(): void {
     logger.warn({}, "this witness's data is lost: rejoining the cluster with an empty Raft log");
-    restoreIdentity(files, note, dataDir);
-    saveIdentity(files, paths, { ...readIdentity(files, paths)!, witness: true });
+    restoreIdentity(files, note, dataDir, true);
   }
   makePrivate(dataDir);
   takeLock(paths);
