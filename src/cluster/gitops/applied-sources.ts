@@ -3,17 +3,16 @@
 import type { Resource } from '../../machinery/resources.ts';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
 import { json, RecordSet } from '../../records/record.ts';
-import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
+import type { StoreReader, StoreRecord } from '../../store/types.ts';
 import type { Suspect } from './manifests/source-tree.ts';
 
-export const gitPrefix = 'git/';
 export const fileId = (name: string): string => `file/${name}`;
-export const isRepository = (id: string): boolean => id.startsWith(gitPrefix);
+export const isRepository = (id: string): boolean => id.startsWith('git/');
 export const sourceName = (id: string): string => id.slice(id.indexOf('/') + 1);
 
 export interface ObjectName {
   resource: Pick<Resource, 'group' | 'kind'>;
-  namespace?: string | undefined;
+  namespace?: string;
   name: string;
 }
 
@@ -24,7 +23,7 @@ export const nameOf = ({ resource: { kind }, namespace, name }: ObjectName): str
   `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
 
 export interface InventoryObject extends ObjectName {
-  resource: Pick<Resource, 'group' | 'version' | 'resource' | 'kind' | 'namespaced'>;
+  resource: Resource;
   /** The UID of the object that the manifest was applied to. */
   uid?: string;
   /** Whether a source created the object with that UID. Unknown after a crash, or in an inventory of release 0.2.0. */
@@ -113,16 +112,5 @@ function decode(record: StoreRecord): AppliedSource {
   return { ...rest, objects: objects.filter(({ leaving }) => !leaving), dropped: [...dropped, ...leaving] };
 }
 
-/**
- * `revision`: that of the record to replace; 0 for none. Undefined when another node has written it meanwhile, and so is the
- * leader now.
- */
-export function saveInventory(
-  store: ClusterStore,
-  id: string,
-  source: AppliedSource | undefined,
-  revision: number,
-  signal: AbortSignal,
-): Promise<number | undefined> {
-  return inventories.at(id).write(store, source, signal, revision);
-}
+/** A write with the revision that was read fails only when another node has written the record, and so is the leader now. */
+export const inventoryRecord = (id: string) => inventories.at(id);

@@ -16,15 +16,13 @@ interface Entry {
 
 const entriesOf = ({ metadata }: KubeObject) => (metadata.managedFields ?? []) as readonly Entry[];
 
-const ownEntry = (live: KubeObject) =>
-  entriesOf(live).find(
-    ({ manager, operation, subresource }) => manager === fieldManager && operation === 'Apply' && !subresource,
-  );
+const isOwn = ({ manager, operation, subresource }: Entry) => manager === fieldManager && operation === 'Apply' && !subresource;
+const ownEntry = (live: KubeObject) => entriesOf(live).find(isOwn);
 
 /** The hash of the fields that GitOps owns; undefined if it owns none. */
 export function ownedBy(live: KubeObject): string | undefined {
   const own = ownEntry(live);
-  return own && hashOf(Buffer.from(JSON.stringify(own.fieldsV1)));
+  return own && hashOf(JSON.stringify(own.fieldsV1));
 }
 
 /** The members of `spec` in which GitOps owns fields. */
@@ -45,7 +43,6 @@ export const hasOtherOwner = (live: KubeObject): boolean =>
 /** Whether the cluster wrote the object when it was created and a manifest only later, as for the Namespace `default`. */
 export function isBuiltIn(live: KubeObject): boolean {
   const isFirst = (entry: Entry | undefined) => entry?.time === live.metadata.creationTimestamp;
-  return (
-    !isFirst(ownEntry(live)) && entriesOf(live).some((one) => one.manager === controllers && !one.subresource && isFirst(one))
-  );
+  if (isFirst(ownEntry(live))) return false;
+  return entriesOf(live).some((one) => one.manager === controllers && !one.subresource && isFirst(one));
 }

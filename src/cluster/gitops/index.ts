@@ -2,11 +2,9 @@
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { User } from '../../api/requests/user.ts';
 import type { Api } from '../../api/types.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
-import type { KindDefinition } from '../../machinery/kind.ts';
 import { secrets } from '../../machinery/resources.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { PartContext } from '../part.ts';
@@ -32,28 +30,22 @@ export interface GitopsPlatform {
 }
 
 /** The cluster interface for the leader's reconciler. */
-export function clusterOf({ api, store, clock }: { api: Api; store: ClusterStore; clock: Clock }): Cluster {
+export function clusterOf({ api, store }: { api: Api; store: ClusterStore }): Cluster {
+  const record: Cluster['record'] = ({ resource: { group: served, resource }, namespace, name }) => {
+    // An old version may be served in another group than the one that the kind is stored in.
+    const kind = api.kinds().find(({ plural, versions }) => plural === resource && versions.some((one) => one.group === served));
+    const group = kind?.group ?? served;
+    return store.local.get(`/registry/${group || 'core'}/${resource}/${namespace ? `${namespace}/` : ''}${name}`);
+  };
   return {
     client: (program) => api.client(user, program),
     suppose: (signal) => api.suppose(signal),
     kinds: () => api.kinds(),
-    live({ resource: { group: served, resource }, namespace, name }) {
-      // An old version may be served in another group than the one that the kind is stored in.
-      const isMoved = ({ plural, versions }: KindDefinition) =>
-        plural === resource && versions.some((one) => one.group === served);
-      const group = api.kinds().find(isMoved)?.group ?? served;
-      const record = store.local.get(`/registry/${group || 'core'}/${resource}/${namespace ? `${namespace}/` : ''}${name}`);
-      return (
-        record && {
-          revision: record.modRevision,
-          createRevision: record.createRevision,
-          get object() {
-            return objectOf(record);
-          },
-        }
-      );
+    record,
+    live(object) {
+      const found = record(object);
+      return found && objectOf(found);
     },
-    clock,
   };
 }
 
@@ -82,7 +74,7 @@ export function gitopsPart(
     });
     const manifests = new ManifestsReconciler({
       store,
-      cluster: clusterOf({ api, store, clock }),
+      cluster: clusterOf({ api, store }),
       tools: (signal) => toolsOf(gitops, api.client(user), signal),
       repositories,
       watch: [(listener) => repositories.onChange(listener), (listener) => shared.onChange(listener)],
@@ -91,16 +83,8 @@ export function gitopsPart(
       clock,
       logger,
     });
-    const helm = new HelmController({
-      client: api.client(),
-      store: store.local,
-      sandbox: gitops.sandbox,
-      kubeconfig,
-      events: events('kontiki-helm'),
-      clock,
-      logger,
-    });
-    return [repositories, manifests, helm];
+    const helm = { client: api.client(), store: store.local, sandbox: gitops.sandbox, kubeconfig, clock, logger };
+    return [repositories, manifests, new HelmController({ ...helm, events: events('kontiki-helm') })];
   });
   return { handlers: pruneHandlers(store, clock) };
 }

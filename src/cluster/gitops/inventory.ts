@@ -1,14 +1,5 @@
 /** Inventory updates: who created an object, and which objects a new version drops. Pure. */
-import {
-  type AppliedSource,
-  type DroppedObject,
-  type InventoryObject,
-  keyOf,
-  type Provenance,
-  type PruneRisk,
-} from './applied-sources.ts';
-
-export type Lineage = Pick<InventoryObject, 'uid' | 'isCreated' | 'addedAt'>;
+import { type AppliedSource, type InventoryObject, keyOf, type Provenance, type PruneRisk } from './applied-sources.ts';
 
 /** Looks objects up in all inventories, so that an object keeps its lineage when it moves between files or sources. */
 export class Lineages {
@@ -26,12 +17,10 @@ export class Lineages {
   }
 
   /** The lineage of the object that exists with `uid`, or of one that does not exist yet. */
-  of(object: InventoryObject, uid: string | undefined): Lineage {
+  of(object: InventoryObject, uid: string | undefined): Pick<InventoryObject, 'uid' | 'isCreated' | 'addedAt'> {
     if (uid === undefined) return { addedAt: this.#revision };
     const known = this.#byUid.get(uid) ?? this.#byKey.get(keyOf(object));
-    if (!known) return { uid, isCreated: false, addedAt: this.#revision };
-    const { isCreated, addedAt = 0 } = known;
-    return { uid, addedAt, ...(isCreated !== undefined && { isCreated }) };
+    return known ? { uid, isCreated: known.isCreated, addedAt: known.addedAt ?? 0 } : { uid, isCreated: false, addedAt: this.#revision };
   }
 }
 
@@ -48,16 +37,11 @@ export function pruneRiskBetween(before: Provenance | undefined, now: Provenance
 }
 
 /** Moves the objects whose keys are not in `wanted` to `dropped`, and forgets dropped objects that are wanted again. */
-export function dropping(
-  source: AppliedSource,
-  wanted: ReadonlySet<string>,
-  droppedAt: number,
-  risk: PruneRisk | undefined,
-): AppliedSource {
+export function dropping(source: AppliedSource, wanted: Set<string>, droppedAt: number, doubt?: PruneRisk): AppliedSource {
   const isWanted = (object: InventoryObject) => wanted.has(keyOf(object));
   const dropped = new Map(source.dropped.filter((object) => !isWanted(object)).map((object) => [keyOf(object), object]));
   for (const { changed: _, ...object } of source.objects.filter((one) => !isWanted(one))) {
-    dropped.set(keyOf(object), { ...object, droppedAt, ...(risk && { doubt: risk }) });
+    dropped.set(keyOf(object), { ...object, droppedAt, doubt });
   }
   return { ...source, objects: source.objects.filter(isWanted), dropped: [...dropped.values()] };
 }
@@ -65,5 +49,5 @@ export function dropping(
 /** A restored inventory may list objects as dropped that the restore was meant to bring back. */
 export function afterRestore(source: AppliedSource, clusterId: string): AppliedSource {
   if (!source.provenance || source.provenance.clusterId === clusterId) return source;
-  return { ...source, dropped: source.dropped.map((object): DroppedObject => ({ ...object, doubt: 'restored' })) };
+  return { ...source, dropped: source.dropped.map((object) => ({ ...object, doubt: 'restored' })) };
 }

@@ -14,20 +14,15 @@ export const hasLeftFiles = (name: string, { files }: DirectoryScan): boolean =>
   isKustomization(name) && files.keys().some((other) => isIn(other, name));
 
 /** Returns the inputs of each kustomization that is built by itself: it is neither below another one nor the base of one. */
-export function findKustomizations(
-  fs: DirectoryFs,
-  root: string,
-  dirScan: DirectoryScan,
-  bytesMax: number,
-): Map<string, string[]> {
+export function findKustomizations(fs: DirectoryFs, root: string, dirScan: DirectoryScan, bytesMax: number) {
+  const foundAt = (path: string) => dirScan.files.get(path) ?? dirScan.ignored.get(path);
   const files: Files = {
     list: (path) => dirScan.dirs.get(path)?.entries.values().toArray(),
     read(path) {
-      const found = dirScan.files.get(path) ?? dirScan.ignored.get(path);
+      const found = foundAt(path);
       return found?.stamp && found.bytes <= bytesMax ? fs.readFileSync(join(root, path)) : undefined;
     },
-    gap: (path) =>
-      dirScan.files.has(path) || dirScan.ignored.has(path) ? { why: 'is not read', mayBeDirectory: false } : undefined,
+    gap: (path) => foundAt(path) && { why: 'is not read', mayBeDirectory: false },
   };
   const all = [...dirScan.files.keys()].filter(isKustomization);
   const outer = all.filter((name) => !all.some((other) => isIn(name, other) && (!isIn(other, name) || other < name)));

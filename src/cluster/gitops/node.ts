@@ -1,6 +1,6 @@
 /** Copies this node's manifests directory into the store, once each change has settled. */
+import { sameJson } from '../../machinery/same-json.ts';
 import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -16,6 +16,7 @@ import {
   isRemoved,
   isRenamed,
   scanDirectory,
+  stampOf,
 } from './directory.ts';
 import { bundled, findKustomizations, hasLeftFiles, isKustomization, joinKustomizations } from './kustomizations.ts';
 import {
@@ -68,12 +69,6 @@ export function directoryReconciler(options: DirectorySyncOptions): Reconciler {
   });
 }
 
-interface Changes extends Omit<SavedDirectory, 'nodeName'> {
-  operations: Operation[];
-  /** The saved state of each file once the operations are written. */
-  published: Map<string, string>;
-}
-
 export class DirectorySync {
   readonly #options: DirectorySyncOptions;
   /** The stamps of the last scan; `gone` for missing files. */
@@ -92,7 +87,7 @@ export class DirectorySync {
     const idle: SavedDirectory = { nodeName, isChanging: false, problems: [], renamed: [] };
     const before = savedDirectories(store.local).find((one) => one.nodeName === nodeName) ?? idle;
     const save = async (operations: Operation[], directory: SavedDirectory) => {
-      if (operations.length === 0 && isDeepStrictEqual(directory, before)) return;
+      if (operations.length === 0 && sameJson(directory, before)) return;
       const batches = batchesOf([...operations, savingDirectory(directory)]);
       // The leader must not prune on half of a change.
       if (batches.length > 1) batches.unshift([savingDirectory({ ...before, isChanging: true })]);
@@ -106,7 +101,8 @@ export class DirectorySync {
     for (const [name, stamp] of published) this.#published.set(name, stamp);
   }
 
-  async #changes(renamedBefore: readonly string[]): Promise<Changes> {
+  /** `published` is the saved state of each file once the operations are written. */
+  async #changes(renamedBefore: readonly string[]) {
     const { dir, store, nodeName, logger } = this.#options;
     const dirScan = await scanDirectory(this.#options.fs, dir);
     if (dirScan?.files.keys().some(isKustomization)) this.#join(dirScan);
@@ -128,8 +124,8 @@ export class DirectorySync {
         const file = await this.#fileOf(name, found, dirScan!, known.get(name));
         if (!file) isChanging = true;
         else published.set(name, state);
-        if (!file || isDeepStrictEqual(file, known.get(name))) continue;
-        logger.info({ name, ...(file.pause && { pause: file.pause }) }, 'manifest file added or changed');
+        if (!file || sameJson(file, known.get(name))) continue;
+        logger.info({ name, pause: file.pause }, 'manifest file added or changed');
         operations.push(saving(file));
       }
     }
@@ -150,10 +146,7 @@ export class DirectorySync {
         operations.push(saving({ ...file, pause: 'skip', isAbsorbed: true }));
         renamed.push(name);
       } else if (file.pause !== 'missing') {
-        logger.warn(
-          { name, dir },
-          'a manifest file is missing, but its directory is missing or was replaced: keeping its objects',
-        );
+        logger.warn({ name, dir }, "a manifest file is missing, but its directory is missing or was replaced: keeping its objects");
         operations.push(saving({ ...file, pause: 'missing' }));
       }
     }
@@ -168,12 +161,7 @@ export class DirectorySync {
   }
 
   /** Undefined when the file has changed meanwhile. */
-  async #fileOf(
-    name: string,
-    found: FoundFile,
-    dirScan: DirectoryScan,
-    known: SavedFile | undefined,
-  ): Promise<SavedFile | undefined> {
+  async #fileOf(name: string, found: FoundFile, dirScan: DirectoryScan, known?: SavedFile): Promise<SavedFile | undefined> {
     const { nodeName } = this.#options;
     const source = found.stamp === undefined || found.bytes > fileBytesMax ? undefined : await this.#read(name, found);
     if (source === 'changed') return undefined;
@@ -187,15 +175,9 @@ export class DirectorySync {
     ];
     const pause = reasons.find(([, applies]) => applies)?.[0];
     const isKept = content === undefined || isLarge || found.isOpen;
-    return {
-      nodeName,
-      name,
-      hash: isKept ? (known?.hash ?? '') : hashOf(source as Buffer),
-      mtimeMs: found.mtimeMs,
-      folders: dirsTo(name, dirScan),
-      ...(pause && { pause }),
-      content: isKept ? (known?.content ?? packed(Buffer.alloc(0))) : content,
-    };
+    const kept = { hash: known?.hash ?? '', content: known?.content ?? packed(Buffer.alloc(0)) };
+    const saved = isKept ? kept : { hash: hashOf(source!), content };
+    return { nodeName, name, mtimeMs: found.mtimeMs, folders: dirsTo(name, dirScan), pause, ...saved };
   }
 
   async #read(name: string, { stamp, inputs }: FoundFile): Promise<Buffer | 'changed' | undefined> {
@@ -211,8 +193,7 @@ export class DirectorySync {
     const path = join(this.#options.dir, name);
     try {
       const source = await this.#options.fs.readFile(path);
-      const { mtimeMs, size, ino } = await this.#options.fs.stat(path);
-      return `${mtimeMs}/${size}/${ino}` === stamp ? source : 'changed';
+      return stampOf(await this.#options.fs.stat(path)) === stamp ? source : 'changed';
     } catch (error) {
       if (errorCode(error) === 'ENOENT') return 'changed';
       if (errorCode(error) === 'EACCES' || errorCode(error) === 'EIO') return undefined;

@@ -1,8 +1,8 @@
 /** The GitOps section of `kontiki status`. */
 
-import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
+import type { ManifestStatus, PendingObject } from '../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { appliedSources, fileId, isRepository, nameOf, sourceName } from './applied-sources.ts';
+import { type AppliedSource, appliedSources, fileId, isRepository, nameOf, sourceName } from './applied-sources.ts';
 import { fileSources } from './file-sources.ts';
 import { reasonText } from './pruning/reasons.ts';
 import { pruneReport } from './pruning/records.ts';
@@ -15,49 +15,21 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
   const report = pruneReport(store);
   const errors = [...report.blockers, ...report.failures];
   const pendingOf = Map.groupBy(report.pending, ({ source }) => source);
+  const explained = (one: PendingObject) => ({ object: one.object, action: one.action, reason: one.reason, why: reasonText(one, report) });
   const about = (id: string) => {
-    const {
-      objects = [],
-      dropped = [],
-      problems = [],
-      isDone = false,
-      title,
-      trouble,
-      unread,
-      ignored,
-      version,
-    } = applied.get(id) ?? {};
-    const changed = objects.flatMap((made) => (made.changed ? [{ object: nameOf(made), fields: made.changed }] : []));
-    const pending = (dropped.length > 0 ? (pendingOf.get(id) ?? []) : []).map((one) => {
-      const { object, action, reason } = one;
-      return { object, action, reason, why: reasonText(one, report) };
-    });
-    return {
-      ...(title && { title }),
-      ...(trouble && { trouble }),
-      isDone,
-      objects: objects.length,
-      problems,
-      changed,
-      ...(unread && { unread }),
-      ...(ignored && { skipped: ignored }),
-      ...(version === '' && isDone && !trouble && { isRemoved: true as const }),
-      ...(pending.length > 0 && { pending }),
-      ...(pending.length > 0 && errors.length > 0 && { pruneErrors: errors }),
-    };
+    const source: Partial<AppliedSource> = applied.get(id) ?? {};
+    const { objects = [], dropped = [], problems = [], isDone = false, title, trouble, unread, ignored: skipped } = source;
+    const changed = objects.flatMap((one) => (one.changed ? [{ object: nameOf(one), fields: one.changed }] : []));
+    const isRemoved = (source.version === '' && isDone && !trouble) || undefined;
+    const status = { title, trouble, isDone, objects: objects.length, problems, changed, unread, skipped, isRemoved };
+    const pending = dropped.length > 0 ? pendingOf.get(id)?.map(explained) : undefined;
+    return { ...status, pending, pruneErrors: pending && errors.length > 0 ? errors : undefined };
   };
   const present = controlPlane(store);
   const files = fileSources(savedFiles(store), present);
-  const ofFiles = files.map(
-    ({ name, on, differing, pause }): ManifestStatus => ({
-      name,
-      kind: 'file',
-      on,
-      ...(differing.length > 0 && { differing }),
-      ...(pause && { pause }),
-      ...about(fileId(name)),
-    }),
-  );
+  const ofFiles = files.map(({ name, on, differing, pause }): ManifestStatus => {
+    return { name, kind: 'file', on, differing: differing.length > 0 ? differing : undefined, pause, ...about(fileId(name)) };
+  });
   const others = [...applied.keys()].filter((id) => !files.some(({ name }) => fileId(name) === id));
   const rest = others.map((id): ManifestStatus => {
     return { name: sourceName(id), kind: isRepository(id) ? 'git' : 'file', ...about(id) };

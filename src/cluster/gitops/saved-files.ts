@@ -2,7 +2,7 @@
  * The manifests directories of the control-plane nodes, in the replicated state, so that a file stays in effect while its node is
  * down. Values are encrypted, since files may contain Secrets.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
 import { json, RecordSet } from '../../records/record.ts';
@@ -31,7 +31,7 @@ export interface SavedFile {
   content: string;
 }
 
-export const hashOf = (source: Uint8Array): string => createHash('sha256').update(source).digest('hex').slice(0, 32);
+export const hashOf = (source: Uint8Array | string): string => hash('sha256', source).slice(0, 32);
 export const packed = (source: Uint8Array): string => gzipSync(source).toString('base64');
 
 /** Bounds memory use; a file that claims to be larger is rejected. */
@@ -49,8 +49,7 @@ function decode(record: StoreRecord): SavedFile {
   return file;
 }
 
-const filesOn = (nodeName?: string) =>
-  new RecordSet(nodeName === undefined ? filesPrefix : `${filesPrefix}${nodeName}/`, { ...codec, decode });
+const filesOn = (nodeName?: string) => new RecordSet(nodeName ? `${filesPrefix}${nodeName}/` : filesPrefix, { ...codec, decode });
 
 /** The files of all nodes, or of one. */
 export const savedFiles = (store: StoreReader, nodeName?: string): SavedFile[] => filesOn(nodeName).list(store);

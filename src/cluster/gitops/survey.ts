@@ -1,22 +1,13 @@
 /** Gathers what is known of all files and repositories, for applying and for pruning. */
 import { errorMessage } from '../../lib/errors.ts';
 import { ManifestError } from '../../machinery/errors.ts';
-import type { KindDefinition } from '../../machinery/kind.ts';
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
-import { holdsState, type SettingsRecord, settingsKey } from '../../records/cluster-records.ts';
+import { holdsState, settingsRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../store/types.ts';
-import {
-  appliedSources,
-  type DroppedObject,
-  fileId,
-  type Inventory,
-  type InventoryObject,
-  type ObjectName,
-  sourceName,
-} from './applied-sources.ts';
-import { inventoryObjectOf, type Summary, type WantedSource } from './applying.ts';
+import { type AppliedSource, appliedSources, fileId, type Inventory, sourceName } from './applied-sources.ts';
+import { type Cluster, inventoryObjectOf, type Summary, type WantedSource } from './applying.ts';
 import { type FileSource, fileSources } from './file-sources.ts';
 import { directoryOf, isKustomization, unbundled } from './kustomizations.ts';
 import { filesOf } from './manifests/files.ts';
@@ -39,10 +30,7 @@ export function controlPlane(store: StoreReader): Set<string> {
   return new Set(members.filter(holdsState).map(({ nodeName }) => nodeName));
 }
 
-export function clusterIdOf(store: StoreReader): string {
-  const record = store.get(settingsKey);
-  return record ? (JSON.parse(Buffer.from(record.value).toString()) as SettingsRecord).clusterId : '';
-}
+export const clusterIdOf = (store: StoreReader): string => settingsRecord.get(store)?.clusterId ?? '';
 
 export const wantedFile = ({ name, file, on }: FileSource): WantedSource => ({
   id: fileId(name),
@@ -59,19 +47,9 @@ export const wantedFile = ({ name, file, on }: FileSource): WantedSource => ({
   },
 });
 
-type Reading = { version: string } & (
-  | { summary: Summary; contents?: Contents; mistake?: undefined }
-  | { mistake: ManifestError; summary?: undefined; contents?: undefined }
-);
-
 /** Reads each version of a source once. */
 export class Summaries {
-  readonly #known = new Map<string, Reading>();
-  readonly #kinds: () => readonly KindDefinition[];
-
-  constructor(kinds: () => readonly KindDefinition[]) {
-    this.#kinds = kinds;
-  }
+  readonly #known = new Map<string, { version: string; summary?: Summary; contents?: Contents; mistake?: ManifestError }>();
 
   has = ({ id, version }: WantedSource): boolean => this.#known.get(id)?.version === version;
 
@@ -79,14 +57,14 @@ export class Summaries {
   of = (source: WantedSource): Summary | undefined => (this.has(source) ? this.#known.get(source.id)?.summary : undefined);
 
   /** `retry` rereads a version that has failed: a key, a binary or a chart may be available by now. */
-  async load(source: WantedSource, tools: Tools, retry: boolean): Promise<void> {
+  async load(source: WantedSource, tools: Tools, kinds: Cluster['kinds'], retry: boolean): Promise<void> {
     if (this.has(source) && (!retry || this.of(source))) return;
     const { id, version } = source;
     try {
       const contents = await read(source, tools);
       const { manifests, skipped, secrets, ...rest } = contents;
-      const made = (all: typeof manifests) => all.map((one) => inventoryObjectOf(one, this.#kinds()));
-      const summary = { ...rest, objects: made(manifests), skipped: made(skipped) };
+      const entries = (all: typeof manifests) => all.map((one) => inventoryObjectOf(one, kinds()));
+      const summary = { ...rest, objects: entries(manifests), skipped: entries(skipped) };
       // A second build or decryption may fail, or give another result. Plain files are parsed again, which saves memory.
       this.#known.set(id, { version, summary, ...((rest.isBuilt || secrets.size > 0) && { contents }) });
     } catch (error) {
@@ -96,7 +74,7 @@ export class Summaries {
     }
   }
 
-  /** The contents of a source that is loaded. Throws ManifestMistake. */
+  /** The contents of a source that is loaded. Throws ManifestError. */
   async contents(source: WantedSource, tools: Tools): Promise<Contents> {
     const { contents, mistake } = this.#known.get(source.id) ?? {};
     if (mistake) throw mistake;
@@ -121,8 +99,7 @@ const pauses: Record<Exclude<Pause, 'skip'>, string> = {
 };
 
 /** The state of one file of the directory, or of one repository. */
-export interface SourceFacts {
-  id: string;
+export interface SourceFacts extends Pick<AppliedSource, 'id' | 'objects' | 'dropped'>, Pick<Summary, 'skipped' | 'hasUnknownSkipped'> {
   mode: PruneMode;
   /**
    * `renamed`: the file is gone, and an ignored file seems to be the same. `skipped`: it has a `NAME.skip`. `ignored`: it is not
@@ -131,11 +108,6 @@ export interface SourceFacts {
   state: 'present' | 'skipped' | 'ignored' | 'removed' | 'renamed';
   /** Whether nodes have different copies of the file. */
   differs: boolean;
-  objects: readonly InventoryObject[];
-  dropped: readonly DroppedObject[];
-  /** The objects of skipped files. */
-  skipped: readonly ObjectName[];
-  hasUnknownSkipped: boolean;
 }
 
 /** All sources at one moment. */
@@ -151,22 +123,14 @@ export interface Survey {
   clusterId: string;
 }
 
-interface Surveyed {
-  store: StoreReader;
-  repositories: readonly RepositoryState[];
-  directoryMode: PruneMode;
-  summaries: Summaries;
-}
-
-export function survey({ store, repositories, directoryMode, summaries }: Surveyed): Survey {
+/** `mode` is that of the manifests directory. */
+export function survey(store: StoreReader, repositories: RepositoryState[], mode: PruneMode, summaries: Summaries): Survey {
   const present = controlPlane(store);
   const files = new Map(fileSources(savedFiles(store), present).map((file) => [fileId(file.name), file]));
   const directories = savedDirectories(store).filter(({ nodeName }) => present.has(nodeName));
   const inventories = new Map<string, Inventory>(appliedSources(store).map((one) => [one.source.id, one]));
   const blockers = directories.flatMap(({ nodeName, problems }) => problems.map((problem) => `on ${nodeName}, ${problem}`));
-  const busy = directories
-    .filter(({ isChanging }) => isChanging)
-    .map(({ nodeName }) => `on ${nodeName}, the manifests directory is changing`);
+  const busy = directories.flatMap((one) => (one.isChanging ? [`on ${one.nodeName}, the manifests directory is changing`] : []));
 
   const factsOf = (id: string): SourceFacts => {
     const [name, file, applied] = [sourceName(id), files.get(id), inventories.get(id)?.source];
@@ -174,27 +138,24 @@ export function survey({ store, repositories, directoryMode, summaries }: Survey
     const wanted = file ? wantedFile(file) : repository?.wanted;
     const summary = wanted && summaries.of(wanted);
     const { objects = [], dropped = [] } = applied ?? {};
-    const facts = { id, mode: repository?.mode ?? directoryMode, differs: (file?.differing.length ?? 0) > 0, objects, dropped };
-    const none = { skipped: [], hasUnknownSkipped: false };
+    const differs = (file?.differing.length ?? 0) > 0;
+    const facts = { id, mode: repository?.mode ?? mode, differs, objects, dropped, skipped: [], hasUnknownSkipped: false };
     if (!file && !repository) {
       if (objects.length > 0) busy.push(`the removal of ${name} is not recorded yet`);
       const isRenamed = directories.some(({ renamed }) => renamed.some((one) => fileId(one) === id));
-      return { ...facts, ...none, state: isRenamed ? 'renamed' : 'removed' };
+      return { ...facts, state: isRenamed ? 'renamed' : 'removed' };
     }
     if (file?.pause === 'skip' && !summaries.has(wanted!)) busy.push(`${name} is not read yet`);
-    if (file?.pause === 'skip') return { ...facts, ...none, state: 'skipped', skipped: summary?.objects ?? [] };
+    if (file?.pause === 'skip') return { ...facts, state: 'skipped', skipped: summary?.objects ?? [] };
     if (file?.pause) blockers.push(`${name} ${pauses[file.pause]}`);
     else if (repository?.fetchError !== undefined) blockers.push(`failed to fetch ${name}: ${repository.fetchError}`);
     else if (!wanted || applied?.version !== wanted.version) busy.push(`${name} is not applied yet`);
     else if (!applied.isDone) blockers.push(`${name} is not applied${applied.problems ? `: ${applied.problems[0]}` : ''}`);
     else if (!summary) busy.push(`${name} is not read yet`);
     else blockers.push(...summary.unread.map((entry) => `in ${name}, ${entry}`));
-    return {
-      ...facts,
-      ...none,
-      ...(summary && { skipped: summary.skipped, hasUnknownSkipped: summary.hasUnknownSkipped }),
-      state: file && summary?.ignored.includes(name) && dropped.length === 0 ? 'ignored' : 'present',
-    };
+    const { skipped = [], hasUnknownSkipped = false } = summary ?? {};
+    const isIgnored = file && summary?.ignored.includes(name) && dropped.length === 0;
+    return { ...facts, skipped, hasUnknownSkipped, state: isIgnored ? 'ignored' : 'present' };
   };
 
   const sources = [...new Set([...files.keys(), ...repositories.map(({ id }) => id), ...inventories.keys()])].map(factsOf);

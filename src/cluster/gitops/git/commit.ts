@@ -25,6 +25,9 @@ const smallBytesMax = 1 << 20;
 const lfsPointer = Buffer.from('version https://git-lfs.github.com/spec/');
 const subjectMax = 72;
 
+const failed = (why: string) => new NodeError('GitFailed', why);
+const fileGap = (why: string): Gap => ({ why, mayBeDirectory: false });
+
 /** `branch` is a branch, else a tag, else a full commit hash. Without it, the default branch is used. */
 export async function latestHead(git: GitSession, url: string, branch: string | undefined, signal: AbortSignal): Promise<Head> {
   // The name with ^{} gives the commit of an annotated tag.
@@ -34,10 +37,10 @@ export async function latestHead(git: GitSession, url: string, branch: string | 
   const hashes = new Map([...listing.matchAll(/^([0-9a-f]{40,64})\t(.*)$/gm)].map(([, hash = '', ref = '']) => [ref, hash]));
   const ref = refs.find((one) => hashes.has(one));
   if (ref) return { branch: branch ?? link ?? 'HEAD', hash: hashes.get(ref)!, ref: ref.replace('^{}', '') };
-  if (branch === undefined) throw new NodeError('GitFailed', 'the repository is empty');
+  if (branch === undefined) throw failed('the repository is empty');
   if (/^[0-9a-f]{40}$/i.test(branch)) return { branch: 'commit', hash: branch.toLowerCase(), ref: branch };
   const hint = /^[0-9a-f]{7,}$/i.test(branch) ? '; a commit needs all 40 digits of its hash' : '';
-  throw new NodeError('GitFailed', `branch ${branch} not found${hint}`);
+  throw failed(`branch ${branch} not found${hint}`);
 }
 
 export async function fetchCommit(git: GitSession, url: string, { branch, ref }: Head, signal: AbortSignal): Promise<Commit> {
@@ -51,12 +54,11 @@ export async function fetchCommit(git: GitSession, url: string, { branch, ref }:
   const names = entries.map(({ blob }) => `${blob}\n`).join('');
   const blobs = blobsIn(await git.run([...here, 'cat-file', '--batch'], signal, names));
   if (blobs.length !== entries.length)
-    throw new NodeError('GitFailed', `git returned ${blobs.length} of ${entries.length} files`);
+    throw failed(`git returned ${blobs.length} of ${entries.length} files`);
   const contents = new Map<string, Buffer>();
   for (const [index, { path }] of entries.entries()) {
     const blob = blobs[index]!;
-    if (blob.subarray(0, lfsPointer.length).equals(lfsPointer))
-      gaps.set(path, { why: 'is stored in Git LFS', mayBeDirectory: false });
+    if (blob.subarray(0, lfsPointer.length).equals(lfsPointer)) gaps.set(path, fileGap('is stored in Git LFS'));
     else contents.set(path, blob);
   }
   const shown = subject.replace(/\p{Cc}/gu, ' ').slice(0, subjectMax);
@@ -78,20 +80,18 @@ function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
     const bytes = Number(size);
     if (mode === '120000') gaps.set(path, { why: 'is a symlink', mayBeDirectory: true });
     else if (mode === '160000') gaps.set(path, { why: 'is a submodule', mayBeDirectory: true });
-    else if (!Number.isInteger(bytes)) throw new NodeError('GitFailed', `git failed to list a file in the commit: ${line}`);
-    else if (bytes > fileBytesMax) gaps.set(path, { why: `is larger than ${fileBytesMax >> 20} MiB`, mayBeDirectory: false });
+    else if (!Number.isInteger(bytes)) throw failed(`git failed to list a file in the commit: ${line}`);
+    else if (bytes > fileBytesMax) gaps.set(path, fileGap(`is larger than ${fileBytesMax >> 20} MiB`));
     else files.push({ path, blob, bytes });
   }
   const rank = ({ path, bytes }: Entry) => 2 * Number(bytes > smallBytesMax) + Number(!isManifestFile(path));
   const entries: Entry[] = [];
   let free = allBytesMax;
   for (const file of files.toSorted((a, b) => rank(a) - rank(b))) {
-    if (file.bytes > free) {
-      gaps.set(file.path, { why: `exceeds the limit of ${allBytesMax >> 20} MiB per commit`, mayBeDirectory: false });
-      continue;
-    }
-    free -= file.bytes;
-    entries.push(file);
+    if (file.bytes <= free) {
+      free -= file.bytes;
+      entries.push(file);
+    } else gaps.set(file.path, fileGap(`exceeds the limit of ${allBytesMax >> 20} MiB per commit`));
   }
   return { entries, gaps };
 }
@@ -102,7 +102,7 @@ function blobsIn(output: Buffer): Buffer[] {
   for (let at = 0; at < output.length; ) {
     const end = output.indexOf(10, at);
     const size = Number(output.toString('latin1', at, end).split(' ')[2]);
-    if (end < 0 || !Number.isInteger(size)) throw new NodeError('GitFailed', 'git failed to read a file in the commit');
+    if (end < 0 || !Number.isInteger(size)) throw failed('git failed to read a file in the commit');
     blobs.push(output.subarray(end + 1, end + 1 + size));
     at = end + 1 + size + 1;
   }

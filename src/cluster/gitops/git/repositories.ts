@@ -52,13 +52,17 @@ export class Repositories extends Reconciler {
   states(): RepositoryState[] {
     return this.#options.configured().map((config) => {
       const name = repositoryName(config);
-      const known = this.#known.get(name);
-      const { commit, fetchError, fetchedMs } = isDeepStrictEqual(known?.config, config) ? known! : ({} as Partial<Known>);
-      const problemField = fetchError && { fetchError };
-      const read = commit &&
-        fetchedMs !== undefined && { wanted: { ...wantedCommit(name, config, commit), ...problemField }, fetchedMs };
-      return { id: `git/${name}`, mode: config.prune ?? 'confirm', ...read, ...problemField };
+      const { commit, fetchError, fetchedMs } = this.#knownOf(config);
+      const problem = fetchError && { fetchError };
+      const read = commit && { wanted: { ...wantedCommit(name, config, commit), ...problem }, fetchedMs };
+      return { id: `git/${name}`, mode: config.prune ?? 'confirm', ...read, ...problem };
     });
+  }
+
+  /** What was read with another configuration does not count. */
+  #knownOf(config: RepositoryConfig): Known {
+    const known = this.#known.get(repositoryName(config));
+    return known && isDeepStrictEqual(known.config, config) ? known : { config };
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
@@ -69,11 +73,11 @@ export class Repositories extends Reconciler {
     for (const config of configs) {
       const name = repositoryName(config);
       const last = this.#known.get(name);
-      const known: Known = isDeepStrictEqual(last?.config, config) ? { ...last!, config } : { config };
+      const known = { ...this.#knownOf(config) };
       const late = timeoutSignal(clock, fetchMsMax);
       try {
         const startMs = clock.monotonicMs();
-        known.commit = await this.#latest(config, known.commit, AbortSignal.any([signal, late]));
+        known.commit = await this.#latest(known, AbortSignal.any([signal, late]));
         known.fetchedMs = startMs;
         delete known.fetchError;
       } catch (error) {
@@ -88,15 +92,11 @@ export class Repositories extends Reconciler {
     }
   }
 
-  async #latest(
-    { git: url = '', branch, secret }: RepositoryConfig,
-    known: Commit | undefined,
-    signal: AbortSignal,
-  ): Promise<Commit> {
+  async #latest({ config: { git: url = '', branch, secret }, commit }: Known, signal: AbortSignal): Promise<Commit> {
     const git = this.#options.openGit(await this.#access(url, secret, signal));
     try {
       const head = await latestHead(git, url, branch, signal);
-      return known?.hash === head.hash ? known : await fetchCommit(git, url, head, signal);
+      return commit?.hash === head.hash ? commit : await fetchCommit(git, url, head, signal);
     } finally {
       git.close();
     }
@@ -111,20 +111,12 @@ export class Repositories extends Reconciler {
     if (key === undefined && password === undefined)
       throw new Error(`the Secret ${secret} has neither ssh-privatekey nor password`);
     if (password !== undefined && url.startsWith('http:')) throw new Error('password authentication requires an https URL');
-    return {
-      ...(key !== undefined && { key }),
-      ...(knownHosts !== undefined && { knownHosts }),
-      ...(username !== undefined && { username }),
-      ...(password !== undefined && { password }),
-    };
+    return { key, knownHosts, username, password };
   }
 }
 
-export function wantedCommit(
-  name: string,
-  { git, path }: RepositoryConfig,
-  { branch, hash, subject, files }: Commit,
-): WantedSource {
+export function wantedCommit(name: string, { git, path }: RepositoryConfig, commit: Commit): WantedSource {
+  const { branch, hash, subject, files } = commit;
   const short = hash.slice(0, 8);
   return {
     id: `git/${name}`,
@@ -132,7 +124,7 @@ export function wantedCommit(
     title: `${branch} ${short} (${subject})`,
     program: `${name} ${short}`,
     // A URL may contain a token.
-    origins: [hashOf(Buffer.from(JSON.stringify([git, branch, path])))],
+    origins: [hashOf(JSON.stringify([git, branch, path]))],
     open: () => ({ files, path: pathFrom('', path) ?? '' }),
   };
 }

@@ -1,5 +1,6 @@
 /** Turns a HelmChart into the commands and files for Helm, with the meaning that k3s gives its fields. Pure. */
 
+import { durationMs } from '../../../machinery/duration.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { type HelmChart, type HelmValues, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
 import type { SandboxJob } from '../linux/sandbox.ts';
@@ -13,20 +14,19 @@ export interface Referenced {
   auth: Readonly<Record<string, string>>;
   dockerConfig: string | undefined;
   caCertificates: readonly string[];
+  /** Changes with everything that calls for an upgrade. */
+  configHash: string;
 }
 
 /** Helm's timeout applies to each hook. A whole run is killed after three times as long. */
 const timeoutFactor = 3;
-const unitMs: Record<string, number> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
+const timeoutMsMin = 60_000;
 
-function jobOf(
-  chart: HelmChart,
-  kubeconfig: string,
-  commands: string[][],
-  files = new Map<string, Uint8Array | string>(),
-): SandboxJob {
+type JobFiles = Map<string, Uint8Array | string>;
+const invalid = (why: string) => new NodeError('InvalidConfig', why);
+
+function jobOf(chart: HelmChart, kubeconfig: string, commands: string[][], files: JobFiles = new Map()): SandboxJob {
   const { timeout = '5m', driver = 'secret' } = chart.spec ?? {};
-  const parts = [...timeout.matchAll(/([\d.]+)(ms|h|m|s)/g)].map(([, count, unit = '']) => Number(count) * unitMs[unit]!);
   commands.at(-1)?.push(`--namespace=${targetNamespaceOf(chart)}`, `--timeout=${timeout}`);
   return {
     commands: commands.map((words) => ['helm', ...words]),
@@ -34,12 +34,7 @@ function jobOf(
     environment: { KUBECONFIG: '/helm/kubeconfig', HELM_CONFIG_HOME: '/helm', HELM_DRIVER: driver },
     hasNetwork: true,
     directHost: /server: https:\/\/(\S+)/.exec(kubeconfig)?.[1],
-    timeoutMs:
-      timeoutFactor *
-      Math.max(
-        unitMs.m!,
-        parts.reduce((sum, ms) => sum + ms, 0),
-      ),
+    timeoutMs: timeoutFactor * Math.max(timeoutMsMin, durationMs(timeout)),
   };
 }
 
@@ -47,15 +42,10 @@ export const uninstallJob = (chart: HelmChart, kubeconfig: string): SandboxJob =
   jobOf(chart, kubeconfig, [['uninstall', chart.metadata.name, '--ignore-not-found']]);
 
 /** Credentials go into files, since every user of the host can read arguments. Throws NodeError 'InvalidConfig'. */
-export function installJob(
-  chart: HelmChart,
-  referenced: Referenced,
-  kubeconfig: string,
-  labels: Record<string, string>,
-): SandboxJob {
+export function installJob(chart: HelmChart, referenced: Referenced, kubeconfig: string, labels: string): SandboxJob {
   const spec = chart.spec ?? {};
   const { config, values, auth, caCertificates } = referenced;
-  const files = new Map<string, Uint8Array | string>();
+  const files: JobFiles = new Map();
   const file = (name: string, content: Uint8Array | string | undefined) => {
     if (content) files.set(`/helm/${name}`, content);
     return content ? `/helm/${name}` : undefined;
@@ -66,11 +56,8 @@ export function installJob(
   let source = file('chart.tgz', spec.chartContent && Buffer.from(spec.chartContent, 'base64'));
   const { repo = '', chart: name = '' } = spec;
   if (!source && `${repo}${name}`.includes('%{KUBERNETES_API}%'))
-    throw new NodeError(
-      'InvalidConfig',
-      'this chart is packaged with k3s, and only k3s serves it: remove this HelmChart, or set repo and chart',
-    );
-  if (!source && name === '') throw new NodeError('InvalidConfig', 'spec.chart or spec.chartContent is required');
+    throw invalid('this chart is packaged with k3s, and only k3s serves it: remove this HelmChart, or set repo and chart');
+  if (!source && name === '') throw invalid('spec.chart or spec.chartContent is required');
   if (!source && repo !== '' && !repo.startsWith('oci://') && !name.includes('://')) {
     const { username, password } = auth;
     const options = { insecure_skip_tls_verify: spec.insecureSkipTLSVerify, pass_credentials_all: spec.authPassCredentials };
@@ -81,9 +68,9 @@ export function installJob(
   }
   source ??= name.includes('://') || repo === '' ? name : `${repo.replace(/\/$/, '')}/${name}`;
   const registry = /^oci:\/\/([^/]+)/.exec(source)?.[1];
-  const login = registry &&
-    auth.password && { auths: { [registry]: { auth: Buffer.from(`${auth.username}:${auth.password}`).toString('base64') } } };
-  file('registry/config.json', referenced.dockerConfig ?? (login ? JSON.stringify(login) : undefined));
+  const login = { auth: Buffer.from(`${auth.username}:${auth.password}`).toString('base64') };
+  const logins = registry && auth.password && JSON.stringify({ auths: { [registry]: login } });
+  file('registry/config.json', referenced.dockerConfig ?? logins);
   const options = {
     version: spec.chartContent ? undefined : spec.version,
     'ca-file': caFile,
@@ -96,12 +83,10 @@ export function installJob(
     // Helm refuses `auto` for a first install, and it is the default.
     'server-side': (config.serverSide ?? spec.serverSide)?.replace('auto', ''),
     'force-conflicts': config.forceConflicts ?? spec.forceConflicts,
-    labels: Object.entries(labels)
-      .map((pair) => pair.join('='))
-      .join(),
+    labels,
   };
   // Helm reads a source that starts with a dash as an option.
-  if (source.startsWith('-')) throw new NodeError('InvalidConfig', 'spec.chart must not start with a dash');
+  if (source.startsWith('-')) throw invalid('spec.chart must not start with a dash');
   commands.push([
     // Without --reset-values, removing the last value would keep the old ones.
     ...['upgrade', '--install', chart.metadata.name, source, '--reset-values'],

@@ -1,4 +1,5 @@
 /** The leader's controller for HelmCharts. Only the deletion of a HelmChart uninstalls its release (docs/adr/0051-real-gitops-programs.md). */
+import { Backoff } from '../../../lib/backoff.ts';
 import { servesHelmCharts } from '../../../api/helm-chart-access.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { cutText } from '../../../lib/cut-text.ts';
@@ -14,7 +15,7 @@ import { ifFound, isReason } from '../../../machinery/status.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { Reconciler, records } from '../../part.ts';
 import type { Sandbox } from '../linux/sandbox.ts';
-import { installJob, uninstallJob } from './commands.ts';
+import { installJob, type Referenced, uninstallJob } from './commands.ts';
 import { referencesOf } from './references.ts';
 import { latestRelease, markFailed, nextLabels } from './releases.ts';
 
@@ -49,7 +50,7 @@ export class HelmController extends Reconciler {
   readonly #options: HelmControllerOptions;
   /** Both are keyed by the UID of the HelmChart. */
   readonly #runs = new Map<string, Promise<void>>();
-  readonly #failures = new Map<string, { attempt: string; againMs: number; waitMs: number }>();
+  readonly #failures = new Map<string, { attempt: string; againMs: number; backoff: Backoff }>();
 
   constructor(options: HelmControllerOptions) {
     super({
@@ -101,7 +102,7 @@ export class HelmController extends Reconciler {
     }
     if (deletionTimestamp) return void (isClaimed && this.#run(chart, 'uninstall', signal, () => this.#uninstall(chart, signal)));
     if (!isClaimed) return this.#claim(chart, true, signal);
-    let referenced: Awaited<ReturnType<typeof referencesOf>>;
+    let referenced: Referenced;
     try {
       refuseDuplicate(chart, all);
       referenced = await referencesOf(client, chart, signal);
@@ -144,8 +145,8 @@ export class HelmController extends Reconciler {
     if (this.#runs.size >= runsMax || clock.monotonicMs() < (failure?.againMs ?? 0)) return;
     const run = work()
       .catch((error: unknown) => {
-        const waitMs = failure ? Math.min(retryMsMax, 2 * failure.waitMs) : retryMsMin;
-        this.#failures.set(uid, { attempt, againMs: clock.monotonicMs() + waitMs, waitMs });
+        const backoff = failure?.backoff ?? new Backoff(retryMsMin, retryMsMax);
+        this.#failures.set(uid, { attempt, againMs: clock.monotonicMs() + backoff.nextMs(), backoff });
         // Helm's message may quote values, so it is not logged.
         return signal.aborted ? undefined : this.#report(chart, 'Failed', errorMessage(error), attempt, signal);
       })
@@ -182,15 +183,12 @@ export class HelmController extends Reconciler {
     const message = cutText(text, messageLengthMax);
     const isFailed = reason === 'Failed' || reason === 'Aborted';
     const condition = (type: string, holds: boolean) => ({ type, status: holds ? 'True' : 'False', reason, message });
-    const status = {
-      configHash: hash ?? '',
-      conditions: [condition('Ready', reason === 'Deployed'), condition('Failed', isFailed)],
-    };
+    const conditions = [condition('Ready', reason === 'Deployed'), condition('Failed', isFailed)];
+    const status = { configHash: hash ?? '', conditions };
     if (sameJson(status, chart.status)) return;
-    const { name, namespace = '', uid } = chart.metadata;
-    await ifFound(
-      client.patch(helmCharts, name, 'merge', { metadata: { uid }, status }, { namespace, subresource: 'status', signal }),
-    );
+    const { name, namespace, uid } = chart.metadata;
+    const patch = { metadata: { uid }, status };
+    await ifFound(client.patch(helmCharts, name, 'merge', patch, { namespace, subresource: 'status', signal }));
     if (reason !== 'Installing') events.record(chart, reason === 'Deployed' ? 'Normal' : 'Warning', reason, message);
   }
 }

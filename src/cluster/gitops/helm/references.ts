@@ -1,5 +1,5 @@
 /** Reads the HelmChartConfig, Secrets and ConfigMap of a HelmChart. */
-import { hash } from 'node:crypto';
+import { hashOf } from '../saved-files.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type HelmChart, type HelmValues, helmChartConfigs } from '../../../machinery/helm-charts.ts';
@@ -7,12 +7,8 @@ import { configMaps, secrets } from '../../../machinery/resources.ts';
 import { ifFound } from '../../../machinery/status.ts';
 import type { Referenced } from './commands.ts';
 
-/** `configHash` changes with everything that calls for an upgrade. Rejects if something is missing. */
-export async function referencesOf(
-  client: Client,
-  { metadata, spec = {} }: HelmChart,
-  signal: AbortSignal,
-): Promise<Referenced & { configHash: string }> {
+/** Rejects if something is missing. */
+export async function referencesOf(client: Client, { metadata, spec = {} }: HelmChart, signal: AbortSignal): Promise<Referenced> {
   const options = { namespace: metadata.namespace ?? '', signal };
   const secret = async (name: string | undefined): Promise<Record<string, string>> => {
     const { data = {} } = name ? await client.get(secrets, name, options) : {};
@@ -41,6 +37,6 @@ export async function referencesOf(
     auth: await secret(spec.authSecret?.name),
     dockerConfig: (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'],
     caCertificates: [spec.repoCA ?? '', ...Object.values(cas)].filter(Boolean),
-    configHash: hash('sha256', JSON.stringify([metadata.uid, spec, config, watched])).slice(0, 32),
+    configHash: hashOf(JSON.stringify([metadata.uid, spec, config, watched])),
   };
 }

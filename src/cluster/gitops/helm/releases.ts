@@ -23,10 +23,9 @@ export interface Release {
 
 const storageOf = ({ spec }: HelmChart) => (spec?.driver === 'configmap' ? configMaps : secrets) as Resource<Stored>;
 
-export const nextLabels = ({ metadata }: HelmChart, latest: Release | undefined): Record<string, string> => ({
-  [ownerLabel]: metadata.uid ?? '',
-  [revisionLabel]: String((latest?.revision ?? 0) + 1),
-});
+/** The value of Helm's `--labels` for the next revision. */
+export const nextLabels = ({ metadata }: HelmChart, latest: Release | undefined): string =>
+  `${ownerLabel}=${metadata.uid},${revisionLabel}=${(latest?.revision ?? 0) + 1}`;
 
 export async function latestRelease(client: Client, chart: HelmChart, signal: AbortSignal): Promise<Release | undefined> {
   const labelSelector = `owner=helm,name=${chart.metadata.name}`;

@@ -1,7 +1,7 @@
 /** Runs Debian's git for one repository: bounded in time and size, without hooks, submodules or user configuration. */
 
 import { spawn } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tolerating } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -64,9 +64,9 @@ export class Git {
   constructor(dir: string, { key, knownHosts, username = 'git', password }: Access) {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     this.#home = mkdtempSync(join(dir, 'fetch-'));
-    const write = (name: string, content: string) => {
+    const write = (name: string, content: string, mode = 0o600) => {
       const file = join(this.#home, name);
-      writeFileSync(file, content, { mode: 0o600 });
+      writeFileSync(file, content, { mode });
       return file;
     };
     write('.gitconfig', settings);
@@ -91,13 +91,8 @@ export class Git {
       GIT_SSH_COMMAND: ssh.join(' '),
     };
     if (password === undefined) return;
-    const program = write('askpass', askpass);
-    chmodSync(program, 0o700);
-    Object.assign(this.#environment, {
-      GIT_ASKPASS: program,
-      KONTIKI_GIT_USERNAME: username,
-      KONTIKI_GIT_PASSWORD: password,
-    });
+    const program = write('askpass', askpass, 0o700);
+    Object.assign(this.#environment, { GIT_ASKPASS: program, KONTIKI_GIT_USERNAME: username, KONTIKI_GIT_PASSWORD: password });
   }
 
   close(): void {
@@ -110,20 +105,12 @@ export class Git {
       if (signal.aborted) return reject(signal.reason);
       const limited = `ulimit -f ${fileBlocksMax} && exec git "$@"`;
       // It runs in its own process group, with its transport helpers.
-      const child = spawn('/bin/sh', ['-c', limited, 'git', ...args], {
-        cwd: this.#home,
-        env: this.#environment,
-        detached: true,
-        stdio: 'pipe',
-      });
+      const child = spawn('/bin/sh', ['-c', limited, 'git', ...args], { cwd: this.#home, env: this.#environment, detached: true });
       const pieces: Buffer[] = [];
       let [bytes, problem] = [0, ''];
-      const end = () => {
+      const fail = (error: unknown) => {
         const { pid } = child;
         if (pid !== undefined) tolerating(['ESRCH'], () => process.kill(-pid, 'SIGKILL'));
-      };
-      const fail = (error: unknown) => {
-        end();
         reject(error);
       };
       const onAbort = () => fail(signal.reason);

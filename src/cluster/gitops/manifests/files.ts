@@ -5,7 +5,7 @@ export interface Files {
   /** The names in a directory; the root's path is empty. Undefined if it does not exist. */
   list(dir: string): readonly string[] | undefined;
   /** Why an entry that `list` names cannot be read. */
-  gap?(path: string): Gap | undefined;
+  gap(path: string): Gap | undefined;
 }
 
 export interface Gap {
@@ -29,7 +29,7 @@ export function pathFrom(dir: string, path: string): string | undefined {
 export function filesBelow(files: Files, path: string): string[] {
   const names = files.list(path);
   if (names) return names.toSorted().flatMap((name) => filesBelow(files, path === '' ? name : `${path}/${name}`));
-  return files.read(path) || files.gap?.(path) ? [path] : [];
+  return files.read(path) || files.gap(path) ? [path] : [];
 }
 
 export function filesOf(contents: ReadonlyMap<string, Uint8Array>, gaps: ReadonlyMap<string, Gap> = new Map()): Files {

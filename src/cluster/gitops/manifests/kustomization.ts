@@ -57,7 +57,7 @@ export function inputsOf(files: Files, root: string): Inputs {
     else if (files.list(path)) {
       if (isResource && !kustomizationIn(files, path)) refuse(file, `the directory ${name} has no kustomization.yaml`);
       if (isPlugin || resourceFields.includes(field)) visit(path, isPlugin ? bases : bases.slice(1));
-    } else if (files.read(path) || files.gap?.(path)) {
+    } else if (files.read(path) || files.gap(path)) {
       if (field === 'files' || !inputs.files.has(path)) inputs.files.set(path, field === 'files' ? 'data' : 'text');
       // The resources of a directory that is named as a plugin are configurations too.
       if (isPlugin || (bases.length > 1 && resourceFields.includes(field))) read(path, bases);

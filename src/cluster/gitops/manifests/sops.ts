@@ -29,7 +29,7 @@ export class Sops {
     this.#keys = keys;
   }
 
-  /** Returns `content` itself if it is not encrypted. Throws ManifestMistake. */
+  /** Returns `content` itself if it is not encrypted. Throws ManifestError. */
   async decrypted(content: Uint8Array, file: string): Promise<Uint8Array> {
     const { text } = decodeText(content);
     if (/^sops_mac=ENC\[/m.test(text)) return Buffer.from(await this.#dotenv(text, file));
@@ -140,7 +140,7 @@ function walk(value: unknown, position: YamlLocation | undefined, path: readonly
   return Object.fromEntries(members.map(({ key, at }) => [key, walk(value[key], at, [...path, key], leaf)]));
 }
 
-/** Rejects ciphertext that decryption has missed, as in a file that has lost its `sops` section. Throws ManifestMistake. */
+/** Rejects ciphertext that decryption has missed, as in a file that has lost its `sops` section. Throws ManifestError. */
 export function refuseCiphertext({ object, file, line }: Manifest): void {
   if (object.kind === operatorKind) return;
   const { data } = object as { data?: unknown };

@@ -1,4 +1,5 @@
 /** Reads a source: a single file, or a directory with its kustomization or else all manifests below it. */
+import type { KindDefinition } from '../../../machinery/kind.ts';
 import { decodeText } from '../../../machinery/bodies/text-encoding.ts';
 import { ManifestError } from '../../../machinery/errors.ts';
 import { isChartPart, isManifestFile, isOtherFile, type Manifest, manifestsIn } from '../../../machinery/manifests/reading.ts';
@@ -30,22 +31,22 @@ export interface Contents {
   secrets: ReadonlySet<string>;
 }
 
-export interface Build {
-  directory: string;
-  files: ReadonlyMap<string, Uint8Array>;
-  usesHelm: boolean;
-}
-
 /** The external dependencies of reading a source. */
 export interface Tools {
   /** Returns the output of `kustomize build`, or why it has failed. */
-  kustomize(build: Build): Promise<Uint8Array | { failure: string }>;
+  kustomize(build: { directory: string; files: ReadonlyMap<string, Uint8Array>; usesHelm: boolean }): Promise<Uint8Array | { failure: string }>;
   ageKeys(): Promise<readonly string[]>;
 }
 
 const failureLengthMax = 1_000;
 
-/** Reads the file or directory at `path`. Names below it that begin with a dot are ignored. Throws ManifestMistake. */
+/** A `catch` handler that rethrows all other errors. */
+export function ifManifestError(error: unknown): ManifestError {
+  if (error instanceof ManifestError) return error;
+  throw error;
+}
+
+/** Reads the file or directory at `path`. Names below it that begin with a dot are ignored. Throws ManifestError. */
 export async function contentsAt(files: Files, path: string, tools: Tools): Promise<Contents> {
   const reader = new Reader(files, tools);
   const { contents } = reader;
@@ -53,8 +54,8 @@ export async function contentsAt(files: Files, path: string, tools: Tools): Prom
     await (files.list(path) || !files.read(path) ? reader.directory(path) : reader.file(path));
     for (const manifest of contents.manifests) refuseCiphertext(manifest);
   } catch (error) {
-    if (!(error instanceof ManifestError)) throw error;
-    throw new ManifestError(error.location, redacted(error.why, contents.secrets).slice(0, failureLengthMax));
+    const { location, why } = ifManifestError(error);
+    throw new ManifestError(location, redacted(why, contents.secrets).slice(0, failureLengthMax));
   }
   return contents;
 }
@@ -83,7 +84,7 @@ class Reader {
     for (const name of names.toSorted()) {
       const path = directory === '' ? name : `${directory}/${name}`;
       const isHidden = name.startsWith('.');
-      const gap = files.gap?.(path);
+      const gap = files.gap(path);
       if ((isHidden || !isManifestFile(name)) && looksLikeManifest(files.read(path)))
         contents.suspects.push({ file: path, doubt: 'renamed' });
       if (isHidden || isChartPart(name, names)) {
@@ -91,7 +92,7 @@ class Reader {
         if (!isHidden) contents.suspects.push({ file: path, doubt: 'not-manifest' });
       } else if (files.list(path)) await this.directory(path);
       else if (names.includes(`${name}.skip`)) {
-        if (isManifestFile(name)) addSkipped(contents, files.read(path), path);
+        if (isManifestFile(name)) this.#skipped(path);
       } else if (gap) {
         if (gap.mayBeDirectory || isManifestFile(name)) contents.unread.push(`${path} ${gap.why}`);
       } else if (isManifestFile(name)) await this.file(path);
@@ -110,6 +111,13 @@ class Reader {
     contents.manifests = contents.manifests.concat(manifestsIn(await this.#sops.decrypted(content, path), path));
   }
 
+  #skipped(path: string): void {
+    const content = this.#files.read(path);
+    const manifests = content && manifestsIfValid(content, path);
+    this.contents.skipped = this.contents.skipped.concat(manifests ?? []);
+    this.contents.hasUnknownSkipped ||= !manifests;
+  }
+
   async #build(directory: string, file: string): Promise<void> {
     const { contents } = this;
     const { files: inputs, usesHelm, mistakes } = inputsOf(this.#files, directory);
@@ -120,12 +128,10 @@ class Reader {
     for (const [path, use] of inputs) {
       try {
         const content = this.#files.read(path);
-        if (!content) throw new ManifestError({ file: path }, `this ${this.#files.gap?.(path)?.why}`);
+        if (!content) throw new ManifestError({ file: path }, `this ${this.#files.gap(path)?.why}`);
         if (isManifestFile(path)) contents.suspects.push(...damageIn(content, path));
-        files.set(
-          path,
-          use === 'chart' ? content : await this.#sops.decrypted(use === 'text' ? utf8(content, path) : content, path),
-        );
+        const input = use === 'text' ? utf8(content, path) : content;
+        files.set(path, use === 'chart' ? input : await this.#sops.decrypted(input, path));
       } catch (error) {
         // Helm would render a chart without the file.
         if (!(error instanceof ManifestError) || use === 'chart' || path === file) throw error;
@@ -133,10 +139,10 @@ class Reader {
       }
     }
     const output = await this.#tools.kustomize({ directory, files, usesHelm });
-    if ('failure' in output)
-      throw (
-        withheld.find(({ location }) => output.failure.includes(location.file)) ?? new ManifestError({ file }, output.failure)
-      );
+    if ('failure' in output) {
+      const { failure } = output;
+      throw withheld.find(({ location }) => failure.includes(location.file)) ?? new ManifestError({ file }, failure);
+    }
     contents.isBuilt = true;
     // Line numbers in the output mean nothing to the user.
     contents.manifests = contents.manifests.concat(manifestsIn(output, file).map(({ object }) => ({ object, file, line: 1 })));
@@ -150,57 +156,39 @@ function utf8(content: Uint8Array, file: string): Uint8Array {
   return Buffer.from(text);
 }
 
+const fluxSign = /^apiVersion: *["']?\w+\.toolkit\.fluxcd\.io\//m;
+const argoSign = /^kind: *["']?(?:Application|ApplicationSet|AppProject)["']? *$/m;
 /** Other GitOps tools, each with a kind that it installs and the text that shows a source to be laid out for that tool. */
 const otherTools = [
-  {
-    name: 'Flux',
-    group: 'source.toolkit.fluxcd.io',
-    kind: 'GitRepository',
-    sign: /^apiVersion: *["']?\w+\.toolkit\.fluxcd\.io\//m,
-  },
-  {
-    name: 'Argo CD',
-    group: 'argoproj.io',
-    kind: 'Application',
-    sign: /^kind: *["']?(?:Application|ApplicationSet|AppProject)["']? *$/m,
-  },
+  { name: 'Flux', group: 'source.toolkit.fluxcd.io', kind: 'GitRepository', sign: fluxSign },
+  { name: 'Argo CD', group: 'argoproj.io', kind: 'Application', sign: argoSign },
 ];
 
-/** Returns the tool that the manifests at `path` are written for, and a file that shows it. */
-export function otherToolAt(files: Files, path: string): { name: string; group: string; kind: string; file: string } | undefined {
+/** The message for manifests at `path` that are written for a tool whose kinds the cluster does not serve. */
+export function otherToolProblem(files: Files, path: string, kinds: readonly KindDefinition[]): string | undefined {
   for (const file of new Set([...filesBelow(files, path), ...inputsOf(files, path).files.keys()].filter(isManifestFile))) {
     const { text } = decodeText(files.read(file) ?? new Uint8Array());
     const tool = otherTools.find(({ sign }) => sign.test(text) && /fluxcd\.io\/|argoproj\.io\//.test(text));
-    if (tool) return { ...tool, file };
+    if (!tool) continue;
+    if (kinds.some(({ group, kind }) => group === tool.group && kind === tool.kind)) return undefined;
+    return `${file}: these manifests are for ${tool.name}; install ${tool.name}, which runs on Kontiki, and let it sync them`;
   }
   return undefined;
 }
 
-function addSkipped(contents: Contents, content: Uint8Array | undefined, path: string): void {
-  try {
-    if (content) contents.skipped = contents.skipped.concat(manifestsIn(content, path));
-    else contents.hasUnknownSkipped = true;
-  } catch (error) {
-    if (!(error instanceof ManifestError)) throw error;
-    contents.hasUnknownSkipped = true;
-  }
-}
-
 function damageIn(content: Uint8Array, file: string): Suspect[] {
   const { text } = decodeText(content);
-  // The test for a name spares most files a second parse.
-  if (!/^[ \t]*"?name"?:/m.test(text) && hasNoObjects(content, file)) return [{ file, doubt: 'emptied-file' }];
+  // The test for a name spares most files a second parse. A kustomization also reads files that are not manifests, such as patches.
+  if (!/^[ \t]*"?name"?:/m.test(text) && manifestsIfValid(content, file)?.length === 0) return [{ file, doubt: 'emptied-file' }];
   // YAML that is cut off within a line is often still valid. JSON is not.
   return text.endsWith('\n') || file.endsWith('.json') ? [] : [{ file, doubt: 'truncated' }];
 }
 
-function hasNoObjects(content: Uint8Array, file: string): boolean {
+function manifestsIfValid(content: Uint8Array, file: string): Manifest[] | undefined {
   try {
-    return manifestsIn(content, file).length === 0;
+    return manifestsIn(content, file);
   } catch (error) {
-    // A kustomization also reads files that are not manifests, such as patches.
-    if (error instanceof ManifestError) return false;
-    throw error;
+    return void ifManifestError(error);
   }
 }
 

@@ -1,4 +1,5 @@
 /** Finds the objects that the cluster deletes along with another one. */
+import { SetMap } from '../../../lib/set-map.ts';
 import { mayBeOwned, objectOf, parseOwnership, prefixOf } from '../../../api/objects/stored-objects.ts';
 import type { CustomResourceDefinition } from '../../../machinery/custom/definition.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
@@ -9,7 +10,7 @@ import { crdType, typeOf } from './protection.ts';
 
 /** The returned function is valid for one plan: it indexes the owners of all objects on its first call. `store` decrypts values. */
 export function cascades(store: StoreReader, kinds: readonly KindDefinition[]): (object: KubeObject) => KubeObject[] {
-  let owned: Map<string, StoreRecord[]> | undefined;
+  let owned: SetMap<StoreRecord> | undefined;
   const below = (prefix: string) => store.list(prefix).records;
 
   function contentOf(object: KubeObject): StoreRecord[] {
@@ -35,7 +36,7 @@ export function cascades(store: StoreReader, kinds: readonly KindDefinition[]): 
     // The loop also visits the entries that it adds.
     const found = new Map([[root.metadata.uid, root]]);
     for (const [uid = '', object] of found) {
-      for (const record of [...contentOf(object), ...(owned.get(uid) ?? [])]) {
+      for (const record of [...contentOf(object), ...owned.get(uid)]) {
         const dependent = objectOf(record);
         found.set(dependent.metadata.uid, dependent);
       }
@@ -44,15 +45,10 @@ export function cascades(store: StoreReader, kinds: readonly KindDefinition[]): 
   };
 }
 
-function byOwner(records: readonly StoreRecord[]): Map<string, StoreRecord[]> {
-  const owned = new Map<string, StoreRecord[]>();
-  for (const record of records) {
-    if (!mayBeOwned(record.value)) continue;
-    for (const { uid } of parseOwnership(record.value, record.modRevision).ownerReferences ?? []) {
-      const dependents = owned.get(uid) ?? [];
-      owned.set(uid, dependents);
-      dependents.push(record);
-    }
+function byOwner(records: readonly StoreRecord[]): SetMap<StoreRecord> {
+  const owned = new SetMap<StoreRecord>();
+  for (const record of records.filter(({ value }) => mayBeOwned(value))) {
+    for (const { uid } of parseOwnership(record.value, record.modRevision).ownerReferences ?? []) owned.add(uid, record);
   }
   return owned;
 }

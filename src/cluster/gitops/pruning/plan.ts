@@ -1,15 +1,8 @@
 /** Decides what happens to each object that a source has dropped. Nothing else decides to prune. Pure. */
 import type { CustomResourceDefinition } from '../../../machinery/custom/definition.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
-import {
-  type DroppedObject,
-  type InventoryObject,
-  isRepository,
-  keyOf,
-  nameOf,
-  type ObjectName,
-  type PruneRisk,
-} from '../applied-sources.ts';
+import type { PendingReason } from '../../../rpc/messages/gitops.ts';
+import { type DroppedObject, isRepository, keyOf, nameOf, type ObjectName, type PruneRisk } from '../applied-sources.ts';
 import { hasOtherOwner, isBuiltIn, ownedBy, ownedSpec } from '../field-owners.ts';
 import type { SourceFacts } from '../survey.ts';
 import {
@@ -30,24 +23,15 @@ export interface PruneFacts {
   sources: readonly SourceFacts[];
   /** Whether every source was read completely, is known to be current, and is applied without error. */
   isComplete: boolean;
-  live(object: InventoryObject): KubeObject | undefined;
+  live(object: DroppedObject): KubeObject | undefined;
   /** All objects that the cluster would delete along with this one. */
   cascade(object: KubeObject): readonly KubeObject[];
 }
 
 /** Why an action waits for `kontiki manifests prune`. */
-export type Hold =
-  | PruneRisk
-  | 'annotation'
-  | 'cascade'
-  | 'data'
-  | 'differs'
-  | 'empty'
-  | 'source-removed'
-  | 'unknown'
-  | 'unknown-skipped';
+type Hold = Exclude<PendingReason, 'incomplete' | 'skipped' | 'needed' | 'refused'>;
 
-export type Verdict =
+type Verdict =
   /** The object leaves the inventory untouched. */
   | { action: 'forget'; why: 'moved' | 'gone' | 'kept' | 'not-ours' }
   /** The object stays in the cluster and in the inventory. `needed` is a kept or wanted object that would go with it. */
@@ -72,29 +56,22 @@ export function planPruning(facts: PruneFacts): Decision[] {
   const decisions = verdicts.map((verdict): Decision => {
     const risk = doubts.get(verdict);
     const decision = risk ? { ...verdict, object: { ...verdict.object, doubt: risk } } : verdict;
-    if (!isAction(decision)) return decision;
-    const hold = holdOn(decision, verdicts, facts.sources);
-    return hold ? { ...decision, hold } : decision;
+    return isAction(decision) ? { ...decision, hold: holdOn(decision, verdicts, facts.sources) } : decision;
   });
   // Deleting a Namespace must not cascade to objects that await confirmation, or that no source created.
-  const isForeignData = foreignData(decisions.filter(isAction));
-  const spared = new Set(
-    decisions.flatMap((one) => (isAction(one) && (one.hold || one.action === 'release') ? [one.live.metadata.uid] : [])),
-  );
-  return decisions.map((one) =>
-    isAction(one) && !one.hold && one.cascade.some((other) => spared.has(other.metadata.uid) || isForeignData(other))
-      ? { ...one, hold: 'cascade' }
-      : one,
-  );
+  const actions = decisions.filter(isAction);
+  const isForeignData = foreignData(actions);
+  const spared = new Set(actions.filter(({ hold, action }) => hold || action === 'release').map(({ live }) => live.metadata.uid));
+  const isSpared = (object: KubeObject) => spared.has(object.metadata.uid) || isForeignData(object);
+  return decisions.map((one) => (isAction(one) && !one.hold && one.cascade.some(isSpared) ? { ...one, hold: 'cascade' } : one));
 }
 
 /** Finds the PVCs and snapshots that would be deleted only with their Namespace or CRD, and come from no dropped object. */
 function foreignData(actions: readonly Action[]): (object: KubeObject) => boolean {
   const deleted = actions.filter(({ action }) => action === 'delete');
   const isContainer = (live: KubeObject) => ['Namespace', crdType].includes(typeOf(live));
-  const own = new Set(
-    deleted.flatMap(({ live, cascade }) => [live, ...(isContainer(live) ? [] : cascade)]).map(({ metadata }) => metadata.uid),
-  );
+  const ownObjects = deleted.flatMap(({ live, cascade }) => [live, ...(isContainer(live) ? [] : cascade)]);
+  const own = new Set(ownObjects.map(({ metadata }) => metadata.uid));
   return (object) =>
     holdsData(object) &&
     // A PV is deleted with its PVC.

@@ -1,14 +1,14 @@
 /** The leader's pruner: executes the plan and confirmations, and reports what is left. */
-import { isDeepStrictEqual } from 'node:util';
+import { sameJson } from '../../../machinery/same-json.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { inOrder } from '../../../machinery/manifests/order.ts';
 import { listed } from '../../../machinery/words.ts';
 import type { PruneReport } from '../../../rpc/messages/gitops.ts';
 import type { ClusterStore } from '../../../store/types.ts';
-import { type Inventory, nameOf, saveInventory, sourceName } from '../applied-sources.ts';
+import { type Inventory, inventoryRecord, nameOf, sourceName } from '../applied-sources.ts';
 import type { Cluster } from '../applying.ts';
-import type { Survey } from '../survey.ts';
+import type { RepositoryState, Survey } from '../survey.ts';
 import { cascades } from './cascade.ts';
 import { type Action, type Decision, isAction, planPruning } from './plan.ts';
 import { planId, reportOf, waiting } from './plan-report.ts';
@@ -21,10 +21,11 @@ const pauseFactor = 20;
 const failuresMax = 10;
 
 export interface PrunerOptions {
+  /** Decrypts the GitOps records. */
   store: ClusterStore;
   cluster: Cluster;
-  /** Triggers a fetch of all repositories. */
-  refetch(): void;
+  /** `now` fetches all of them soon. */
+  repositories: { states(): RepositoryState[]; now(): void };
   record(type: 'Normal' | 'Warning', reason: string, text: string): void;
   clock: Clock;
   logger: Logger;
@@ -39,7 +40,7 @@ export class Pruner {
 
   constructor(options: PrunerOptions) {
     this.#options = options;
-    this.#settling = new Settling(options.refetch);
+    this.#settling = new Settling(() => options.repositories.now());
   }
 
   async round(survey: Survey, signal: AbortSignal): Promise<void> {
@@ -51,12 +52,9 @@ export class Pruner {
     const isPaused = !request && startMs < this.#nextPlanMs;
     this.isUrgent = isPaused || (gate.isSettling && survey.sources.some(({ dropped }) => dropped.length > 0));
     if (isPaused) return;
-    const plan = planPruning({
-      sources: survey.sources,
-      isComplete: gate.blockers.length === 0 && !gate.isSettling,
-      live: (object) => cluster.live(object)?.object,
-      cascade: cascades(store.local, cluster.kinds()),
-    });
+    const isComplete = gate.blockers.length === 0 && !gate.isSettling;
+    const cascade = cascades(store.local, cluster.kinds());
+    const plan = planPruning({ sources: survey.sources, isComplete, live: cluster.live, cascade });
     this.#nextPlanMs = startMs + pauseFactor * (clock.monotonicMs() - startMs);
 
     const id = request?.value?.id ?? '';
@@ -70,7 +68,7 @@ export class Pruner {
     const { finished, failures } = await this.#carryOut([...automatic, ...confirmed], signal);
     const rest = plan.filter((decision) => decision.action !== 'forget' && !finished.has(decision));
     await this.#store(survey.inventories, rest, signal);
-    await this.#report(rest.length > 0 ? reportOf(rest, survey, { ...gate, failures }) : emptyReport, signal);
+    await this.#report(rest.length > 0 ? reportOf(rest, survey, gate, failures) : emptyReport, signal);
     const pruned = confirmed.filter((action) => finished.has(action)).length;
     if (isCurrent && taken !== undefined) await answer(taken, { id, state: 'done', pruned, failures });
   }
@@ -85,8 +83,8 @@ export class Pruner {
       const outcome = await executeDecision(action, cluster, logger, signal);
       if (typeof outcome === 'object') failures.push(outcome.failure);
       else finished.add(action);
-      if (outcome === 'done')
-        pruned.push(`${action.action === 'release' ? "the manifest's fields of " : ''}${nameOf(action.object)}`);
+      const part = action.action === 'release' ? "the manifest's fields of " : '';
+      if (outcome === 'done') pruned.push(part + nameOf(action.object));
     }
     if (pruned.length > 0) record('Normal', 'ManifestsPruned', `pruned ${listed(pruned)}`);
     return { finished, failures: failures.slice(0, failuresMax) };
@@ -97,9 +95,9 @@ export class Pruner {
     const bySource = Map.groupBy(rest, ({ source }) => source.id);
     for (const { source, revision } of inventories) {
       const dropped = (bySource.get(source.id) ?? []).map(({ object }) => object);
-      if (isDeepStrictEqual(dropped, source.dropped)) continue;
+      if (sameJson(dropped, source.dropped)) continue;
       const isOver = source.version === '' && source.objects.length + dropped.length === 0;
-      const written = await saveInventory(store, source.id, isOver ? undefined : { ...source, dropped }, revision, signal);
+      const written = await inventoryRecord(source.id).write(store, isOver ? undefined : { ...source, dropped }, signal, revision);
       if (isOver && written !== undefined)
         record('Normal', 'ManifestsRemoved', `${sourceName(source.id)} was removed, and has no objects left to prune`);
     }
@@ -108,7 +106,7 @@ export class Pruner {
   async #report(report: PruneReport, signal: AbortSignal): Promise<void> {
     const { store, record } = this.#options;
     const before = pruneReport(store);
-    if (isDeepStrictEqual(report, before)) return;
+    if (sameJson(report, before)) return;
     await reportRecord.write(store, report.pending.length > 0 ? report : undefined, signal);
     const errorOf = ({ blockers, failures }: PruneReport) => blockers[0] ?? failures[0];
     if (errorOf(report) !== undefined && errorOf(report) !== errorOf(before)) {

@@ -1,6 +1,7 @@
 /** Executes one decision of the plan. */
+import { apiVersionOf } from '../../../machinery/resources.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { destroy, type RemovalReason } from '../../../lib/removal.ts';
+import { destroy } from '../../../lib/removal.ts';
 import { isReason, StatusError } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
 import { withoutPeriod } from '../../../machinery/words.ts';
@@ -12,18 +13,17 @@ import { isKept } from './protection.ts';
 
 /** The action fails after this many write conflicts, and a later plan retries it. */
 const attemptsMax = 5;
+const confirmed = { type: 'command', command: 'kontiki manifests prune' } as const;
 
 /** `untouched`: the object is gone, replaced or kept by now, or would be invalid without the source's fields. */
-export type Outcome = 'done' | 'untouched' | { failure: string };
+type Outcome = 'done' | 'untouched' | { failure: string };
 
 export async function executeDecision(action: Action, cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<Outcome> {
   const { object, source, hold } = action;
-  const reason: RemovalReason = hold
-    ? { type: 'command', command: 'kontiki manifests prune' }
-    : { type: 'pruned', source: source.id };
+  const reason = hold ? confirmed : ({ type: 'pruned', source: source.id } as const);
   const target = action.action === 'delete' ? nameOf(object) : `the fields of ${source.id} in ${nameOf(object)}`;
   for (let attempt = 1; ; attempt++) {
-    const live = cluster.live(object)?.object;
+    const live = cluster.live(object);
     if (!live || live.metadata.uid !== action.live.metadata.uid || isKept(live)) return 'untouched';
     try {
       await destroy(target, { reason, logger }, () => write(action, live, cluster, signal));
@@ -42,10 +42,10 @@ function write({ action, object }: Action, live: KubeObject, cluster: Cluster, s
   const { resource, namespace, name } = object;
   const { uid = '', resourceVersion = '' } = live.metadata;
   const preconditions = { uid, resourceVersion };
-  const options = { ...(namespace && { namespace }), signal };
+  const options = { namespace, signal };
   const client = cluster.client('manifests');
   if (action === 'delete') return client.delete(resource, name, { ...options, preconditions, propagationPolicy: 'Background' });
-  const apiVersion = resource.group ? `${resource.group}/${resource.version}` : resource.version;
-  const noFields = { apiVersion, kind: resource.kind, metadata: { name, ...(namespace && { namespace }), ...preconditions } };
+  const metadata = { name, ...(namespace && { namespace }), ...preconditions };
+  const noFields = { apiVersion: apiVersionOf(resource), kind: resource.kind, metadata };
   return client.patch(resource, name, 'apply', noFields, { ...options, fieldManager });
 }

@@ -33,10 +33,8 @@ export class Settling {
    */
   check({ sources, blockers, busy, fetchedMs }: Survey, nowMs: number): Gate {
     const dropped = sources.flatMap(({ id, dropped }) => dropped.map((object) => `${id} ${keyOf(object)} ${object.droppedAt}`));
-    const situation = JSON.stringify([
-      blockers.length > 0,
-      sources.filter(({ state }) => state === 'present').map(({ id }) => id),
-    ]);
+    const present = sources.filter(({ state }) => state === 'present').map(({ id }) => id);
+    const situation = JSON.stringify([blockers.length > 0, present]);
     const isDisturbed = situation !== this.#situation || dropped.some((one) => !this.#dropped.has(one));
     if (isDisturbed) this.#settledMs = nowMs + settleMs;
     this.#dropped = new Set(dropped);

@@ -147,7 +147,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   const startLeader = () => {
     const directorySync = new ManifestsReconciler({
       store,
-      cluster: clusterOf({ api, store, clock }),
+      cluster: clusterOf({ api, store }),
       tools: (signal) => ({
         ...toolsOf({ ...linuxGitops(clock), sandbox: noSandbox }, client, signal),
         kustomize: (build) => programs.kustomize(build),

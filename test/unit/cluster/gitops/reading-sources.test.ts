@@ -3,7 +3,7 @@ import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { appliedSources, saveInventory } from '../../../../src/cluster/gitops/applied-sources.ts';
+import { appliedSources, inventoryRecord } from '../../../../src/cluster/gitops/applied-sources.ts';
 import { manifestStatus } from '../../../../src/cluster/gitops/report.ts';
 import { savedFiles } from '../../../../src/cluster/gitops/saved-files.ts';
 import * as r from '../../../../src/machinery/resources.ts';
@@ -101,7 +101,7 @@ test("an upgrade corrects what an earlier release's kustomize has built, keeps d
     await world.restart(async () => {
       const { source, revision } = appliedSources(store)[0]!;
       delete source.provenance?.built;
-      await saveInventory(store, source.id, source, revision, new AbortController().signal);
+      await inventoryRecord(source.id).write(store, source, undefined, revision);
       world.programs.kustomize = async () => Buffer.from(map('a', '2') + map('b') + map('deleted', '2') + map('named'));
     });
     await world.settle();
