@@ -8,7 +8,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { SharedConnection } from '../src/api/relay/shared-connection.ts';
 import { joinCluster } from '../src/cluster/membership/join/join.ts';
 import { ClusterRelay } from '../src/cluster/membership/workers/cluster-relay.ts';
-import { MemberFeed } from '../src/cluster/membership/workers/feed.ts';
+import { memberFeed } from '../src/cluster/membership/workers/feed.ts';
 import type { Summary } from '../src/gossip/agent-summary.ts';
 import { linuxHost } from '../src/host/linux/index.ts';
 import { daemonClock } from '../src/lib/aligned-clock.ts';
@@ -157,7 +157,7 @@ export class FleetNode {
     this.#stops.push(peer.stop);
 
     const control = new DirectRelay((service, stop) => relay.open(service, stop));
-    const feed = new MemberFeed({ relay: control, onUpdate: async (update) => setMembers(update.members), clock, logger });
+    const feed = memberFeed({ relay: control, onUpdate: async (update) => setMembers(update.members), clock, logger });
     feed.start();
     this.#stops.push(() => feed.stop());
     const open = () => relay.open('door-api', signal);

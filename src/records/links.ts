@@ -25,11 +25,8 @@ export function linksAmong(members: readonly Placed[]): (peer: string) => readon
   const linked = new Map<MemberRecord['log'], string[]>();
   for (const member of members) {
     if (linked.has(member.log)) continue;
-    const others = members.filter((other) => areLinked(member, other, members.length));
-    linked.set(
-      member.log,
-      others.map(({ id }) => id),
-    );
+    const others = members.flatMap((other) => (areLinked(member, other, members.length) ? [other.id] : []));
+    linked.set(member.log, others);
   }
   return (peer) => (logRoles.has(peer) ? linked.get(logRoles.get(peer))! : []);
 }

@@ -51,14 +51,7 @@ export async function signNodeCertificate(
   const publicKey = requestedKey(request);
   if (!publicKey) throw new NodeError('MemberRefused', 'the certificate signing request has an invalid signature');
   const names = [...(namesOfApi.test(node.nodeName) ? [] : [node.nodeName]), ...loopback, ...addresses];
-  return signCertificate(
-    ca,
-    {
-      subject: subjectName([['CN', node.nodeName]]),
-      publicKey,
-      seconds: secondsMax,
-      extensions: [extensions.signs, extensions.usage('server'), extensions.names(names)],
-    },
-    host,
-  );
+  const own = [extensions.signs, extensions.usage('server'), extensions.names(names)];
+  const subject = subjectName([['CN', node.nodeName]]);
+  return signCertificate(ca, { subject, publicKey, seconds: secondsMax, extensions: own }, host);
 }

@@ -140,13 +140,10 @@ export class Facts {
   async #certificates(): Promise<ServedCertificate[]> {
     const client = this.#options.api.client();
     const { items } = await client.list(ingresses, { resourceVersion: '0' });
-    const names = new Set(
-      items.flatMap(({ metadata, spec }) =>
-        (spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? [`${metadata.namespace}/${secretName}`] : [])),
-      ),
-    );
+    const secretsOf = ({ metadata, spec }: (typeof items)[number]) =>
+      (spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? [`${metadata.namespace}/${secretName}`] : []));
     const found: ServedCertificate[] = [];
-    for (const secret of names) {
+    for (const secret of new Set(items.flatMap(secretsOf))) {
       const [namespace = '', name = ''] = secret.split('/');
       // A missing Secret is reported in the Ingress's Events.
       const object = await client.get(secrets, name, { namespace }).catch(() => undefined);

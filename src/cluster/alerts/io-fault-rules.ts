@@ -9,16 +9,14 @@ export function ioFaults(volumes: readonly PersistentVolume[]): Problem[] {
     const { namespace, name } = volume.spec?.claimRef ?? {};
     if (!fault || !name) return [];
     const claim = `${namespace}/${name}`;
-    return [
-      {
-        id: `volume-io/${claim}/${fault.type}`,
-        name: ioFaultReason(fault),
-        about: `volume ${claim}`,
-        cause: `the volume ${claim} ${ioFaultText(fault)}`,
-        cure: ioFaultFix(fault),
-        // The agent has already waited before it reports a stall.
-        afterMs: 0,
-      },
-    ];
+    return {
+      id: `volume-io/${claim}/${fault.type}`,
+      name: ioFaultReason(fault),
+      about: `volume ${claim}`,
+      cause: `the volume ${claim} ${ioFaultText(fault)}`,
+      cure: ioFaultFix(fault),
+      // The agent has already waited before it reports a stall.
+      afterMs: 0,
+    };
   });
 }

@@ -99,10 +99,7 @@ export class AlertReconciler extends Reconciler {
 
   #write(alerts: readonly Alert[], waiting: readonly Waiting[] = [], signal: AbortSignal): Promise<boolean> {
     const { store, nodeName, receivers } = this.#options;
-    const deliveries = receivers().map(({ name }) => {
-      const problem = this.#problems.get(name);
-      return problem === undefined ? { name } : { name, problem };
-    });
+    const deliveries = receivers().map(({ name }) => ({ name, problem: this.#problems.get(name) }));
     return writeAlerts(store, { alerts: [...alerts], waiting: [...waiting], receivers: deliveries, by: nodeName }, signal);
   }
 }

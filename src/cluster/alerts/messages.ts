@@ -98,10 +98,8 @@ function webhookBody(updates: readonly Alert[]): object {
   }));
   /** The entries that are the same in all alerts. */
   const shared = (field: 'labels' | 'annotations') => {
-    const [first, ...others] = alerts.map((alert) => Object.entries(alert[field]));
-    return Object.fromEntries(
-      (first ?? []).filter(([key, value]) => others.every((each) => each.some(([k, v]) => k === key && v === value))),
-    );
+    const [first = {}, ...others] = alerts.map((alert): Record<string, string> => alert[field]);
+    return Object.fromEntries(Object.entries(first).filter(([key, value]) => others.every((each) => each[key] === value)));
   };
   const commonLabels = shared('labels');
   const labels = Object.entries(commonLabels).map(([key, value]) => `${key}=${JSON.stringify(value)}`);

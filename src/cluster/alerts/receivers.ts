@@ -43,10 +43,8 @@ export function receiversOf(configured: readonly ReceiverConfig[], io: ReceiverI
   });
 }
 
-export async function withSecrets(
-  { type, url, urlFile, token, tokenFile, chat }: ReceiverConfig,
-  io: ReceiverIo,
-): Promise<Receiver> {
+export async function withSecrets(config: ReceiverConfig, io: ReceiverIo): Promise<Receiver> {
+  const { type, url, urlFile, token, tokenFile, chat } = config;
   const endpoint = urlFile ? await io.readSecret(urlFile) : (url ?? telegram);
   if (!URL.canParse(endpoint)) throw new NodeError('AlertNotSent', `${urlFile} must contain only a URL`);
   return { type, url: endpoint, token: tokenFile ? await io.readSecret(tokenFile) : token, chat };
@@ -55,8 +53,6 @@ export async function withSecrets(
 /** The URL may be a secret too, and both errors and servers echo the request. */
 function withoutSecrets(text: string, { url, token }: Receiver): string {
   const { pathname, search, password } = new URL(url);
-  const secrets = [url, token, `${pathname}${search}`, pathname, search, password, decoded(password)].filter(
-    (secret) => secret !== undefined && secret.length > 3,
-  );
-  return secrets.reduce<string>((left, secret = '') => left.replaceAll(secret, '…'), text);
+  const secrets = [url, token ?? '', `${pathname}${search}`, pathname, search, password, decoded(password)];
+  return secrets.filter(({ length }) => length > 3).reduce((left, secret) => left.replaceAll(secret, '…'), text);
 }

@@ -63,16 +63,14 @@ export function failingWorkloads(workloads: readonly Workload[], crashing: Reado
     const crashes = crashing.has(key);
     if (deletionTimestamp || (ready >= wanted && !crashes)) return [];
     const about = `${kind} ${namespace}/${name}`;
-    return [
-      {
-        id: `workloads/${key}`,
-        name: crashes ? 'WorkloadCrashes' : 'WorkloadNotReady',
-        about,
-        cause: `${about}${crashes ? ' is crash-looping;' : ':'} ${ready} of ${wanted} pods are ready`,
-        cure: `kontiki why ${kind.toLowerCase()}/${name} -n ${namespace}`,
-        afterMs: workloadMs,
-      },
-    ];
+    return {
+      id: `workloads/${key}`,
+      name: crashes ? 'WorkloadCrashes' : 'WorkloadNotReady',
+      about,
+      cause: `${about}${crashes ? ' is crash-looping;' : ':'} ${ready} of ${wanted} pods are ready`,
+      cure: `kontiki why ${kind.toLowerCase()}/${name} -n ${namespace}`,
+      afterMs: workloadMs,
+    };
   });
 }
 
@@ -146,16 +144,14 @@ export function oldCertificates(certificates: readonly ServedCertificate[], nowM
     if (leftMs > Math.min(7 * day, (toMs - fromMs) * leftShare)) return [];
     const [namespace = '', name = ''] = secret.split('/');
     const state = leftMs <= 0 ? 'has expired' : `expires on ${new Date(toMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-    return [
-      {
-        id: `certificates/${secret}`,
-        name: 'CertificateOverdue',
-        about: `certificate ${secret}`,
-        cause: `the Ingress TLS certificate in Secret ${secret} ${state} and has not been renewed`,
-        cure: `find the cause: kubectl describe secret,ingress -n ${namespace}; or replace the certificate in ${name}`,
-        afterMs: 0,
-      },
-    ];
+    return {
+      id: `certificates/${secret}`,
+      name: 'CertificateOverdue',
+      about: `certificate ${secret}`,
+      cause: `the Ingress TLS certificate in Secret ${secret} ${state} and has not been renewed`,
+      cure: `find the cause: kubectl describe secret,ingress -n ${namespace}; or replace the certificate in ${name}`,
+      afterMs: 0,
+    };
   });
 }
 
@@ -188,15 +184,13 @@ export function wrongClocks(ahead: ReadonlyMap<string, number>): Problem[] {
   return [...ahead].flatMap(([name, aheadMs]) => {
     const offMs = aheadMs - right;
     if (Math.abs(offMs) <= apartMsMax) return [];
-    return [
-      {
-        id: `clocks/${name}`,
-        name: 'ClockWrong',
-        about: `clock of ${name}`,
-        cause: `the clock of ${name} is ${Math.round(Math.abs(offMs) / 1_000)} s ${offMs > 0 ? 'ahead' : 'behind'}`,
-        cure: `on ${name}: apt install chrony; certificates and tokens depend on correct time`,
-        afterMs: 0,
-      },
-    ];
+    return {
+      id: `clocks/${name}`,
+      name: 'ClockWrong',
+      about: `clock of ${name}`,
+      cause: `the clock of ${name} is ${Math.round(Math.abs(offMs) / 1_000)} s ${offMs > 0 ? 'ahead' : 'behind'}`,
+      cure: `on ${name}: apt install chrony; certificates and tokens depend on correct time`,
+      afterMs: 0,
+    };
   });
 }

@@ -13,8 +13,8 @@ const [networkId, disksId] = ['network', 'slow-disks'];
 /** The placeholder for a node name. */
 const everywhere = 'all';
 
-type Links = NonNullable<NodeHealthView['badLinks']>;
-type Kind = Links[number]['trouble'];
+type Links = Pick<NodeHealthView, 'nodeName' | 'badLinks'>;
+type Kind = NonNullable<Links['badLinks']>[number]['trouble'];
 /** The worst first. */
 const kinds: readonly Kind[] = ['away', 'loss', 'delay'];
 
@@ -24,10 +24,7 @@ interface Bad {
 }
 
 /** `voters`: latency matters only between voters. */
-export function slowNetwork(
-  nodes: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[],
-  voters: ReadonlySet<string>,
-): Problem[] {
+export function slowNetwork(nodes: readonly Links[], voters: ReadonlySet<string>): Problem[] {
   const bad = badPairs(nodes, voters);
   const found: Problem[] = [];
   for (;;) {
@@ -45,7 +42,7 @@ export function slowNetwork(
 }
 
 /** Each node's peers with a bad link. A report from either end counts, and the worse of both. */
-function badPairs(nodes: readonly Pick<NodeHealthView, 'nodeName' | 'badLinks'>[], voters: ReadonlySet<string>) {
+function badPairs(nodes: readonly Links[], voters: ReadonlySet<string>) {
   const bad = new Map(nodes.map(({ nodeName }) => [nodeName, new Map<string, Bad>()]));
   for (const { nodeName, badLinks = [] } of nodes) {
     for (const { to, ...link } of badLinks) {

@@ -15,23 +15,19 @@ export interface MirroredVolume {
   volume: PersistentVolume;
 }
 
+function aboutVolume(claim: string): Pick<Problem, 'about' | 'cure'> {
+  const [namespace, name] = claim.split('/');
+  return { about: `volume ${claim}`, cure: `kontiki why pvc/${name} -n ${namespace}` };
+}
+
 /** With only one usable replica, the next failure stops the volume's pods. `isReady` takes a node name. */
 export function degradedVolumes(volumes: readonly MirroredVolume[], isReady: (node: string) => boolean): Problem[] {
   return volumes.flatMap(({ claim, record }) => {
     const alive = record.current.filter(isReady);
     if (record.wanted < 2 || alive.length > 1) return [];
-    const [namespace, name] = claim.split('/');
     const rest = alive.length === 0 ? 'no usable replica' : `only one usable replica, on ${alive[0]}`;
-    return [
-      {
-        id: `copies/${claim}`,
-        name: 'CopyMissing',
-        about: `volume ${claim}`,
-        cause: `replicated volume ${claim} has ${rest}`,
-        cure: `kontiki why pvc/${name} -n ${namespace}`,
-        afterMs: resyncMs,
-      },
-    ];
+    const cause = `replicated volume ${claim} has ${rest}`;
+    return { id: `copies/${claim}`, name: 'CopyMissing', ...aboutVolume(claim), cause, afterMs: resyncMs };
   });
 }
 
@@ -41,24 +37,13 @@ const unverifiedMs = 10 * 60_000;
 /** Volumes whose replicas need an operator's decision. */
 export function unresolvedReplicas(volumes: readonly MirroredVolume[]): Problem[] {
   return volumes.flatMap(({ claim, record: { conflict, unverified }, volume }) => {
-    const [namespace, name] = claim.split('/');
-    const alert = (alertName: string, cause: string, afterMs = 0): Problem => ({
-      id: `copies/${alertName}/${claim}`,
-      name: alertName,
-      about: `volume ${claim}`,
-      cause,
-      cure: `kontiki why pvc/${name} -n ${namespace}`,
-      afterMs,
-    });
+    const alert = (name: string, cause: string, afterMs = 0): Problem => {
+      return { id: `copies/${name}/${claim}`, name, ...aboutVolume(claim), cause, afterMs };
+    };
     const replicas = (nodes: readonly string[]) => `the replicas of volume ${claim} on ${listed(nodes)}`;
     if (conflict) return alert('ReplicasDiverged', `${replicas(Object.keys(conflict))} have diverged; its pods cannot start`);
-    if (unverified) {
-      return alert(
-        'ReplicasUnverified',
-        `${replicas(unverified)} have not been verified since the restore; its pods cannot start`,
-        unverifiedMs,
-      );
-    }
+    const notVerified = 'have not been verified since the restore; its pods cannot start';
+    if (unverified) return alert('ReplicasUnverified', `${replicas(unverified)} ${notVerified}`, unverifiedMs);
     const differing = differingReplicas(volume);
     return differing.length > 0 ? alert('ReplicasDiffer', `${replicas(differing)} differ`) : [];
   });

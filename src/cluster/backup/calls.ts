@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { BackupRecordRequest } from '../../rpc/messages/backup.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
-import { LeaseExpiry } from './lease.ts';
+import { leaseExpiry } from './lease.ts';
 import type { BackupRecords } from './record.ts';
 
 type Answer<Request extends BackupRecordRequest> = Awaited<ReturnType<BackupRecords[Request['name']]>>;
@@ -22,16 +22,16 @@ export function remoteBackupRecords(relay: Pick<RpcClient, 'call'>): BackupRecor
 }
 
 export function recordHandlers(records: BackupRecords, clock: Clock): Handlers<'POST /cluster/backups'> {
-  const expiry = new LeaseExpiry(clock);
+  const hasExpired = leaseExpiry(clock);
   const read = async (signal: AbortSignal) => {
     const state = await records.read(signal);
-    return { state, hasExpired: state.turn !== undefined && expiry.hasExpired(state.turn) };
+    return { state, isExpired: state.turn !== undefined && hasExpired(state.turn) };
   };
   /** A worker is not trusted to wait for another node's lease: this node must have seen it expire too. */
   const moveTurn: BackupRecords['moveTurn'] = async ({ from, to }, signal) => {
     if (from && to && from.nodeName !== to.nodeName) {
-      const { state, hasExpired } = await read(signal);
-      if (!hasExpired || !isDeepStrictEqual(state.turn, from)) return false;
+      const { state, isExpired } = await read(signal);
+      if (!isExpired || !isDeepStrictEqual(state.turn, from)) return false;
     }
     return records.moveTurn({ from, to }, signal);
   };

@@ -63,16 +63,13 @@ export function backupPart(
 
 export function workerBackupPart(node: Node & { relay: RpcClient; updates: Updates }) {
   const { config, relay } = node;
-  const backups = scheduler(
-    node,
-    {
-      records: remoteBackupRecords(relay),
-      clusterId: async (signal) => (await relay.call('GET /cluster/facts', undefined, signal)).settings.clusterId,
-      // A worker only gets snapshots that it cannot read.
-      snapshot: (signal) => relay.stream('POST /snapshot', { encrypted: true }, signal),
-    },
-    knownBackup(node.host.files, config),
-  );
+  const cluster = {
+    records: remoteBackupRecords(relay),
+    clusterId: async (signal: AbortSignal) => (await relay.call('GET /cluster/facts', undefined, signal)).settings.clusterId,
+    // A worker only gets snapshots that it cannot read.
+    snapshot: (signal: AbortSignal) => relay.stream('POST /snapshot', { encrypted: true }, signal),
+  };
+  const backups = scheduler(node, cluster, knownBackup(node.host.files, config));
   node.updates(({ settings }) => {
     if (!settings) return;
     const { backup } = workerReport(config, settings).now;

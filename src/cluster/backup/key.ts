@@ -11,10 +11,7 @@ import type { ClusterStore } from '../../store/types.ts';
 export const backupKeyRecord = new TypedRecord<BackupKey>('/kontiki/backups/key');
 
 /** `revision` is the record's, for compare-and-swap; 0 while there is none. */
-export async function currentBackupKey(
-  store: ClusterStore,
-  signal: AbortSignal,
-): Promise<Partial<BackupKey> & { revision: number }> {
+export async function currentBackupKey(store: ClusterStore, signal: AbortSignal) {
   await store.barrier(signal);
   return { ...backupKeyRecord.get(store), revision: store.get(backupKeyRecord.key)?.modRevision ?? 0 };
 }
@@ -30,9 +27,8 @@ export async function setBackupKey(store: ClusterStore, asked: unknown, nowMs: n
   if (typeof revision !== 'number' || !Number.isSafeInteger(revision))
     throw badRequest('revision must be the revision of the current key, or 0');
   const key: BackupKey = { recipient: recipient || null, sinceMs: nowMs };
-  const conditions = [{ key: backupKeyRecord.key, modRevision: revision }];
-  const { ok } = await store.write({ conditions, operations: [backupKeyRecord.put(key)] }, signal);
-  if (!ok) throw failure(409, 'Conflict', 'the recovery key was changed concurrently: check it and try again');
+  const written = await backupKeyRecord.write(store, key, signal, revision);
+  if (written === undefined) throw failure(409, 'Conflict', 'the recovery key was changed concurrently: check it and try again');
   return key;
 }
 

@@ -1,11 +1,11 @@
 /** The lease that lets one node at a time make backups. The holder renews it, and aborts its work before it can expire. */
 
-import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { type Random, randomUuid } from '../../lib/random.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { BackupLeaseRecord } from '../../rpc/messages/backup.ts';
+import { unchangedFor } from '../unchanged-for.ts';
 import type { BackupRecords } from './record.ts';
 
 const renewEveryMs = 10_000;
@@ -14,21 +14,10 @@ const holdMs = 40_000;
 /** A lease that is not renewed for this long expires, and others may acquire it. */
 const leaseDurationMs = 90_000;
 
-/** The clocks of nodes differ, so each node measures for itself how long the lease has been unchanged. */
-export class LeaseExpiry {
-  readonly #clock: Clock;
-  #seen: { lease: BackupLeaseRecord; sinceMs: number } | undefined;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  /** Call it with each lease that is read. */
-  hasExpired(lease: BackupLeaseRecord): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    if (!isDeepStrictEqual(this.#seen?.lease, lease)) this.#seen = { lease, sinceMs: nowMs };
-    return nowMs - this.#seen!.sinceMs >= leaseDurationMs;
-  }
+/** Returns whether a lease has expired. Call it with each lease that is read. */
+export function leaseExpiry(clock: Clock): (lease: BackupLeaseRecord) => boolean {
+  const unchangedMs = unchangedFor(clock);
+  return (lease) => unchangedMs(JSON.stringify(lease)) >= leaseDurationMs;
 }
 
 export class BackupLease {
@@ -36,20 +25,20 @@ export class BackupLease {
   readonly #nodeName: string;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #expiry: LeaseExpiry;
+  readonly #hasExpired: ReturnType<typeof leaseExpiry>;
 
   constructor(records: BackupRecords, nodeName: string, clock: Clock, random: Random) {
     this.#records = records;
     this.#nodeName = nodeName;
     this.#clock = clock;
     this.#random = random;
-    this.#expiry = new LeaseExpiry(clock);
+    this.#hasExpired = leaseExpiry(clock);
   }
 
   /** Whether this node may acquire the lease that it has read. */
   isFree(lease: BackupLeaseRecord | undefined): boolean {
     // This node's own lease is left over from a killed daemon.
-    return !lease || lease.nodeName === this.#nodeName || this.#expiry.hasExpired(lease);
+    return !lease || lease.nodeName === this.#nodeName || this.#hasExpired(lease);
   }
 
   /**
@@ -62,7 +51,7 @@ export class BackupLease {
     stop: AbortSignal,
   ): Promise<{ result: T } | undefined> {
     let lease: BackupLeaseRecord = { nodeName: this.#nodeName, id: randomUuid(this.#random), beat: 0 };
-    if (!(await this.#records.moveTurn({ ...(from ? { from } : {}), to: lease }, stop))) return undefined;
+    if (!(await this.#records.moveTurn({ from, to: lease }, stop))) return undefined;
     const lost = new AbortController();
     const signal = AbortSignal.any([stop, lost.signal]);
     let renewedMs = this.#clock.monotonicMs();
@@ -82,17 +71,11 @@ export class BackupLease {
       return last;
     };
     const renewal = new RepeatingTask({ clock: this.#clock, intervalMs: renewEveryMs, run: confirm, onError: () => undefined });
-    const watch = new RepeatingTask({
-      clock: this.#clock,
-      intervalMs: 1_000,
-      run: () => {
-        if (this.#clock.monotonicMs() - renewedMs < holdMs) return;
-        lost.abort(
-          new NodeError('BackupFailed', 'backup aborted: the control plane is unreachable, so another node may take over'),
-        );
-      },
-      onError: () => undefined,
-    });
+    const unreachable = 'backup aborted: the control plane is unreachable, so another node may take over';
+    const checkAge = () => {
+      if (this.#clock.monotonicMs() - renewedMs >= holdMs) lost.abort(new NodeError('BackupFailed', unreachable));
+    };
+    const watch = new RepeatingTask({ clock: this.#clock, intervalMs: 1_000, run: checkAge, onError: () => undefined });
     renewal.start();
     watch.start();
     try {

@@ -48,7 +48,7 @@ export class BackupScheduler {
   readonly #task: Reconciler;
   #waitMs = 0;
   /** This node's backup work in progress. */
-  #inFlight: Promise<void> = Promise.resolve();
+  #inFlight: Promise<unknown> = Promise.resolve();
   /** This node's registration in the cluster. */
   #maker: BackupNode | undefined;
   /** Monotonic time. */
@@ -99,13 +99,8 @@ export class BackupScheduler {
         'backup.to is not set: specify a file, or set a backup target with: kubectl edit clustersettings',
       );
     const { signal } = this.#stopping;
-    const isFree = await Promise.race([
-      this.#inFlight.then(() => true),
-      delay(clock, busyTimeoutMs, signal).then(
-        () => false,
-        () => false,
-      ),
-    ]);
+    const late = delay(clock, busyTimeoutMs, signal).catch(() => undefined);
+    const isFree = await Promise.race([this.#inFlight.then(() => true), late]);
     if (!isFree) throw new NodeError('BackupFailed', 'a backup is already running on this node: try again when it has finished');
     return this.#exclusively(async () => {
       const { turn } = await records.read(signal);
@@ -120,10 +115,7 @@ export class BackupScheduler {
   /** Serializes local work: the lease excludes only other nodes. */
   #exclusively<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#inFlight.then(work);
-    this.#inFlight = done.then(
-      () => undefined,
-      () => undefined,
-    );
+    this.#inFlight = Promise.allSettled([done]);
     return done;
   }
 
@@ -175,13 +167,8 @@ export class BackupScheduler {
       const save = async () => {
         const { key } = await this.#options.records.read(limited);
         const savedMs = clock.wallMs();
-        const task = {
-          place,
-          clusterId,
-          keep,
-          name: backupName(savedMs, clusterId),
-          ...(key ? {} : { isUndecided: true as const }),
-        };
+        const task: BackupTask & { name: string } = { place, clusterId, keep, name: backupName(savedMs, clusterId) };
+        if (!key) task.isUndecided = true;
         saved = await this.#save(task, savedMs, limited);
       };
       await steps.attempt(save());

@@ -46,18 +46,17 @@ export class StoredBackupRecords implements BackupRecords {
     await this.#store.barrier(signal);
     const { value, unchanged } = leaseRecord.read(this.#store);
     if (!isDeepStrictEqual(value, from)) return false;
-    const operations = [to ? leaseRecord.put(to) : leaseRecord.delete()];
-    return (await this.#store.write({ conditions: [unchanged], operations }, signal)).ok;
+    return (await leaseRecord.write(this.#store, to, signal, unchanged.modRevision)) !== undefined;
   }
 
   async setMaker({ nodeName, maker }: { nodeName: string; maker?: BackupNode }, signal: AbortSignal): Promise<void> {
     const record = makerRecords.at(nodeName);
     if (!maker && !record.get(this.#store)) return;
-    await this.#store.write({ conditions: [], operations: [maker ? record.put(maker) : record.delete()] }, signal);
+    await record.write(this.#store, maker, signal);
     if (maker?.problem) this.#onProblem(maker);
   }
 
   async setLast(last: LastBackup, signal: AbortSignal): Promise<void> {
-    await this.#store.write({ conditions: [], operations: [lastRecord.put(last)] }, signal);
+    await lastRecord.write(this.#store, last, signal);
   }
 }

@@ -1,6 +1,5 @@
 /** Applies the objects of one file or repository: all of them, or none if the cluster rejects one. */
 import { objectOf } from '../../api/objects/stored-objects.ts';
-import type { StoreRecord } from '../../store/types.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { destroy } from '../../lib/removal.ts';
@@ -14,6 +13,7 @@ import { namespaces } from '../../machinery/resources.ts';
 import { failure, isReason, StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { withoutPeriod } from '../../machinery/words.ts';
+import type { StoreRecord } from '../../store/types.ts';
 import { type Copy, orRecreate, tryManifest } from '../../why/what-if/tried-manifests.ts';
 import { type AppliedSource, type InventoryObject, keyOf, nameOf, type Provenance, sourceName } from './applied-sources.ts';
 import { fieldManager, isAutoscaled, ownedBy } from './field-owners.ts';
@@ -187,7 +187,8 @@ export class SourceWork {
       const other = seen.get(key);
       seen.set(key, manifest);
       const refuse = (why: string) => [`${locationOf(manifest)}: ${why}`];
-      if (!entry.name) return refuse(`this ${entry.resource.kind} needs a name: generateName would create a new object on every sync`);
+      if (!entry.name)
+        return refuse(`this ${entry.resource.kind} needs a name: generateName would create a new object on every sync`);
       if (other) return refuse(`${nameOf(entry)} is also defined in ${locationOf(other)}`);
       return owner === this.#wanted.id ? [] : refuse(`${nameOf(entry)} is also defined in ${sourceName(owner)}`);
     });
@@ -244,7 +245,8 @@ export class SourceWork {
     const { cluster, clock, signal } = this.#options;
     const endMs = clock.monotonicMs() + kindMsMax;
     while (!resourceOf(cluster.kinds(), object)) {
-      if (clock.monotonicMs() >= endMs) throw failure(404, 'NotFound', `the cluster has no kind ${object.kind} in ${object.apiVersion}`);
+      if (clock.monotonicMs() >= endMs)
+        throw failure(404, 'NotFound', `the cluster has no kind ${object.kind} in ${object.apiVersion}`);
       await delay(clock, kindPollMs, signal);
     }
   }

@@ -27,7 +27,8 @@ export function fileSources(files: readonly SavedFile[], present: ReadonlySet<st
     const there = all.filter((file) => isThere(file, present));
     const candidates = (there.length > 0 ? there : all).toSorted(newestFirst);
     const file = candidates[0]!;
-    const nodesWhere = (test: (one: SavedFile) => boolean) => candidates.flatMap((one) => (test(one) ? [one.nodeName] : [])).sort();
+    const nodesWhere = (test: (one: SavedFile) => boolean) =>
+      candidates.flatMap((one) => (test(one) ? [one.nodeName] : [])).sort();
     const on = nodesWhere(({ hash }) => hash === file.hash);
     const differing = nodesWhere(({ hash }) => hash !== file.hash);
     return { name, file, on, differing, pause: candidates.some((one) => one.pause === 'skip') ? 'skip' : file.pause };

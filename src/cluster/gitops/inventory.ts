@@ -20,7 +20,9 @@ export class Lineages {
   of(object: InventoryObject, uid: string | undefined): Pick<InventoryObject, 'uid' | 'isCreated' | 'addedAt'> {
     if (uid === undefined) return { addedAt: this.#revision };
     const known = this.#byUid.get(uid) ?? this.#byKey.get(keyOf(object));
-    return known ? { uid, isCreated: known.isCreated, addedAt: known.addedAt ?? 0 } : { uid, isCreated: false, addedAt: this.#revision };
+    return known
+      ? { uid, isCreated: known.isCreated, addedAt: known.addedAt ?? 0 }
+      : { uid, isCreated: false, addedAt: this.#revision };
   }
 }
 

@@ -1,14 +1,22 @@
 /** The leader's reconciler: applies the files and repositories, and watches both. */
 
-import { sameJson } from '../../machinery/same-json.ts';
 import { Backoff } from '../../lib/backoff.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
 import { apiVersionOf, clusterSettings } from '../../machinery/resources.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import { settingsName } from '../../machinery/settings/cluster-settings.ts';
 import type { ManifestsConfig } from '../../machinery/settings/repositories.ts';
 import { counted } from '../../machinery/words.ts';
 import { Reconciler, records, type Source } from '../part.ts';
-import { type AppliedSource, appliedSources, fileId, type Inventory, inventoryRecord, keyOf, sourceName } from './applied-sources.ts';
+import {
+  type AppliedSource,
+  appliedSources,
+  fileId,
+  type Inventory,
+  inventoryRecord,
+  keyOf,
+  sourceName,
+} from './applied-sources.ts';
 import { type ApplyOptions, SourceWork, type WantedSource } from './applying.ts';
 import { fileSources, superseded } from './file-sources.ts';
 import { afterRestore, dropping, Lineages } from './inventory.ts';

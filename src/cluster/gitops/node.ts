@@ -1,9 +1,10 @@
 /** Copies this node's manifests directory into the store, once each change has settled. */
-import { sameJson } from '../../machinery/same-json.ts';
+
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
@@ -146,7 +147,10 @@ export class DirectorySync {
         operations.push(saving({ ...file, pause: 'skip', isAbsorbed: true }));
         renamed.push(name);
       } else if (file.pause !== 'missing') {
-        logger.warn({ name, dir }, "a manifest file is missing, but its directory is missing or was replaced: keeping its objects");
+        logger.warn(
+          { name, dir },
+          'a manifest file is missing, but its directory is missing or was replaced: keeping its objects',
+        );
         operations.push(saving({ ...file, pause: 'missing' }));
       }
     }

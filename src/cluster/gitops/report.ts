@@ -15,7 +15,12 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
   const report = pruneReport(store);
   const errors = [...report.blockers, ...report.failures];
   const pendingOf = Map.groupBy(report.pending, ({ source }) => source);
-  const explained = (one: PendingObject) => ({ object: one.object, action: one.action, reason: one.reason, why: reasonText(one, report) });
+  const explained = (one: PendingObject) => ({
+    object: one.object,
+    action: one.action,
+    reason: one.reason,
+    why: reasonText(one, report),
+  });
   const about = (id: string) => {
     const source: Partial<AppliedSource> = applied.get(id) ?? {};
     const { objects = [], dropped = [], problems = [], isDone = false, title, trouble, unread, ignored: skipped } = source;

@@ -99,7 +99,9 @@ const pauses: Record<Exclude<Pause, 'skip'>, string> = {
 };
 
 /** The state of one file of the directory, or of one repository. */
-export interface SourceFacts extends Pick<AppliedSource, 'id' | 'objects' | 'dropped'>, Pick<Summary, 'skipped' | 'hasUnknownSkipped'> {
+export interface SourceFacts
+  extends Pick<AppliedSource, 'id' | 'objects' | 'dropped'>,
+    Pick<Summary, 'skipped' | 'hasUnknownSkipped'> {
   mode: PruneMode;
   /**
    * `renamed`: the file is gone, and an ignored file seems to be the same. `skipped`: it has a `NAME.skip`. `ignored`: it is not

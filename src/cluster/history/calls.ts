@@ -1,16 +1,13 @@
 /** How nodes copy history files from each other. The paths keep the name of the directory. */
+import { oneChunk } from '../../backup/chunks.ts';
 import { parseName } from '../../history/archive.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { HistoryReconciler, RemoteHistory } from './node.ts';
 
 export const historyHandlers = (history: HistoryReconciler): Handlers<'GET /past/files' | 'POST /past/file'> => ({
   'GET /past/files': async () => ({ files: await history.files() }),
-  'POST /past/file': async ({ name }) => once(await history.read(name)),
+  'POST /past/file': async ({ name }) => oneChunk(await history.read(name)),
 });
-
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
-}
 
 export const remoteHistory = (rpc: RpcClient): RemoteHistory => ({
   async files(signal) {

@@ -12,6 +12,7 @@ import { Recorder } from '../../history/recorder.ts';
 import { lacking, type RetentionLimits, surplus } from '../../history/retention.ts';
 import { type Clock, timeoutSignal } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
+import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
@@ -69,28 +70,15 @@ export class HistoryReconciler {
     this.#options = options;
     this.#settings = options.settings;
     this.#settled = new SettledClock(clock);
-    this.#recorder = new Recorder(
-      {
-        store,
-        archive,
-        isTrusted,
-        wallMs: () => clock.wallMs(),
-        onDue: () => this.#flushSoon(),
-        onRestored: () => {
-          this.#toAsk = undefined;
-        },
-      },
-      missed,
-    );
+    const onRestored = () => {
+      this.#toAsk = undefined;
+    };
+    const onDue = () => this.#flushSoon();
+    this.#recorder = new Recorder({ store, archive, isTrusted, wallMs: () => clock.wallMs(), onDue, onRestored }, missed);
     archive.onDamaged = (file) => this.#repair(file);
     this.reader = new HistoryReader(archive, () => this.#recorder.recent);
-    this.#task = new Reconciler({
-      logger,
-      clock,
-      intervalMs,
-      reconcile: (signal) => this.#reconcile(signal),
-      failure: 'failed to record history; retrying',
-    });
+    const failure = 'failed to record history; retrying';
+    this.#task = new Reconciler({ logger, clock, intervalMs, reconcile: (signal) => this.#reconcile(signal), failure });
   }
 
   start(): void {
@@ -197,14 +185,13 @@ export class HistoryReconciler {
     for (const peer of this.#toAsk) {
       try {
         await this.#copyFrom(this.#options.open(peer), signal);
-        this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
       } catch (error) {
         signal.throwIfAborted();
         this.#options.logger.debug({ peer, error }, 'failed to fetch history from a node; retrying');
-        // An older release has no history.
-        if (error instanceof NodeError && error.code === 'MemberRefused')
-          this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
+        // An older release has no history, so it is not asked again.
+        if (errorCode(error) !== 'MemberRefused') continue;
       }
+      this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
     }
   }
 

@@ -11,9 +11,10 @@ import { versionIn } from '../../lib/version.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { nodes } from '../../machinery/resources.ts';
-import { StatusError } from '../../machinery/status.ts';
+import { ifFound } from '../../machinery/status.ts';
+import { counted } from '../../machinery/words.ts';
 import { isWitness, type MemberRecord, memberKey, memberRecords, type Wanted } from '../../records/cluster-records.ts';
-import { membersIn } from '../../records/recorded-members.ts';
+import { memberNamed, membersIn } from '../../records/recorded-members.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import { decodeAnswer, encodeQuestion } from '../../rpc/questions.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
@@ -58,7 +59,7 @@ export class MemberAdministration {
     const { voters, votersOutgoing, learners } = status.membership;
     const { items } = await this.#options.client.list(nodes, { resourceVersion: '0' });
     const versions = new Map(items.map(({ metadata, status }) => [metadata.name, versionIn(status?.nodeInfo?.kubeletVersion)]));
-    const byName = this.#records().sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
+    const byName = membersIn(this.#options.store).sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
     const pathsOf = memberPaths(byName, nodeHealth, items);
     return byName.map((record) => {
       const { id, nodeName, addresses, apiPort, incarnation, wanted = 'auto', log = 'held' } = record;
@@ -99,7 +100,7 @@ export class MemberAdministration {
   ): Promise<string> {
     const { store, client, ownId } = this.#options;
     await this.#confirm(signal);
-    const member = this.#find(name);
+    const member = memberNamed(store, name);
     if (!member) {
       // An earlier removal was interrupted.
       if (await this.#deleteNode(name, signal)) return `${name} was no longer a member; its Node is deleted`;
@@ -186,7 +187,7 @@ export class MemberAdministration {
 
   #refuse(doing: string, name: string, impact: QuorumImpact, force: boolean): void {
     const { verdict, voters, reachable, needed } = impact;
-    const left = `${doing} ${name} leaves ${voters} ${voters === 1 ? 'voter' : 'voters'}, ${reachable} of them reachable`;
+    const left = `${doing} ${name} leaves ${counted(voters, 'voter')}, ${reachable} of them reachable`;
     if (verdict === 'fatal') {
       const what =
         voters === 0 ? 'the cluster could no longer accept writes' : `quorum requires ${needed}, so all writes would stop`;
@@ -225,13 +226,7 @@ export class MemberAdministration {
 
   /** Returns false when there was no Node. */
   async #deleteNode(name: string, signal: AbortSignal): Promise<boolean> {
-    try {
-      await this.#options.client.delete(nodes, name, { signal });
-      return true;
-    } catch (error) {
-      if (error instanceof StatusError && error.code === 404) return false;
-      throw error;
-    }
+    return (await ifFound(this.#options.client.delete(nodes, name, { signal }).then(() => true))) ?? false;
   }
 
   /** The membership as the leader sees it. Throws NodeError 'MemberRefused' when no leader responds. */
@@ -254,16 +249,8 @@ export class MemberAdministration {
     return leader ? { status: { ...status, id: status.leader, ...leader }, known: true } : { status, known: false };
   }
 
-  #records(): MemberRecord[] {
-    return membersIn(this.#options.store);
-  }
-
-  #find(name: string): MemberRecord | undefined {
-    return this.#records().find((member) => member.nodeName === name);
-  }
-
   #mustFind(name: string): MemberRecord {
-    const member = this.#find(name);
+    const member = memberNamed(this.#options.store, name);
     if (!member) throw this.#noSuchMember(name);
     return member;
   }
@@ -277,7 +264,7 @@ export class MemberAdministration {
   }
 
   #noSuchMember(name: string): NodeError {
-    const names = this.#records().map(({ nodeName }) => nodeName);
+    const names = membersIn(this.#options.store).map(({ nodeName }) => nodeName);
     return new NodeError('NoSuchMember', `member ${name} not found; members: ${names.join(', ')}`);
   }
 }

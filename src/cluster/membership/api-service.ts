@@ -10,7 +10,7 @@ import { timeoutSignal } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { endpointSlices } from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { unless } from '../../machinery/status.ts';
 import type { EndpointSlice } from '../../machinery/types.ts';
 import { agentSynced } from '../../peer/endpoint-sync-barrier.ts';
 import { announceStop } from './planned-restart.ts';
@@ -56,12 +56,8 @@ async function changeService(
     const endpoints = change(slice);
     if (endpoints === undefined) return undefined;
     if (endpoints.length === slice.endpoints?.length) return Number(slice.metadata.resourceVersion);
-    try {
-      const { metadata } = await client.update(endpointSlices, { ...slice, endpoints }, { signal });
-      return Number(metadata.resourceVersion);
-    } catch (error) {
-      if (!isReason(error, 'Conflict')) throw error;
-    }
+    const written = await unless('Conflict', client.update(endpointSlices, { ...slice, endpoints }, { signal }));
+    if (written) return Number(written.metadata.resourceVersion);
   }
 }
 
@@ -73,12 +69,8 @@ function otherNodesSynced({ leaseSocket }: NodePaths, host: Host, revision: numb
 
 /** Also waits for this node. Its agent may have exited already, and the others must still be awaited. */
 export async function allNodesSynced(paths: NodePaths, host: Host, revision: number): Promise<void> {
-  await Promise.all([
-    agentSynced(host.sockets, paths.agentSocket, revision, timeoutSignal(host.clock, endpointSyncTimeoutMs)).catch(
-      ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET'),
-    ),
-    otherNodesSynced(paths, host, revision),
-  ]);
+  const own = agentSynced(host.sockets, paths.agentSocket, revision, timeoutSignal(host.clock, endpointSyncTimeoutMs));
+  await Promise.all([own.catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET')), otherNodesSynced(paths, host, revision)]);
 }
 
 /**

@@ -38,15 +38,9 @@ export interface OpenedCluster {
 
 /** Waits until this node has the state of a bootstrapped cluster and can decrypt it. The first node bootstraps it. */
 export async function openCluster(
-  context: DaemonContext,
-  {
-    state,
-    membership,
-    self,
-    signal,
-  }: { state: StateReplica; membership: OwnMembership; self: MemberRecord; signal: AbortSignal },
+  context: DaemonContext & { state: StateReplica; membership: OwnMembership; self: MemberRecord; signal: AbortSignal },
 ): Promise<OpenedCluster> {
-  const { config, paths, identity, host, logger } = context;
+  const { config, paths, identity, host, logger, state, membership, self, signal } = context;
   const { cluster: store } = state;
   let clusterKeys = new ClusterKeyFile(host.files, paths.clusterKey);
   const openEncryption = async () => {
@@ -119,24 +113,21 @@ async function currentSettings(
 }
 
 /** Updates this peer's record, because its addresses may change with a restart. Retries until it succeeds. */
-export async function refreshMember(store: ClusterStore, self: MemberRecord, clock: Clock, signal: AbortSignal): Promise<void> {
-  for (;;) {
-    await barrierUntilReady(store, clock, signal);
-    try {
-      await putOwnFacts(store, self, signal);
-      return;
-    } catch (error) {
-      if (signal.aborted) throw error;
-      await delay(clock, retryMs, signal);
-    }
-  }
+export function refreshMember(store: ClusterStore, self: MemberRecord, clock: Clock, signal: AbortSignal): Promise<void> {
+  return untilSuccess(clock, signal, async () => {
+    await store.barrier(signal);
+    await putOwnFacts(store, self, signal);
+  });
 }
 
 /** Repeats the barrier while there is no leader yet. */
-async function barrierUntilReady(store: ClusterStore, clock: Clock, signal: AbortSignal): Promise<void> {
+const barrierUntilReady = (store: ClusterStore, clock: Clock, signal: AbortSignal): Promise<void> =>
+  untilSuccess(clock, signal, () => store.barrier(signal));
+
+async function untilSuccess(clock: Clock, signal: AbortSignal, attempt: () => Promise<void>): Promise<void> {
   for (;;) {
     try {
-      return await store.barrier(signal);
+      return await attempt();
     } catch (error) {
       if (signal.aborted) throw error;
       await delay(clock, retryMs, signal);

@@ -42,10 +42,8 @@ export async function joinOffer(
 export function membershipCallsPart(node: PartContext & Needs) {
   const { config, api, state, administration, shared, removeStolen, host, clock } = node;
   const { joinService, inviter, questions: asks } = node.membership;
-  const {
-    encryption: { store },
-    ca,
-  } = node.opened;
+  const { encryption, ca } = node.opened;
+  const { store } = encryption;
   const applied = () => state.local.applied.index;
   const handlers = {
     ...clusterRoutes({ store, applied, asks, ca, settings: () => shared.news(), client: api.client, host, clock }),

@@ -33,45 +33,34 @@ export interface MembershipTaskOptions {
   logger: Logger;
 }
 
-export class MembershipTask {
+export const tokenCleanup = ({ store, clock, logger }: MembershipTaskOptions) =>
+  new Reconciler({
+    logger,
+    clock,
+    intervalMs: cleanUpMs,
+    async reconcile(signal) {
+      const deleted = await deleteExpiredTokens(store, clock.wallMs(), signal);
+      if (deleted > 0) logger.info({ deleted }, 'deleted expired join tokens');
+    },
+    failure: 'failed to delete expired join tokens; retrying',
+  });
+
+export class MembershipTask extends Reconciler {
   readonly #options: MembershipTaskOptions;
-  readonly #tasks: Reconciler[];
   /** When this leader first saw each node declared dead, on the monotonic clock. */
   readonly #deadSince = new Map<string, number>();
   /** The inputs of the last round without a step, and until when that result holds. */
   #idle = { facts: '', untilMs: 0 };
 
   constructor(options: MembershipTaskOptions) {
-    const { clock, logger, store } = options;
+    super({
+      ...options,
+      intervalMs: () => (options.clock.monotonicMs() < this.#idle.untilMs ? idleIntervalMs : roundMs),
+      watch: [records(options.store.local, memberPrefix)],
+      reconcile: (signal) => this.#round(signal),
+      failure: 'membership change failed; retrying',
+    });
     this.#options = options;
-    this.#tasks = [
-      new Reconciler({
-        logger,
-        clock,
-        intervalMs: () => (clock.monotonicMs() < this.#idle.untilMs ? idleIntervalMs : roundMs),
-        watch: [records(store.local, memberPrefix)],
-        reconcile: (signal) => this.#round(signal),
-        failure: 'membership change failed; retrying',
-      }),
-      new Reconciler({
-        logger,
-        clock,
-        intervalMs: cleanUpMs,
-        reconcile: async (signal) => {
-          const deleted = await deleteExpiredTokens(store, clock.wallMs(), signal);
-          if (deleted > 0) logger.info({ deleted }, 'deleted expired join tokens');
-        },
-        failure: 'failed to delete expired join tokens; retrying',
-      }),
-    ];
-  }
-
-  start(): void {
-    for (const task of this.#tasks) task.start();
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(this.#tasks.map((task) => task.stop()));
   }
 
   async #round(signal: AbortSignal): Promise<void> {

@@ -1,6 +1,9 @@
 /** Publishes a control-plane node's view of the members: to `members.json`, the membership file and the transport. */
+
 import { retriedWriter } from '../../data-dir/retried-write.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
+import { membersIn } from '../../records/recorded-members.ts';
+import type { StoreReader } from '../../store/types.ts';
 import type { DaemonContext } from '../context.ts';
 import { membershipFileWriter } from './membership-file.ts';
 
@@ -21,4 +24,8 @@ export function memberListPublisher(
     writeNote(members);
     connect(members);
   };
+}
+
+export function membersOf(store: StoreReader): Member[] {
+  return membersIn(store).map(({ id, addresses, nodeName, log }) => ({ id, addresses, nodeName, log }));
 }

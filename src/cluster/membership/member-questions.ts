@@ -6,8 +6,8 @@ import type { AnswerTo } from '../../rpc/questions.ts';
 import { type AnswersQuestions, readQuestion } from '../../rpc/questions.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { isMember, type JoinService } from './join/join.ts';
+import { membersOf } from './member-list.ts';
 import { replaceMember } from './replace/replace-member.ts';
-import { membersOf } from './workers/cluster-routes.ts';
 
 export interface MemberQuestionsOptions {
   id: string;
@@ -61,8 +61,7 @@ export class MemberQuestions implements AnswersQuestions {
   }
 
   async #logged(from: string): Promise<AnswerTo<'logged'>> {
-    const index = await this.#options.loggedBy(from);
-    return { type: 'logged', ...(index === undefined ? {} : { index }) };
+    return { type: 'logged', index: await this.#options.loggedBy(from) };
   }
 
   async #clusterKey(from: string): Promise<AnswerTo<'cluster-key'>> {

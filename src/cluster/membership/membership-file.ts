@@ -3,11 +3,13 @@
  * a disk that mounts late, would bootstrap a new cluster. It holds the node's key, so that the node can prove its former
  * identity.
  */
+
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
 import { type RetryContext, retriedWriter } from '../../data-dir/retried-write.ts';
 import type { Files } from '../../host/host.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { errorCode, tolerating } from '../../lib/errors.ts';
+import { tryParse } from '../../lib/json.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { multiaddrOf } from './multiaddr.ts';
 
@@ -27,13 +29,8 @@ type MembershipPaths = Pick<NodeConfig, 'dataDir' | 'noteFile'>;
 
 /** Also undefined for an unparsable file: it is only a safeguard. */
 export function readMembershipFile(files: Files, { noteFile }: Pick<NodeConfig, 'noteFile'>): MembershipFile | undefined {
-  try {
-    const note = JSON.parse(files.read(noteFile) ?? 'null') as MembershipFile | null;
-    return typeof note?.nodeName === 'string' && Array.isArray(note.members) ? note : undefined;
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+  const note = tryParse(files.read(noteFile) ?? '') as MembershipFile | null | undefined;
+  return typeof note?.nodeName === 'string' && Array.isArray(note.members) ? note : undefined;
 }
 
 /** Call the result at each start, and when the members change. A node that cannot write the file still works. */
@@ -74,12 +71,9 @@ export function recordReset(files: Files, config: MembershipPaths): void {
     files.remove(config.noteFile);
     return;
   }
-  try {
-    files.write(config.noteFile, `${JSON.stringify({ nodeName, members } satisfies MembershipFile)}\n`);
-  } catch (error) {
-    // On a read-only file system, the daemon could not write the file either.
-    if (errorCode(error) !== 'EROFS') throw error;
-  }
+  const text = `${JSON.stringify({ nodeName, members } satisfies MembershipFile)}\n`;
+  // On a read-only file system, the daemon could not write the file either.
+  tolerating(['EROFS'], () => files.write(config.noteFile, text));
 }
 
 /**

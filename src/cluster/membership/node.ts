@@ -9,7 +9,7 @@ import { delay } from '../../lib/clock.ts';
 import { deferred } from '../../lib/deferred.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
-import { type MemberRecord, memberPrefix, type ProgramFacts } from '../../records/cluster-records.ts';
+import { type MemberRecord, memberPrefix } from '../../records/cluster-records.ts';
 import type { AskPeer } from '../../rpc/questions.ts';
 import type { DaemonContext } from '../context.ts';
 import { records } from '../part.ts';
@@ -19,14 +19,13 @@ import { JoinService } from './join/join.ts';
 import { Inviter, Joiner } from './join/reverse-join.ts';
 import { DemotionWatch } from './leave/demotion-watch.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';
-import { memberListPublisher } from './member-list.ts';
+import { memberListPublisher, membersOf } from './member-list.ts';
 import { MemberQuestions } from './member-questions.ts';
 import { multiaddrOf } from './multiaddr.ts';
 import { askConfirmed } from './replace/confirmed-index.ts';
 import { logDamage } from './replace/log-damage.ts';
 import { askForReplacement } from './replace/replacement.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
-import { membersOf } from './workers/cluster-routes.ts';
 
 const retryMs = 500;
 
@@ -67,15 +66,8 @@ export class OwnMembership {
     const decrypted = this.#encryption.promise.then(({ store }) => store);
     this.joinService = new JoinService(decrypted, host);
     const { signal } = this.#closing;
-    this.inviter = new Inviter({
-      ownId: identity.id,
-      store: decrypted,
-      ask: this.ask,
-      network: host.network,
-      clock,
-      logger,
-      signal,
-    });
+    const { network } = host;
+    this.inviter = new Inviter({ ownId: identity.id, store: decrypted, ask: this.ask, network, clock, logger, signal });
     this.#joiner = new Joiner(clock);
     this.questions = new MemberQuestions({
       id: identity.id,
@@ -87,24 +79,6 @@ export class OwnMembership {
       clusterKeys: () => readClusterKeys(host.files, paths.clusterKey),
     });
     state.onQuestion((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
-  }
-
-  /** This node's record, as of this start. */
-  async ownRecord(program: ProgramFacts): Promise<MemberRecord> {
-    const { config, identity, state } = this.#options;
-    return {
-      id: identity.id,
-      nodeName: config.nodeName,
-      addresses: await state.peer.call('addresses', null),
-      apiAddress: config.nodeIp,
-      apiPort: config.api.port,
-      incarnation: identity.incarnation,
-      log: 'held',
-      ownKeysOnly: true,
-      followsKeys: true,
-      program,
-      knowsWitness: true,
-    };
   }
 
   /**
@@ -188,14 +162,8 @@ export class OwnMembership {
           'this host is not a cluster member yet: also pass a join token, from: kontiki token create',
         );
       }
-      members = await this.#joiner.join({
-        address,
-        token,
-        self,
-        networks: host.network.subnets(),
-        ask: this.ask,
-        random: host.random,
-      });
+      const networks = host.network.subnets();
+      members = await this.#joiner.join({ address, token, self, networks, ask: this.ask, random: host.random });
     } else if (!identity.member) {
       identity.founder = true;
     }

@@ -1,6 +1,8 @@
 /** The membership parts of a control-plane node. */
+
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
+import type { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
@@ -9,7 +11,7 @@ import { MemberAdministration } from './administration.ts';
 import { allNodesSynced, leaveService, returnToService } from './api-service.ts';
 import { openCluster, refreshMember } from './bootstrap.ts';
 import type { HealthTable } from './health-table.ts';
-import { MembershipTask } from './leader.ts';
+import { MembershipTask, tokenCleanup } from './leader.ts';
 import { type Joining, OwnMembership } from './node.ts';
 import { announceRestart, announceStop } from './planned-restart.ts';
 import { finishReplacement } from './replace/replacement.ts';
@@ -35,19 +37,30 @@ interface Needs {
 
 type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
 
+/** This node's record, as of this start. */
+export async function ownRecord(node: Node<'programFacts'>, peer: PeerThread, log: 'held' | 'none'): Promise<MemberRecord> {
+  const { config, identity } = node;
+  return {
+    id: identity.id,
+    nodeName: config.nodeName,
+    addresses: await peer.call('addresses', null),
+    apiAddress: config.nodeIp,
+    apiPort: config.api.port,
+    incarnation: identity.incarnation,
+    log,
+    ownKeysOnly: true,
+    followsKeys: true,
+    program: node.programFacts(),
+    knowsWitness: true,
+  };
+}
+
 /** Starts consensus: bootstraps a cluster, joins one, or rejoins. */
 export async function joinPart(node: Node<'state' | 'readToken' | 'programFacts' | 'join' | 'demote' | 'restart'>) {
-  const { config, paths, identity, host, clock, logger, state } = node;
-  const context = { config, paths, identity, host, clock, logger };
-  const membership = new OwnMembership({
-    ...context,
-    state,
-    readToken: node.readToken,
-    onRemoved: node.leaveCluster,
-    onDismissed: node.demote,
-  });
+  const { config, paths, identity, host, logger } = node;
+  const membership = new OwnMembership({ ...node, onRemoved: node.leaveCluster, onDismissed: node.demote });
   node.defer(() => membership.close());
-  const self = await membership.ownRecord(node.programFacts());
+  const self = await ownRecord(node, node.state.peer, 'held');
   if ((await membership.enter(self, node.join)) === 'replaced') {
     await node.restart(() => finishReplacement(host.files, config.dataDir, paths, identity, logger));
   }
@@ -56,7 +69,7 @@ export async function joinPart(node: Node<'state' | 'readToken' | 'programFacts'
 
 /** Reads the cluster's settings, CA and encryption keys. The first node creates them. */
 export async function openClusterPart(node: Node<'state' | 'membership' | 'self'>) {
-  const opened = await openCluster(node, node);
+  const opened = await openCluster(node);
   const { settings, encryption, ca } = opened;
   node.defer(() => encryption.close());
   return { opened, settings, encryption, ca };
@@ -66,9 +79,10 @@ export async function openClusterPart(node: Node<'state' | 'membership' | 'self'
 export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>) {
   const { identity, state, encryption, health, api, host, clock, logger } = node;
   const { peer } = state;
-  node.whileLeading(() => [
-    new MembershipTask({ store: encryption.store, peer, nodeHealth: health, clock: host.alignedClock, logger }),
-  ]);
+  node.whileLeading(() => {
+    const options = { store: encryption.store, peer, nodeHealth: health, clock: host.alignedClock, logger };
+    return [new MembershipTask(options), tokenCleanup(options)];
+  });
   const administration = new MemberAdministration({
     ownId: identity.id,
     store: state.cluster,
@@ -88,18 +102,8 @@ export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>
 }
 
 /** Announces that this node serves, and provides the announcement of its shutdown. */
-export function announcePart({
-  config,
-  paths,
-  identity,
-  state,
-  self,
-  api,
-  signal,
-  host,
-  clock,
-  logger,
-}: Node<'state' | 'self' | 'api'>) {
+export function announcePart(node: Node<'state' | 'self' | 'api'>) {
+  const { config, paths, identity, state, self, api, signal, host, clock, logger } = node;
   // Otherwise the leader does it, half a minute after the last stop.
   returnToService(api.client(), config.nodeIp, config.api.port, signal).catch((error: unknown) => {
     logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');

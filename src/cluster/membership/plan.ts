@@ -165,10 +165,8 @@ function removeVoter(
     if (isSafe(view, next)) return { type: 'remove', peer };
   }
   if (!unwanted.includes(id)) return undefined;
-  const [successor] = byProgress(
-    view,
-    holding.filter((peer) => isLive(view, peer) && !isWitness(view, peer)),
-  );
+  const able = holding.filter((peer) => isLive(view, peer) && !isWitness(view, peer));
+  const [successor] = byProgress(view, able);
   const next = voters.filter((other) => other !== id);
   return successor !== undefined && isSafe(view, next) ? { type: 'transfer', peer: successor } : undefined;
 }

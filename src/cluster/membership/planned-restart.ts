@@ -55,8 +55,7 @@ export async function announceRestart(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  const operations = [plannedRestartRecords.at(nodeName).put({ untilMs: clock.wallMs() + restartGraceMs, incarnation })];
-  await store.write({ conditions: [], operations }, signal);
+  await plannedRestartRecords.at(nodeName).write(store, { untilMs: clock.wallMs() + restartGraceMs, incarnation }, signal);
 }
 
 /**
@@ -76,6 +75,6 @@ export async function announceStop<T>(
 
 /** Called by workers of earlier versions when they are back. */
 export async function clearPlannedRestart(store: ClusterStore, nodeName: string, signal: AbortSignal): Promise<void> {
-  if (!store.get(plannedRestartRecords.at(nodeName).key)) return;
-  await store.write({ conditions: [], operations: [plannedRestartRecords.at(nodeName).delete()] }, signal);
+  const record = plannedRestartRecords.at(nodeName);
+  if (record.get(store)) await record.write(store, undefined, signal);
 }

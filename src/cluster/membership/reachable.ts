@@ -2,21 +2,15 @@
 
 import { endpointOf } from '../../config/endpoint.ts';
 import type { HostNetwork } from '../../host/host.ts';
+import type { MemberRecord } from '../../records/cluster-records.ts';
 
 /** One response is enough for a warning, so no more members are probed. */
 const membersMax = 64;
 
-export interface KnownMember {
-  id: string;
-  nodeName: string;
-  /** Multiaddrs of its peer port. */
-  addresses: string[];
-}
-
 /** The members whose peer port accepts connections, each with the address that did. */
 export async function reachableMembers(
   network: Pick<HostNetwork, 'probe'>,
-  members: readonly KnownMember[],
+  members: readonly Pick<MemberRecord, 'nodeName' | 'addresses'>[],
 ): Promise<{ nodeName: string; address: string }[]> {
   const asked = members.slice(0, membersMax).flatMap(({ nodeName, addresses }) => {
     const address = addresses.map(endpointOf).find((endpoint) => endpoint !== undefined);

@@ -1,10 +1,11 @@
 /** The membership parts of a worker. It holds no log and no state, and reaches the cluster through a control-plane node. */
+
 import { timeoutSignal } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { commonPeerOptions } from '../../peer/peer-options.ts';
 import type { PeerRunner } from '../../peer/peer-protocol.ts';
 import { PeerThread } from '../../peer/peer-thread-handle.ts';
-import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
+import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
 import type { PartContext } from '../part.ts';
 import { allNodesSynced } from './api-service.ts';
@@ -12,10 +13,10 @@ import { watchForRemoval } from './leave/removal-watch.ts';
 import { membershipFileWriter } from './membership-file.ts';
 import { multiaddrOf } from './multiaddr.ts';
 import type { Joining } from './node.ts';
-import { announceTimeoutMs } from './part.ts';
+import { announceTimeoutMs, ownRecord } from './part.ts';
 import { announceStop } from './planned-restart.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
-import { MemberFeed } from './workers/feed.ts';
+import { memberFeed } from './workers/feed.ts';
 import { KnownMembers } from './workers/known-members.ts';
 
 /** For a join request that this node forwards. */
@@ -58,19 +59,7 @@ export async function workerPeerPart(
     node.loadPeer(),
   );
   node.defer(() => peer.stop());
-  const self: MemberRecord = {
-    id,
-    nodeName: config.nodeName,
-    addresses: await peer.call('addresses', null),
-    apiAddress: config.nodeIp,
-    apiPort: config.api.port,
-    incarnation,
-    log: 'none',
-    ownKeysOnly: true,
-    followsKeys: true,
-    program: node.programFacts(),
-    knowsWitness: true,
-  };
+  const self = await ownRecord(node, peer, 'none');
   const hint = join && multiaddrOf(join.address);
   if (hint && !self.addresses.includes(hint)) peer.hintAddress(hint);
   await peer.call('start', { members: known.list, bootstrap: false, expectsLog: false });
@@ -115,5 +104,5 @@ export function feedPart(
     logger.info({ code: 'Promoted' }, 'this node is being promoted to a control-plane node');
     node.promote();
   }
-  node.run(new MemberFeed({ relay, onUpdate, clock, logger: logger.child({ part: 'feed' }) }));
+  node.run(memberFeed({ relay, onUpdate, clock, logger: logger.child({ part: 'feed' }) }));
 }

@@ -9,9 +9,9 @@ import { conditionOf } from '../../machinery/conditions.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { referencesOf } from '../../machinery/pods/pod-references.ts';
 import * as r from '../../machinery/resources.ts';
-import { isWitness, type MemberRecord } from '../../records/cluster-records.ts';
+import { holdsState, isWitness, type MemberRecord } from '../../records/cluster-records.ts';
 import { caOf } from '../../records/pki.ts';
-import { membersIn } from '../../records/recorded-members.ts';
+import { memberNamed, membersIn } from '../../records/recorded-members.ts';
 import type { StolenNodeReport } from '../../rpc/messages/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
@@ -61,17 +61,14 @@ export class KeyAdministration {
     const { store, administration, clock } = this.#options;
     await store.barrier(signal);
     this.#requireRotationSupport(name);
-    const member = this.#members().find(({ nodeName }) => nodeName === name);
+    const member = memberNamed(store, name);
     if (!member && sinceMs === undefined) {
-      const names = this.#members().map(({ nodeName }) => nodeName);
+      const names = membersIn(store).map(({ nodeName }) => nodeName);
       const why = `member ${name} not found; members: ${names.join(', ')}`;
       throw new NodeError('NoSuchMember', `${why}. If it was already removed, specify when it was lost: --since TIME`);
     }
-    const lost: LostNode = {
-      nodeName: name,
-      ...(member ? { peer: member.id } : {}),
-      sinceMs: Math.min(sinceMs ?? (await this.#lastSeenMs(name)), this.#lostBeforeMs()),
-    };
+    const lostMs = Math.min(sinceMs ?? (await this.#lastSeenMs(name)), this.#lostBeforeMs());
+    const lost: LostNode = { nodeName: name, peer: member?.id, sinceMs: lostMs };
     const known = await this.#knownTo(lost, member);
     const operations = [rotationRecord.put({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
     let message = `${name} was already removed`;
@@ -82,7 +79,7 @@ export class KeyAdministration {
 
   /** A node of an earlier release would keep certificates of the old CA, and reject those of the new one. */
   #requireRotationSupport(except?: string): void {
-    const behind = this.#members().filter((one) => !one.followsKeys && !isWitness(one) && one.nodeName !== except);
+    const behind = membersIn(this.#options.store).filter((one) => !one.followsKeys && !isWitness(one) && one.nodeName !== except);
     if (behind.length === 0) return;
     const names = behind.map(({ nodeName }) => nodeName).join(', ');
     const what = `cannot rotate keys while ${names} run${behind.length === 1 ? 's' : ''} an older release, or never started`;
@@ -119,14 +116,10 @@ export class KeyAdministration {
   }
 
   /** The node's secrets that no command can revoke, and the users whose certificates become invalid. */
-  async #knownTo(
-    { nodeName, sinceMs }: LostNode,
-    member: MemberRecord | undefined,
-  ): Promise<Omit<StolenNodeReport, 'message' | 'isReplaced'>> {
+  async #knownTo({ nodeName, sinceMs }: LostNode, member: MemberRecord | undefined) {
     const { api, store } = this.#options;
     const client = api.client();
-    const { log = 'held' } = member ?? {};
-    const heldState = member === undefined || log === 'held' || log === 'dismissed';
+    const heldState = member === undefined || holdsState(member);
     const { items } = await client.list(r.secrets);
     const all = items.filter(({ type = '' }) => !ownSecretTypes.includes(type)).map(({ metadata }) => pathOf(metadata));
     const used = new Set<string>();
@@ -145,10 +138,6 @@ export class KeyAdministration {
       .filter((one) => one.machine === nodeName || (one.authority === ca && !isTrusted(one, sinceMs)))
       .map(({ name }) => name);
     return { ended: [...new Set(ended)].sort(), heldState, secrets: all.filter((path) => heldState || used.has(path)).sort() };
-  }
-
-  #members(): MemberRecord[] {
-    return membersIn(this.#options.store);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Parses CSRs (PKCS #10) and signs them with the cluster's CA. The controller decides which may be signed. */
 import { webcrypto } from 'node:crypto';
-import type { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '@peculiar/x509';
+import type { Pkcs10CertificateRequest } from '@peculiar/x509';
 import { frontProxyName } from '../../api/aggregation/front-proxy.ts';
 import type { CertificateSigner } from '../../controllers/index.ts';
 import { type CertificateLibrary, certificateLibrary } from '../../machinery/access/certificate-library.ts';
@@ -55,31 +55,21 @@ export function certificateSigner(
       ];
       const flags = (usages.includes('key encipherment') ? keyEncipherment : 0) | digitalSignature;
       const signedBy = { ...ca };
-      const extensions = [
-        new x509.KeyUsagesExtension(flags, true),
-        new x509.ExtendedKeyUsageExtension(extended),
-        ...(names ? [names] : []),
-      ];
-      const certificate = signCertificate(
-        signedBy,
-        {
-          subject: new Uint8Array(request.subjectName.toArrayBuffer()),
-          publicKey: new Uint8Array(request.publicKey.rawData),
-          seconds: Math.min(expirationSeconds, secondsMax),
-          extensions: extensions.map(({ rawData }) => new Uint8Array(rawData)),
-        },
-        host,
-      );
+      const own = [new x509.KeyUsagesExtension(flags, true), new x509.ExtendedKeyUsageExtension(extended)];
+      const asked = {
+        subject: new Uint8Array(request.subjectName.toArrayBuffer()),
+        publicKey: new Uint8Array(request.publicKey.rawData),
+        seconds: Math.min(expirationSeconds, secondsMax),
+        extensions: [...own, ...(names ? [names] : [])].map(({ rawData }) => new Uint8Array(rawData)),
+      };
+      const certificate = signCertificate(signedBy, asked, host);
       if (usages.includes('client auth')) await record(certificate, signedBy.cert);
       return certificate;
     },
   };
 }
 
-function alternativeNames(
-  x509: CertificateLibrary,
-  request: Pkcs10CertificateRequest,
-): SubjectAlternativeNameExtension | undefined {
+function alternativeNames(x509: CertificateLibrary, request: Pkcs10CertificateRequest) {
   const extension = request.getExtension(alternativeNamesId);
   return extension ? new x509.SubjectAlternativeNameExtension(extension.rawData) : undefined;
 }

@@ -24,25 +24,22 @@ export interface CurrentKeysOptions {
   logger: Logger;
 }
 
-export class CurrentKeys {
+export class CurrentKeys extends Reconciler {
   readonly #options: CurrentKeysOptions;
-  readonly #task: Reconciler;
   readonly #listeners = new Set<() => void>();
   #credentials: Credentials;
   #isBehind = false;
 
   constructor(options: CurrentKeysOptions) {
-    const { ca, clock, logger } = options;
-    this.#options = options;
-    this.#credentials = { rootCertificate: shownCas(ca) };
-    this.#task = new Reconciler({
-      logger,
-      clock,
+    super({
+      ...options,
       intervalMs: () => (this.#isBehind ? retryMs : resyncMs),
       watch: [records(options.store.local, caKey, signingKeysKey)],
       reconcile: () => this.#reconcile(),
       failure: "failed to read the cluster's current keys; retrying",
     });
+    this.#options = options;
+    this.#credentials = { rootCertificate: shownCas(options.ca) };
   }
 
   get credentials(): Credentials {
@@ -53,14 +50,6 @@ export class CurrentKeys {
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
-  }
-
-  start(): void {
-    this.#task.start();
-  }
-
-  async stop(): Promise<void> {
-    await this.#task.stop();
   }
 
   #reconcile(): void {

@@ -12,13 +12,14 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { caId } from '../../machinery/access/credentials.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
-import { caRecord, type MemberRecord, memberKey, tokenPrefix } from '../../records/cluster-records.ts';
+import { caRecord, memberKey, tokenPrefix } from '../../records/cluster-records.ts';
 import { caOf, type PkiHost, replaceCa } from '../../records/pki.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, namedBySecret, rewrapped, unwrapKeys } from '../../store/index.ts';
 import type { ClusterStore, Condition, Operation } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
+import { unchangedFor } from '../unchanged-for.ts';
 import { nextKeyStep } from './plan.ts';
 import { formerUsers, tokensBehind } from './progress.ts';
 import { type RotationRecord, rotationRecord, storedKeyRecords } from './record.ts';
@@ -52,31 +53,21 @@ export interface RotationTaskOptions {
   logger: Logger;
 }
 
-export class RotationTask {
+export class RotationTask extends Reconciler {
   readonly #options: RotationTaskOptions;
-  readonly #task: Reconciler;
-  /** When this leader began its current wait, on the monotonic clock. */
-  #seen = { what: '', sinceMs: 0 };
+  /** For how long this leader has waited for the same thing. */
+  readonly #waitedMs: (what: string) => number;
   #formerAtMs = 0;
 
   constructor(options: RotationTaskOptions) {
-    const { clock, logger } = options;
-    this.#options = options;
-    this.#task = new Reconciler({
-      logger,
-      clock,
+    super({
+      ...options,
       intervalMs: () => (rotationRecord.get(options.store) ? roundMs : idleIntervalMs),
       reconcile: (signal) => this.round(signal),
       failure: 'key rotation step failed; retrying',
     });
-  }
-
-  start(): void {
-    this.#task.start();
-  }
-
-  stop(): Promise<void> {
-    return this.#task.stop();
+    this.#options = options;
+    this.#waitedMs = unchangedFor(options.clock);
   }
 
   /** Takes at most one step. */
@@ -99,7 +90,7 @@ export class RotationTask {
   async #replaceClusterKey(record: RotationRecord, conditions: Condition[], signal: AbortSignal): Promise<void> {
     const { store, keys, nodeHealth, ownId, encryption, host, logger } = this.#options;
     const stored = storedKeyRecords.byId(store);
-    const holders = this.#members()
+    const holders = membersIn(store)
       .filter(({ log = 'held' }) => log === 'held')
       .map(({ id, nodeName }) => ({
         isAlive: id === ownId || nodeHealth.get(nodeName)?.verdict === 'alive',
@@ -117,18 +108,13 @@ export class RotationTask {
       const present = store.get(encryptionKeysKey);
       if (!present) return;
       const value = encodeKeys(rewrapped(unwrapKeys(encryption.clusterKeys, decodeKeys(present.value)), key));
-      const { clusterKey: _named, ...rest } = record;
-      const { ok } = await store.write(
-        {
-          conditions: [...conditions, { key: encryptionKeysKey, modRevision: present.modRevision }],
-          operations: [
-            { type: 'put', key: encryptionKeysKey, value },
-            rotationRecord.put({ ...rest, step: 'authority' }),
-            ...[...stored.keys()].map((id) => storedKeyRecords.at(id).delete()),
-          ],
-        },
-        signal,
-      );
+      const sameKeys = { key: encryptionKeysKey, modRevision: present.modRevision };
+      const operations: Operation[] = [
+        { type: 'put', key: encryptionKeysKey, value },
+        rotationRecord.put({ ...record, clusterKey: undefined, step: 'authority' }),
+        ...[...stored.keys()].map((id) => storedKeyRecords.at(id).delete()),
+      ];
+      const { ok } = await store.write({ conditions: [...conditions, sameKeys], operations }, signal);
       if (ok) logger.info({ clusterKey: name }, 'rotated the cluster key; re-encrypting all encrypted values');
     }
   }
@@ -143,27 +129,19 @@ export class RotationTask {
     if (lost) {
       await api.certificates.revokeIssuedOn(lost.nodeName, signal);
       const doubtful = api.certificates.live(caId(ca.cert)).filter((one) => !isTrusted(one, lost.sinceMs));
-      if (doubtful.length > 0)
-        await api.certificates.revoke(
-          doubtful.map(({ id }) => id),
-          signal,
-        );
+      const ids = doubtful.map(({ id }) => id);
+      if (ids.length > 0) await api.certificates.revoke(ids, signal);
     }
     const next = await replaceCa(ca, host, lost?.sinceMs);
     const former = next.former?.slice(0, formerMax) ?? [];
-    const entries = await this.#lastEntries(signal);
-    const { ok } = await store.write(
-      {
-        conditions: [...conditions, unchanged, { key: signingKeysKey, modRevision: signing?.modRevision ?? 0 }],
-        operations: [
-          caRecord.put({ ...next, former }),
-          { type: 'put', key: signingKeysKey, value: withNewSigningKey(signing?.value) },
-          rotationRecord.put({ ...record, step: 'tokens' }),
-          ...entries,
-        ],
-      },
-      signal,
-    );
+    const sameSigning = { key: signingKeysKey, modRevision: signing?.modRevision ?? 0 };
+    const operations: Operation[] = [
+      caRecord.put({ ...next, former }),
+      { type: 'put', key: signingKeysKey, value: withNewSigningKey(signing?.value) },
+      rotationRecord.put({ ...record, step: 'tokens' }),
+      ...(await this.#lastEntries(signal)),
+    ];
+    const { ok } = await store.write({ conditions: [...conditions, unchanged, sameSigning], operations }, signal);
     if (ok) logger.info({}, 'rotated the CA; join tokens and dashboard sessions are revoked');
   }
 
@@ -185,22 +163,18 @@ export class RotationTask {
     const { value: present, unchanged } = caRecord.read(store);
     if (!signing || !present) return;
     const [key = ''] = signingKeyIds(signing.value);
-    const names = this.#members().map(({ nodeName }) => nodeName);
+    const names = membersIn(store).map(({ nodeName }) => nodeName);
     const behind = await tokensBehind(api.client(), names, key);
     const waitedMs = this.#waitedMs(`tokens of ${key}, ${behind.length > 0 ? 'which some lack' : 'which all have'}`);
     if (waitedMs < (behind.length > 0 ? tokensMsMax : rereadMs)) return;
     const former = present.former?.map((each) => ({ ...each, retired: true as const })) ?? [];
-    const { ok } = await store.write(
-      {
-        conditions: [...conditions, { key: signingKeysKey, modRevision: signing.modRevision }, unchanged],
-        operations: [
-          { type: 'put', key: signingKeysKey, value: withNewestOnly(signing.value) },
-          caRecord.put({ ...present, former }),
-          rotationRecord.delete(),
-        ],
-      },
-      signal,
-    );
+    const sameSigning = { key: signingKeysKey, modRevision: signing.modRevision };
+    const operations: Operation[] = [
+      { type: 'put', key: signingKeysKey, value: withNewestOnly(signing.value) },
+      caRecord.put({ ...present, former }),
+      rotationRecord.delete(),
+    ];
+    const { ok } = await store.write({ conditions: [...conditions, sameSigning, unchanged], operations }, signal);
     if (!ok) return;
     if (behind.length > 0)
       logger.warn({ behind }, 'old service account tokens are now rejected, although some pods may not have new ones');
@@ -221,15 +195,5 @@ export class RotationTask {
     const operations = [caRecord.put({ ...ca, ...(kept.length > 0 ? { former: kept } : {}) })];
     const { ok } = await store.write({ conditions: [unchanged], operations }, signal);
     if (ok) logger.info({ forgotten: former.length - kept.length }, 'removed the previous CA, which is no longer in use');
-  }
-
-  #members(): MemberRecord[] {
-    return membersIn(this.#options.store);
-  }
-
-  #waitedMs(what: string): number {
-    const nowMs = this.#options.clock.monotonicMs();
-    if (this.#seen.what !== what) this.#seen = { what, sinceMs: nowMs };
-    return nowMs - this.#seen.sinceMs;
   }
 }

@@ -60,16 +60,8 @@ export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'members
 }
 
 /** A worker's kubelet certificate and token key. The caller starts `certificate` once the control plane knows this node. */
-export function workerKeysPart({
-  config,
-  relay,
-  agent,
-  updates,
-  defer,
-  host,
-  clock,
-  logger,
-}: Node<'relay' | 'agent' | 'updates'>) {
+export function workerKeysPart(node: Node<'relay' | 'agent' | 'updates'>) {
+  const { config, relay, agent, updates, defer, host, clock, logger } = node;
   const second = host.network.secondAddress(config.nodeIp);
   const certificate = keepOwnCertificate({
     relay,

@@ -10,13 +10,15 @@ import type { ClusterStore } from '../../store/types.ts';
 import { type Users, usersOf } from './former-cas.ts';
 import { rotationRecord } from './record.ts';
 
+type RotationApi = Pick<Api, 'client' | 'certificates'>;
+
 /** The limit on listed names. */
 const namedMax = 10;
 
 /** Undefined when everything uses the current keys. */
 export async function rotationProgress(
   store: ClusterStore,
-  api: Pick<Api, 'client' | 'certificates'>,
+  api: RotationApi,
   nowMs: number,
 ): Promise<RotationProgress | undefined> {
   const rotation = rotationRecord.get(store);
@@ -30,11 +32,7 @@ export async function rotationProgress(
   return { ...(rotation ? { step: rotation.step } : {}), certificates: listOf('certificates'), pods: listOf('pods') };
 }
 
-export async function formerUsers(
-  former: readonly FormerCa[],
-  api: Pick<Api, 'client' | 'certificates'>,
-  nowMs: number,
-): Promise<Users[]> {
+export async function formerUsers(former: readonly FormerCa[], api: RotationApi, nowMs: number): Promise<Users[]> {
   if (former.length === 0) return [];
   const { items } = await api.client().list(pods, { resourceVersion: '0' });
   const live = api.certificates.live();
@@ -43,15 +41,13 @@ export async function formerUsers(
 
 /** The nodes and Secrets with service account tokens signed by another key. */
 export async function tokensBehind(client: Client, hosts: readonly string[], key: string): Promise<string[]> {
-  const listOf = new Map(
-    (await client.list(nodes)).items.map(({ metadata }) => [metadata.name, metadata.annotations?.[tokenKeyAnnotation]]),
-  );
+  const { items } = await client.list(nodes);
+  const keyOf = new Map(items.map(({ metadata }) => [metadata.name, metadata.annotations?.[tokenKeyAnnotation]]));
   const filled = await client.list(secrets, { fieldSelector: 'type=kubernetes.io/service-account-token' });
-  const old = filled.items.filter(
-    ({ data }) => data?.token && signingKeyOf(Buffer.from(data.token, 'base64').toString()) !== key,
-  );
+  const isOld = (token: string | undefined) => token && signingKeyOf(Buffer.from(token, 'base64').toString()) !== key;
+  const old = filled.items.filter(({ data }) => isOld(data?.token));
   return [
-    ...hosts.filter((name) => listOf.get(name) !== key),
-    ...old.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
+    ...hosts.filter((name) => keyOf.get(name) !== key),
+    ...old.map(({ metadata: { namespace, name } }) => `${namespace}/${name}`),
   ];
 }

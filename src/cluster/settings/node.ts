@@ -13,18 +13,17 @@ import type { BackupTargetFile } from './backup-target-file.ts';
 import { appliedSections, effectiveSettings, heldSections, overriddenKeys } from './plan.ts';
 
 export interface SettingsWatcherOptions {
+  /** This node's configuration. */
   file: ClusterPart;
+  /** Decrypts values. */
   store: StoreReader;
+  /** Persists the cluster's backup settings, if they apply here, for use without a cluster. */
   saveBackupTarget: (note: BackupTargetFile | undefined) => void;
   logger: Logger;
 }
 
 export class SettingsWatcher {
-  readonly #file: ClusterPart;
-  /** Decrypts values. */
-  readonly #store: StoreReader;
-  readonly #saveBackupTarget: (note: BackupTargetFile | undefined) => void;
-  readonly #logger: Logger;
+  readonly #options: SettingsWatcherOptions;
   readonly #listeners = new Set<() => void>();
   readonly #stop: () => void;
   #now: ClusterPart;
@@ -36,18 +35,11 @@ export class SettingsWatcher {
   #isThere = false;
   #nextRead = deferred<void>();
 
-  /**
-   * `file`: this node's configuration. `saveBackupTarget` persists the cluster's backup settings, if they apply here, for use without a
-   * cluster.
-   */
-  constructor({ file, store, saveBackupTarget, logger }: SettingsWatcherOptions) {
-    this.#file = file;
-    this.#store = store;
-    this.#saveBackupTarget = saveBackupTarget;
-    this.#logger = logger;
-    this.#now = effectiveSettings(file, undefined).now;
+  constructor(options: SettingsWatcherOptions) {
+    this.#options = options;
+    this.#now = effectiveSettings(options.file, undefined).now;
     this.#read();
-    this.#stop = records(store, settingsObjectKey)(() => this.#read());
+    this.#stop = records(options.store, settingsObjectKey)(() => this.#read());
   }
 
   get now(): ClusterPart {
@@ -95,41 +87,42 @@ export class SettingsWatcher {
   }
 
   #read(): void {
+    const { file, store, saveBackupTarget, logger } = this.#options;
     let object: ClusterSettings | undefined;
     try {
-      const record = this.#store.get(settingsObjectKey);
+      const record = store.get(settingsObjectKey);
       object = record && (objectOf(record) as ClusterSettings);
       this.#isThere = record !== undefined;
       this.#nextRead.resolve();
       this.#nextRead = deferred();
     } catch (error) {
       // Its key arrives with the next key change, which rewrites the object.
-      this.#logger.warn({ error }, 'failed to read the cluster settings: keeping the previous ones');
+      logger.warn({ error }, 'failed to read the cluster settings: keeping the previous ones');
       return;
     }
     const [before, sharedBefore] = [this.#now, this.sharedAddress];
     const spec = object?.spec;
-    const { now: ofCluster, problems } = effectiveSettings(this.#file, spec, before);
+    const { now: ofCluster, problems } = effectiveSettings(file, spec, before);
     if (problems.length > 0) {
       // The values are omitted: they may be secrets.
       const keys = problems.map(({ path }) => path);
-      this.#logger.error({ keys }, 'a section of the cluster settings is invalid: keeping its previous values');
+      logger.error({ keys }, 'a section of the cluster settings is invalid: keeping its previous values');
     }
     const held = heldSections(spec);
     const mark = object?.metadata.annotations?.[backupOfFiles];
     const isShared = held.includes('backup');
     this.#object = { held, ...(isShared && { backup: ofCluster.backup }), ...(mark !== undefined && { backupOfFiles: mark }) };
-    this.#held = appliedSections(held, this.#file, mark);
+    this.#held = appliedSections(held, file, mark);
     this.#logBackupOverride(isShared && !this.#held.includes('backup'));
-    const now = this.#held.includes('backup') ? ofCluster : { ...ofCluster, backup: this.#file.backup };
+    const now = this.#held.includes('backup') ? ofCluster : { ...ofCluster, backup: file.backup };
     this.#now = now;
-    this.#saveBackupTarget(this.#held.includes('backup') ? { backup: now.backup, backupOfFiles: mark } : undefined);
+    saveBackupTarget(this.#held.includes('backup') ? { backup: now.backup, backupOfFiles: mark } : undefined);
     this.#logOverridden();
     const isOther = (name: ClusterSection) => !isDeepStrictEqual(now[name], before[name]);
     // The file's virtual IP takes effect once the object has it too.
     const sections = clusterSections.filter((name) => isOther(name) || (name === 'api' && this.sharedAddress !== sharedBefore));
     if (sections.length === 0) return;
-    this.#logger.info({ sections }, 'applied new cluster settings');
+    logger.info({ sections }, 'applied new cluster settings');
     for (const listener of this.#listeners) listener();
   }
 
@@ -138,15 +131,18 @@ export class SettingsWatcher {
     this.#ownBackup = isOwn;
     const fix = 'to use the cluster settings, remove that section and restart the daemon';
     if (isOwn)
-      this.#logger.info({}, `the backup section of this node's configuration file overrides the cluster settings: ${fix}`);
+      this.#options.logger.info(
+        {},
+        `the backup section of this node's configuration file overrides the cluster settings: ${fix}`,
+      );
   }
 
   #logOverridden(): void {
-    const keys = overriddenKeys(this.#file, this.#now);
+    const keys = overriddenKeys(this.#options.file, this.#now);
     if (isDeepStrictEqual(keys, this.#overridden)) return;
     this.#overridden = keys;
     if (keys.length === 0) return;
     const fix = 'remove them from the file, or change the settings with: kubectl edit clustersettings';
-    this.#logger.warn({ keys }, `ClusterSettings overrides these keys in this node's configuration file: ${fix}`);
+    this.#options.logger.warn({ keys }, `ClusterSettings overrides these keys in this node's configuration file: ${fix}`);
   }
 }

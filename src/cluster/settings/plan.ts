@@ -2,10 +2,11 @@
  * Computes a node's effective cluster settings: each section from ClusterSettings, or from the node's file if the object lacks
  * it. Pure.
  */
+
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeConfig } from '../../config/config.ts';
-import { keysOf, valueAt } from '../../config/reference.ts';
+import { keysOf, setValueAt, valueAt } from '../../config/reference.ts';
 import {
   type ClusterSection,
   checkSettings,
@@ -99,12 +100,7 @@ export function missingSections(file: ClusterPart, spec: Spec): NonNullable<Spec
     if (section === 'history' || spec?.[section as ClusterSection] !== undefined) continue;
     // Without a target, the file only gives commands access to the buckets that they name.
     if (section === 'backup' && file.backup.to === undefined) continue;
-    let group = missing as Record<string, unknown>;
-    for (const name of path.slice(0, -1)) {
-      group[name] ??= {};
-      group = group[name] as Record<string, unknown>;
-    }
-    group[path.at(-1) as string] = valueAt(file, path);
+    setValueAt(missing, path, valueAt(file, path));
   }
   return missing;
 }

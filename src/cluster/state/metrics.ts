@@ -5,6 +5,7 @@ import type { WatchedPart } from '../../lib/watchdog.ts';
 import { apiMetrics } from '../../machinery/metrics/declarations.ts';
 import { registerCollector } from '../../machinery/metrics/meters.ts';
 import { labelsText } from '../../machinery/metrics/text.ts';
+import type { BackupStatus } from '../../rpc/messages/backup.ts';
 
 let disk: DiskState | undefined;
 registerCollector(apiMetrics.kontiki_disk_free_bytes, () => disk?.freeBytes ?? 0);
@@ -16,15 +17,8 @@ registerCollector(apiMetrics.kontiki_last_progress_age_seconds, () =>
   parts().map(({ name, ageMs }) => [labelsText({ part: name }), ageMs / 1000]),
 );
 
-interface BackupStatus {
-  /** The latest backup. */
-  last?: { savedMs: number };
-  isOverdue: boolean;
-  overdueVolumes?: readonly unknown[];
-}
-
 /** Workers do not have the backup status. */
-let backups: () => Promise<BackupStatus> = async () => ({ isOverdue: false });
+let backups: () => Promise<BackupStatus> = async () => ({ makers: [], isOverdue: false });
 registerCollector(apiMetrics.kontiki_backup_last_timestamp_seconds, async () => ((await backups()).last?.savedMs ?? 0) / 1000);
 registerCollector(apiMetrics.kontiki_backup_overdue, async () => ((await backups()).isOverdue ? 1 : 0));
 registerCollector(apiMetrics.kontiki_volume_backups_overdue, async () => (await backups()).overdueVolumes?.length ?? 0);

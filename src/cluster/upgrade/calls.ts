@@ -115,14 +115,6 @@ export function upgradeReport(store: Pick<StoreReader, 'get' | 'list'>): Upgrade
       .map(({ nodeName }) => nodeName);
   const now = members.find(({ id }) => id === turn)?.nodeName;
   const running = names(true);
-  return {
-    version,
-    to,
-    isPaused: paused === true,
-    ...(endedMs === undefined ? {} : { endedMs }),
-    ...(now === undefined ? {} : { now }),
-    running,
-    left: to === 'new' ? names(false) : running,
-    ...(trouble ? { trouble } : {}),
-  };
+  const left = to === 'new' ? names(false) : running;
+  return { version, to, isPaused: paused === true, endedMs, now, running, left, trouble };
 }

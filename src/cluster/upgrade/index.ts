@@ -21,15 +21,8 @@ export interface UpgradePlatform {
 
 type Node = PartContext & UpgradePlatform & { self: MemberRecord; remote(peer?: string): RpcClient };
 
-function nodeUpgrade({ identity: { id }, openProgram, onReplaced, clock, logger }: Node, channel: UpgradeChannel): Task {
-  return new NodeUpgrade({
-    id,
-    program: openProgram(),
-    channel,
-    restart: onReplaced,
-    clock,
-    logger: logger.child({ part: 'upgrade' }),
-  });
+function nodeUpgrade({ identity: { id }, openProgram, onReplaced: restart, clock, logger }: Node, channel: UpgradeChannel): Task {
+  return new NodeUpgrade({ id, program: openProgram(), channel, restart, clock, logger: logger.child({ part: 'upgrade' }) });
 }
 
 export function upgradePart(node: Node & { state: { cluster: ClusterStore }; api: Api; health: NodeHealth }) {

@@ -10,7 +10,8 @@ import { holdsState, isWitness } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
-import { after, degradedPods, nextStep, type Phase, readyPods, type UpgradeNode } from './plan.ts';
+import { unchangedFor } from '../unchanged-for.ts';
+import { after, degradedPods, nextStep, readyPods, type UpgradeNode } from './plan.ts';
 import { upgradeRecord } from './record.ts';
 
 const intervalMs = 1_000;
@@ -27,12 +28,13 @@ export interface UpgradeReconcilerOptions {
 
 export class UpgradeReconciler extends Reconciler {
   readonly #options: UpgradeReconcilerOptions;
-  /** When this leader first saw the current node in its phase, on the monotonic clock. */
-  #seen = { what: '', sinceMs: 0 };
+  /** For how long this leader has seen the current node in its phase. */
+  readonly #waitedMs: (what: string) => number;
 
   constructor(options: UpgradeReconcilerOptions) {
     super({ ...options, intervalMs, reconcile: (signal) => this.#reconcile(signal), failure: 'upgrade step failed; retrying' });
     this.#options = options;
+    this.#waitedMs = unchangedFor(options.clock);
   }
 
   /** Takes at most one step. */
@@ -43,7 +45,7 @@ export class UpgradeReconciler extends Reconciler {
     const nodes = await upgradeNodes(this.#options);
     const { turn, before = {}, to } = record;
     const worse = turn === undefined ? [] : degradedPods(before, await this.#podsOn(nameOf(nodes, turn)));
-    const step = nextStep(record, nodes, worse, (phase) => this.#waitedMs(`${record.id} ${to} ${turn}`, phase));
+    const step = nextStep(record, nodes, worse, (phase) => this.#waitedMs(`${record.id} ${to} ${turn} ${phase}`));
     if (step.do === 'wait') return;
     const ready = step.do === 'begin' ? readyPods(await this.#podsOn(nameOf(nodes, step.peer))) : {};
     const operations = [upgradeRecord.put(after(record, step, ready, clock.wallMs()))];
@@ -60,40 +62,24 @@ export class UpgradeReconciler extends Reconciler {
     const { items } = await this.#options.api.client().list(pods, { fieldSelector: `spec.nodeName=${nodeName}` });
     return items;
   }
-
-  #waitedMs(currentPeer: string, phase: Phase): number {
-    const [what, nowMs] = [`${currentPeer} ${phase}`, this.#options.clock.monotonicMs()];
-    if (this.#seen.what !== what) this.#seen = { what, sinceMs: nowMs };
-    return nowMs - this.#seen.sinceMs;
-  }
 }
 
 const nameOf = (nodes: readonly UpgradeNode[], peer: string) => nodes.find(({ id }) => id === peer)?.name;
 
-export async function upgradeNodes({
-  store,
-  api,
-  health,
-  ownId,
-}: Pick<UpgradeReconcilerOptions, 'store' | 'api' | 'health'> & { ownId: string | undefined }): Promise<UpgradeNode[]> {
+export async function upgradeNodes(options: Pick<UpgradeReconcilerOptions, 'store' | 'api' | 'health'> & { ownId?: string }) {
+  const { store, api, health, ownId } = options;
   const { items } = await api.client().list(nodes, { resourceVersion: '0' });
   const ready = new Set(items.filter(isReady).map(({ metadata }) => metadata.name));
   return membersIn(store)
     .filter(({ wanted }) => wanted !== 'gone')
-    .map((member) => {
+    .map((member): UpgradeNode => {
       const { id, nodeName: name, program } = member;
       const view = health.get(name);
       // A witness has no agent and no Node. Its vote may be needed while another node upgrades.
       const witness = isWitness(member);
       const isReady = witness || (ready.has(name) && view?.agentReady !== false);
       const isAlive = view ? view.verdict === 'alive' : id === ownId;
-      return {
-        id,
-        name,
-        leads: id === ownId,
-        inControlPlane: witness || holdsState(member),
-        isReady: isAlive && isReady,
-        program,
-      };
+      const inControlPlane = witness || holdsState(member);
+      return { id, name, leads: id === ownId, inControlPlane, isReady: isAlive && isReady, program };
     });
 }

@@ -116,11 +116,8 @@ export class NodeUpgrade extends Reconciler {
     async function* rest(from: number): ByteStream {
       if (from >= bytes) return;
       let has = from;
-      for await (const chunk of await channel.download(
-        holder,
-        { sha256, from },
-        timeoutSignal(clock, downloadTimeoutMs, signal),
-      )) {
+      const chunks = await channel.download(holder, { sha256, from }, timeoutSignal(clock, downloadTimeoutMs, signal));
+      for await (const chunk of chunks) {
         has += chunk.length;
         if (has > bytes) throw new NodeError('UpgradeRefused', `${holder} sent more than the expected ${bytes} bytes`);
         yield chunk;

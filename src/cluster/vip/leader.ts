@@ -2,8 +2,7 @@
  * Holds the virtual IP while this node is the leader. Each term has one leader, so no two nodes hold it:
  *
  * - The leader holds it for a second at a time, and only after a quorum has confirmed its leadership in a round that began at
- * most
- *   `lateMs` before.
+ *   most `lateMs` before.
  * - The next leader was elected after that round. It waits until the second is over, and until no host answers for the IP.
  */
 import type { Link } from '../../agent/network/ip-tool.ts';
@@ -52,9 +51,8 @@ interface Held {
   endServing?: () => void;
 }
 
-export class VipHolder {
+export class VipHolder extends Reconciler {
   readonly #options: VipHolderOptions;
-  readonly #task: Reconciler;
   #ip: string | undefined;
   #leadership: { term: number; sinceMs: number } | undefined;
   #held: Held | undefined;
@@ -68,24 +66,18 @@ export class VipHolder {
   #announcedMs = 0;
 
   constructor(options: VipHolderOptions) {
-    this.#options = options;
-    const { clock, logger } = options;
-    this.#task = new Reconciler({
-      logger,
-      clock,
+    super({
+      ...options,
       intervalMs: () => this.#pauseMs(),
       reconcile: (signal) => this.#reconcile(signal),
       failure: 'failed to renew the virtual IP; retrying',
     });
-  }
-
-  start(): void {
-    this.#task.start();
+    this.#options = options;
   }
 
   /** Releases the IP. */
-  async stop(): Promise<void> {
-    await this.#task.stop();
+  override async stop(): Promise<void> {
+    await super.stop();
     await this.#release();
   }
 
@@ -94,7 +86,7 @@ export class VipHolder {
     if (ip === this.#ip) return;
     this.#ip = ip;
     this.#problem = undefined;
-    this.#task.now();
+    this.now();
   }
 
   lead({ role, term }: Pick<ConsensusStatus, 'role' | 'term'>): void {
@@ -103,7 +95,7 @@ export class VipHolder {
     this.#leadership = isLeader ? { term, sinceMs: this.#options.clock.monotonicMs() } : undefined;
     this.#problem = undefined;
     if (isLeader && this.#ip !== undefined) this.#options.assigner.prepare();
-    this.#task.now();
+    this.now();
   }
 
   /** Announces the IP to the neighbours again: another node may just have resumed. */
@@ -140,7 +132,7 @@ export class VipHolder {
     const askedMs = clock.monotonicMs();
     if (!(await confirmed())) return;
     // The next round may be quicker.
-    if (this.#isLate(askedMs)) return this.#task.now();
+    if (this.#isLate(askedMs)) return this.now();
     // If the interface cannot get the IP, it is looked up again.
     if (!this.#held) this.#found = undefined;
     await this.#assign({ ...this.#held, ...found, confirmedMs: askedMs });

@@ -24,12 +24,13 @@ export async function postMessage({ url, headers, body }: Message, signal: Abort
   const dispatcher = openDispatcher();
   const limited = AbortSignal.any([signal, AbortSignal.timeout(sendMsMax)]);
   try {
+    const { authorization: _, ...withoutToken } = headers;
     let at = new URL(url);
     let sent = withCredentials(headers, at);
     for (let redirects = 0; ; redirects++) {
       const path = `${at.pathname}${at.search}`;
       const answer = await dispatcher.request({ origin: at.origin, path, method: 'POST', headers: sent, body, signal: limited });
-      const text = await textOf(answer);
+      const text = (await readUpTo(answer.body, answerBytesMax)).toString();
       if (answer.statusCode < 300) return;
       const next = redirectTarget(answer, at);
       if (!next) throw refused(`the server returned ${answer.statusCode}${reasonIn(text)}`);
@@ -37,7 +38,7 @@ export async function postMessage({ url, headers, body }: Message, signal: Abort
         throw refused(`the server returned ${answer.statusCode}: the endpoint has moved to ${next.origin}; update the URL`);
       if (redirects === redirectsMax) throw refused('too many redirects');
       // Credentials must not leak to another origin.
-      if (next.origin !== at.origin) sent = withCredentials(withoutCredentials(headers), next);
+      if (next.origin !== at.origin) sent = withCredentials(withoutToken, next);
       at = next;
     }
   } finally {
@@ -54,20 +55,11 @@ function withCredentials(headers: Message['headers'], { username, password }: UR
   return { ...headers, authorization: `Basic ${Buffer.from(pair).toString('base64')}` };
 }
 
-function withoutCredentials({ authorization: _, ...headers }: Message['headers']): Message['headers'] {
-  return headers;
-}
-
 function redirectTarget({ statusCode, headers }: Dispatcher.ResponseData, from: URL): URL | undefined {
   const location = [headers.location].flat()[0];
   if (statusCode >= 400 || location === undefined || !URL.canParse(location, from.href)) return undefined;
   const target = new URL(location, from);
   return /^https?:$/.test(target.protocol) ? target : undefined;
-}
-
-/** The start of the body. */
-async function textOf({ body }: Dispatcher.ResponseData): Promise<string> {
-  return (await readUpTo(body, answerBytesMax)).toString();
 }
 
 /** The service's error as `: …`: Telegram in `description`, Discord in `message`, ntfy in `error`, Slack as plain text. */

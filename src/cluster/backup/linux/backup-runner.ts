@@ -1,8 +1,10 @@
 /** Runs tasks in a separate process, one at a time. */
+
 import { spawn } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { withoutKeys } from '../../../backup/targets/s3-credentials.ts';
+import { abortable } from '../../../lib/deferred.ts';
 import { entryFile } from '../../../lib/entry-points.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -43,20 +45,16 @@ export class BackupRunner {
       });
       child.once('close', end);
     });
-    const given = new Promise<never>((_, reject) => {
-      const give = () => {
-        // On SIGTERM it removes its partial output.
-        child.kill('SIGTERM');
-        reject(signal.reason);
-      };
-      if (signal.aborted) give();
-      else signal.addEventListener('abort', give, { once: true });
-    });
+    // On SIGTERM it removes its partial output.
+    const terminate = (error: unknown) => {
+      child.kill('SIGTERM');
+      throw error;
+    };
     const fed = pipeline(Readable.from(content ? marked(content) : []), child.stdin).then(
       () => undefined,
       (error: unknown) => error,
     );
-    const code = await Promise.race([ended, given]);
+    const code = await abortable(ended, signal).catch(terminate);
     if (code === 0) return JSON.parse(output.stdout) as T;
     const cause = await fed;
     const isOwn = cause !== undefined && !['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'].includes(errorCode(cause) ?? '');

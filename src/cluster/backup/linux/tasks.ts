@@ -18,10 +18,8 @@ export interface BackupTask {
   isUndecided?: true;
 }
 
-export async function runTask(
-  { place: settings, clusterId, name, keep, isUndecided }: BackupTask,
-  content: AsyncIterable<Uint8Array>,
-) {
+export async function runTask(task: BackupTask, content: AsyncIterable<Uint8Array>) {
+  const { place: settings, clusterId, name, keep, isUndecided } = task;
   const target = await openTarget(settings, systemClock);
   if (name === undefined) return removeOld(target, clusterId, keep);
   // Without a decision there is no key, so the content is not encrypted.

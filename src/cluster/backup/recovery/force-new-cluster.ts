@@ -9,6 +9,7 @@ import {
   type MemberRecord,
   memberKey,
   memberPrefix,
+  nodeNameKey,
   nodeNameRecords,
   type SettingsRecord,
   settingsKey,
@@ -36,7 +37,7 @@ export function initialRevision(known: number, nowMs: number): number {
   return byClock > known ? byClock : known + revisionMargin;
 }
 
-const nodeNamePrefix = nodeNameRecords.prefix;
+const droppedPrefixes = [memberPrefix, nodeNameRecords.prefix, tokenPrefix, pagePrefix];
 const nodePrefix = '/registry/core/nodes/';
 
 export interface NewClusterResult extends StoreRevision {
@@ -81,15 +82,12 @@ export function forceNewCluster(
   const gone = new Set(nodes.map((name) => `${nodePrefix}${name}`));
   return {
     revision: initialRevision(image.revision, nowMs),
-    drops: (key) =>
-      [memberPrefix, nodeNamePrefix, tokenPrefix, pagePrefix].some((prefix) => key.startsWith(prefix)) ||
-      gone.has(key) ||
-      discarded.has(key),
+    drops: (key) => droppedPrefixes.some((prefix) => key.startsWith(prefix)) || gone.has(key) || discarded.has(key),
     puts: new Map([
       [settingsKey, encodeRecord({ ...settings, clusterId })],
       ...(ca && discarded.has(caKey) ? [[caKey, encodeRecord(ca)] as const] : []),
       [memberKey(self.id), encodeRecord(self)],
-      [`${nodeNamePrefix}${self.nodeName}`, Buffer.from(JSON.stringify(self.id))],
+      [nodeNameKey(self.nodeName), Buffer.from(JSON.stringify(self.id))],
     ]),
     fenced,
     nodes,

@@ -8,12 +8,14 @@ import { RecoveryError } from './errors.ts';
 /** The content of one data directory. If `problem` is set, it is unusable and the other fields are missing. */
 export interface Inspected {
   folder: string;
-  peer: string | undefined;
-  nodeName: string | undefined;
+  peer?: string;
+  nodeName?: string;
   incarnation: number;
-  problem: string | undefined;
-  found: Found | undefined;
+  problem?: string;
+  found?: Found;
 }
+
+type Usable = Inspected & { found: Found };
 
 export interface Found {
   log: OfflineLog;
@@ -38,12 +40,12 @@ export interface UncertainEntry {
 }
 
 export interface RecoveryPlan {
-  best: Inspected & { found: Found };
+  best: Usable;
   /**
    * The state to start from: the best log's own or, when that is damaged, a sound one that the log continues. A damaged state is
    * used only when there is no sound one.
    */
-  state: Inspected & { found: Found };
+  state: Usable;
   /** A term above every term in the logs. */
   term: number;
   /** The last index that some log proves to be committed. */
@@ -62,7 +64,7 @@ export interface RecoveryPlan {
  * 'NothingToRecover', or 'Contradiction' when the directories belong to different clusters.
  */
 export function planRecovery(inspected: readonly Inspected[]): RecoveryPlan {
-  const usable = inspected.filter((one): one is Inspected & { found: Found } => one.found !== undefined);
+  const usable = inspected.filter((one): one is Usable => one.found !== undefined);
   const first = usable[0];
   if (!first) throw new RecoveryError('NothingToRecover', 'none of these directories has a usable Raft log and state');
   const foreign = usable.find(({ found }) => found.clusterId !== first.found.clusterId);
@@ -97,7 +99,7 @@ export function planRecovery(inspected: readonly Inspected[]): RecoveryPlan {
 }
 
 /** The best log's own state if it is sound, else the most advanced sound one. */
-function stateFor(best: Inspected & { found: Found }, usable: readonly (Inspected & { found: Found })[]): typeof best {
+function stateFor(best: Usable, usable: readonly Usable[]): Usable {
   if (best.found.damage === undefined) return best;
   const { base, entries } = best.found.log;
   const continues = ({ index, term }: Found['applied']) =>

@@ -53,8 +53,7 @@ export async function fetchCommit(git: GitSession, url: string, { branch, ref }:
   const { entries, gaps } = chosen(tree);
   const names = entries.map(({ blob }) => `${blob}\n`).join('');
   const blobs = blobsIn(await git.run([...here, 'cat-file', '--batch'], signal, names));
-  if (blobs.length !== entries.length)
-    throw failed(`git returned ${blobs.length} of ${entries.length} files`);
+  if (blobs.length !== entries.length) throw failed(`git returned ${blobs.length} of ${entries.length} files`);
   const contents = new Map<string, Buffer>();
   for (const [index, { path }] of entries.entries()) {
     const blob = blobs[index]!;

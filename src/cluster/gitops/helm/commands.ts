@@ -1,7 +1,7 @@
 /** Turns a HelmChart into the commands and files for Helm, with the meaning that k3s gives its fields. Pure. */
 
-import { durationMs } from '../../../machinery/duration.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import { durationMs } from '../../../machinery/duration.ts';
 import { type HelmChart, type HelmValues, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
 import type { SandboxJob } from '../linux/sandbox.ts';
 

@@ -1,6 +1,7 @@
 /** The leader's controller for HelmCharts. Only the deletion of a HelmChart uninstalls its release (docs/adr/0051-real-gitops-programs.md). */
-import { Backoff } from '../../../lib/backoff.ts';
+
 import { servesHelmCharts } from '../../../api/helm-chart-access.ts';
+import { Backoff } from '../../../lib/backoff.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { cutText } from '../../../lib/cut-text.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';

@@ -1,10 +1,11 @@
 /** Reads the HelmChartConfig, Secrets and ConfigMap of a HelmChart. */
-import { hashOf } from '../saved-files.ts';
+
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type HelmChart, type HelmValues, helmChartConfigs } from '../../../machinery/helm-charts.ts';
 import { configMaps, secrets } from '../../../machinery/resources.ts';
 import { ifFound } from '../../../machinery/status.ts';
+import { hashOf } from '../saved-files.ts';
 import type { Referenced } from './commands.ts';
 
 /** Rejects if something is missing. */

@@ -105,7 +105,11 @@ export class Git {
       if (signal.aborted) return reject(signal.reason);
       const limited = `ulimit -f ${fileBlocksMax} && exec git "$@"`;
       // It runs in its own process group, with its transport helpers.
-      const child = spawn('/bin/sh', ['-c', limited, 'git', ...args], { cwd: this.#home, env: this.#environment, detached: true });
+      const child = spawn('/bin/sh', ['-c', limited, 'git', ...args], {
+        cwd: this.#home,
+        env: this.#environment,
+        detached: true,
+      });
       const pieces: Buffer[] = [];
       let [bytes, problem] = [0, ''];
       const fail = (error: unknown) => {

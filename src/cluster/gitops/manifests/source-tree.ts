@@ -1,7 +1,8 @@
 /** Reads a source: a single file, or a directory with its kustomization or else all manifests below it. */
-import type { KindDefinition } from '../../../machinery/kind.ts';
+
 import { decodeText } from '../../../machinery/bodies/text-encoding.ts';
 import { ManifestError } from '../../../machinery/errors.ts';
+import type { KindDefinition } from '../../../machinery/kind.ts';
 import { isChartPart, isManifestFile, isOtherFile, type Manifest, manifestsIn } from '../../../machinery/manifests/reading.ts';
 import { type Files, filesBelow } from './files.ts';
 import { inputsOf, kustomizationIn } from './kustomization.ts';
@@ -34,7 +35,11 @@ export interface Contents {
 /** The external dependencies of reading a source. */
 export interface Tools {
   /** Returns the output of `kustomize build`, or why it has failed. */
-  kustomize(build: { directory: string; files: ReadonlyMap<string, Uint8Array>; usesHelm: boolean }): Promise<Uint8Array | { failure: string }>;
+  kustomize(build: {
+    directory: string;
+    files: ReadonlyMap<string, Uint8Array>;
+    usesHelm: boolean;
+  }): Promise<Uint8Array | { failure: string }>;
   ageKeys(): Promise<readonly string[]>;
 }
 

@@ -1,6 +1,7 @@
 /** Finds the objects that the cluster deletes along with another one. */
-import { SetMap } from '../../../lib/set-map.ts';
+
 import { mayBeOwned, objectOf, parseOwnership, prefixOf } from '../../../api/objects/stored-objects.ts';
+import { SetMap } from '../../../lib/set-map.ts';
 import type { CustomResourceDefinition } from '../../../machinery/custom/definition.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';

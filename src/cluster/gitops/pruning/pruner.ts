@@ -1,8 +1,9 @@
 /** The leader's pruner: executes the plan and confirmations, and reports what is left. */
-import { sameJson } from '../../../machinery/same-json.ts';
+
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { inOrder } from '../../../machinery/manifests/order.ts';
+import { sameJson } from '../../../machinery/same-json.ts';
 import { listed } from '../../../machinery/words.ts';
 import type { PruneReport } from '../../../rpc/messages/gitops.ts';
 import type { ClusterStore } from '../../../store/types.ts';
@@ -97,7 +98,12 @@ export class Pruner {
       const dropped = (bySource.get(source.id) ?? []).map(({ object }) => object);
       if (sameJson(dropped, source.dropped)) continue;
       const isOver = source.version === '' && source.objects.length + dropped.length === 0;
-      const written = await inventoryRecord(source.id).write(store, isOver ? undefined : { ...source, dropped }, signal, revision);
+      const written = await inventoryRecord(source.id).write(
+        store,
+        isOver ? undefined : { ...source, dropped },
+        signal,
+        revision,
+      );
       if (isOver && written !== undefined)
         record('Normal', 'ManifestsRemoved', `${sourceName(source.id)} was removed, and has no objects left to prune`);
     }

@@ -1,7 +1,8 @@
 /** Executes one decision of the plan. */
-import { apiVersionOf } from '../../../machinery/resources.ts';
+
 import type { Logger } from '../../../lib/logger.ts';
 import { destroy } from '../../../lib/removal.ts';
+import { apiVersionOf } from '../../../machinery/resources.ts';
 import { isReason, StatusError } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
 import { withoutPeriod } from '../../../machinery/words.ts';

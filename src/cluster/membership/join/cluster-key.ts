@@ -61,11 +61,8 @@ async function makeFirst({ store, host, logger, signal }: ClusterKeyOptions, own
     if (store.get(encryptionKeysKey)) return;
     const key = own.inUse ?? newClusterKey(host.random);
     own.add([key]);
-    const value = encodeKeys(firstKeys(key));
-    await store.write(
-      { conditions: [{ key: encryptionKeysKey, modRevision: 0 }], operations: [{ type: 'put', key: encryptionKeysKey, value }] },
-      signal,
-    );
+    const operations = [{ type: 'put', key: encryptionKeysKey, value: encodeKeys(firstKeys(key)) } as const];
+    await store.write({ conditions: [{ key: encryptionKeysKey, modRevision: 0 }], operations }, signal);
   } catch (error) {
     if (signal.aborted) throw error;
     logger.warn({ error }, 'failed to store the initial encryption key; retrying');
@@ -80,10 +77,7 @@ export async function askForClusterKey(
   { file, store, ownId, ask, logger }: Omit<ClusterKeyOptions, 'host' | 'signal'>,
   name: string,
 ): Promise<Buffer[]> {
-  const listed = () => {
-    const members = membersIn(store);
-    return members.filter(({ id }) => id !== ownId);
-  };
+  const listed = () => membersIn(store).filter(({ id }) => id !== ownId);
   let others = listed();
   if (others.length === 0) {
     // A bootstrap node that receives the log again replays it from the start, when it was the only member.

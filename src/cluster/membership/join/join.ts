@@ -19,7 +19,6 @@ import {
   memberRecords,
   nodeNameRecords,
   settingsRecord,
-  type TokenRecord,
   tokenRecords,
 } from '../../../records/cluster-records.ts';
 import { createToken, formatToken, hashOf, hashOfCa, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';
@@ -30,6 +29,7 @@ import type { AskPeer } from '../../../rpc/questions.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { rangeProblems } from '../cidrs.ts';
 import { controlPlaneSize } from '../control-plane-size.ts';
+import { membersOf } from '../member-list.ts';
 import { multiaddrOf } from '../multiaddr.ts';
 import { isExpired } from './tokens.ts';
 
@@ -44,6 +44,7 @@ type JoinAnswer =
   | { type: 'admitted'; members: Member[]; caHash: string; proof: string }
   | { type: 'refused'; message: string };
 
+const refused = (message: string): JoinAnswer => ({ type: 'refused', message });
 const encode = (message: JoinRequest | JoinAnswer) => Buffer.from(JSON.stringify(message));
 
 export interface JoinOptions {
@@ -118,17 +119,8 @@ export class JoinService {
     await store.barrier();
     const token = createToken(hashOfCa(caOf(store)), this.#host.random);
     const expiresMs = this.#host.clock.wallMs() + ttlMs;
-    const counted = nodes === undefined ? {} : { machinesLeft: nodes };
-    const record: TokenRecord = {
-      id: token.id,
-      secretHash: hashOf(token.secret),
-      expiresMs,
-      ttlMs,
-      ...counted,
-      ...(forWorkers && { forWorkers }),
-    };
-    const stored = tokenRecords.at(token.id);
-    await store.write({ conditions: [stored.absent()], operations: [stored.put(record)] });
+    const limits = { expiresMs, ttlMs, machinesLeft: nodes, ...(forWorkers && { forWorkers }) };
+    await tokenRecords.at(token.id).write(store, { id: token.id, secretHash: hashOf(token.secret), ...limits }, undefined, 0);
     return formatToken(token);
   }
 
@@ -138,10 +130,10 @@ export class JoinService {
     try {
       request = decodeJson<JoinRequest>(bytes);
     } catch {
-      return encode({ type: 'refused', message: 'malformed request' });
+      return encode(refused('malformed request'));
     }
     if (request.type === 'hello') return encode({ type: 'hello', knowsWitness: true });
-    if (request.type !== 'join' || !isMember(request.member)) return encode({ type: 'refused', message: 'malformed request' });
+    if (request.type !== 'join' || !isMember(request.member)) return encode(refused('malformed request'));
     return encode(await this.#admit(ownId, from, request));
   }
 
@@ -151,27 +143,20 @@ export class JoinService {
     const token = typeof request.tokenId === 'string' ? tokenRecords.at(request.tokenId).get(store) : undefined;
     const content = JSON.stringify(request.member);
     const expected = token && joinProof('newcomer', token.secretHash, from, ownId, String(request.nonce), content);
-    if (!token || !expected || !sameProof(expected, String(request.proof))) {
-      return { type: 'refused', message: wrongToken };
-    }
-    if (isExpired(token, this.#host.clock.wallMs())) {
-      const why =
-        token.expiresMs < this.#host.clock.wallMs()
-          ? 'has expired'
-          : "was created on a node whose clock was ahead of this member's";
-      return { type: 'refused', message: `the join token ${why}; create a new one on a member with: kontiki token create` };
+    if (!token || !expected || !sameProof(expected, String(request.proof))) return refused(wrongToken);
+    const nowMs = this.#host.clock.wallMs();
+    if (isExpired(token, nowMs)) {
+      const why = token.expiresMs < nowMs ? 'has expired' : "was created on a node whose clock was ahead of this member's";
+      return refused(`the join token ${why}; create a new one on a member with: kontiki token create`);
     }
     const { nodeName, addresses, apiAddress, apiPort, incarnation, networks, ownKeysOnly } = request.member;
     const misplaced = misplacement(store, from, apiAddress, networks) ?? wrongFamily(store, request.member);
-    if (misplaced) return { type: 'refused', message: misplaced };
+    if (misplaced) return refused(misplaced);
     if (!ownKeysOnly && membersIn(store).every((member) => member.ownKeysOnly)) {
-      return {
-        type: 'refused',
-        message: `this host runs an older release than the cluster: install release ${version} first`,
-      };
+      return refused(`this host runs an older release than the cluster: install release ${version} first`);
     }
     const unfit = witnessProblem(membersIn(store), from, request.member);
-    if (unfit) return { type: 'refused', message: unfit };
+    if (unfit) return refused(unfit);
     const { knowsWitness, log } = request.member;
     const kept = {
       ...(token.forWorkers && !isWitness({ log }) && { wanted: 'client' as const }),
@@ -181,14 +166,9 @@ export class JoinService {
     };
     const member = { id: from, nodeName, addresses, apiAddress, apiPort, incarnation, ...kept };
     const refusal = await this.#record(store, member, token.id);
-    if (refusal) return { type: 'refused', message: refusal };
+    if (refusal) return refused(refusal);
     // All members of a large cluster would not fit into a response.
-    const members = knownAmong(membersIn(store))(from).map(({ id, addresses, nodeName, log }) => ({
-      id,
-      addresses,
-      nodeName,
-      log,
-    }));
+    const members = knownAmong(membersOf(store))(from);
     const caHash = hashOfCa(caOf(store));
     const proof = joinProof('member', token.secretHash, from, ownId, String(request.nonce), JSON.stringify([members, caHash]));
     return { type: 'admitted', members, caHash, proof };

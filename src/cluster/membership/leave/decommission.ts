@@ -9,15 +9,8 @@ export interface DecommissionOptions extends DaemonContext {
 }
 
 /** Returns the message for the user. */
-export async function decommission({
-  config,
-  paths,
-  identity,
-  stop,
-  endContainers,
-  host,
-  logger,
-}: DecommissionOptions): Promise<string> {
+export async function decommission(options: DecommissionOptions): Promise<string> {
+  const { config, paths, identity, stop, endContainers, host, logger } = options;
   // This comes first: whatever happens next, this identity must not start again.
   identity.removed = true;
   try {

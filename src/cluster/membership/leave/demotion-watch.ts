@@ -2,12 +2,15 @@
  * Notifies a control-plane node when the leader has demoted it. Once it has left the Raft membership, consensus no longer informs
  * it, so while it has no leader or no vote it watches the member list through another node.
  */
+
 import type { ConsensusStatus } from '../../../consensus/types.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import type { RepeatingTask } from '../../../lib/repeating-task.ts';
+import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
 import { Reconciler } from '../../part.ts';
 import type { ClusterRelay } from '../workers/cluster-relay.ts';
-import { MemberFeed } from '../workers/feed.ts';
+import { memberFeed } from '../workers/feed.ts';
 
 const pollIntervalMs = 1_000;
 
@@ -22,43 +25,30 @@ export interface DemotionWatchOptions {
   logger: Logger;
 }
 
-export class DemotionWatch {
-  readonly #task: Reconciler;
-  readonly #feed: MemberFeed;
+export class DemotionWatch extends Reconciler {
+  readonly #feed: RepeatingTask;
 
   constructor({ id, status, relay, onDismissed, clock, logger }: DemotionWatchOptions) {
     let hasNotified = false;
-    this.#feed = new MemberFeed({
-      relay,
-      onUpdate: async ({ index, members }) => {
-        // A node whose disk was rolled back may believe that it still holds the log, although it has long been a worker.
-        const { log = 'held' } = members.find((member) => member.id === id) ?? {};
-        if (hasNotified || log === 'held') return;
-        hasNotified = true;
-        onDismissed(index);
-      },
-      clock,
-      logger,
-    });
-    this.#task = new Reconciler({
-      logger,
-      clock,
-      intervalMs: pollIntervalMs,
-      reconcile: async () => {
-        const { role, leader } = status() ?? {};
-        if (role === 'leader' || (role === 'follower' && leader !== undefined)) await this.#feed.stop();
-        else if (role !== undefined) this.#feed.start();
-      },
-      failure: "failed to check this node's role; retrying",
-    });
+    const onUpdate = async ({ index, members }: MemberUpdate) => {
+      // A node whose disk was rolled back may believe that it still holds the log, although it has long been a worker.
+      const { log = 'held' } = members.find((member) => member.id === id) ?? {};
+      if (hasNotified || log === 'held') return;
+      hasNotified = true;
+      onDismissed(index);
+    };
+    const feed = memberFeed({ relay, onUpdate, clock, logger });
+    const reconcile = async () => {
+      const { role, leader } = status() ?? {};
+      if (role === 'leader' || (role === 'follower' && leader !== undefined)) await feed.stop();
+      else if (role !== undefined) feed.start();
+    };
+    super({ logger, clock, intervalMs: pollIntervalMs, reconcile, failure: "failed to check this node's role; retrying" });
+    this.#feed = feed;
   }
 
-  start(): void {
-    this.#task.start();
-  }
-
-  async stop(): Promise<void> {
-    await this.#task.stop();
+  override async stop(): Promise<void> {
+    await super.stop();
     await this.#feed.stop();
   }
 }

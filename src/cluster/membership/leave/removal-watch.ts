@@ -26,25 +26,15 @@ export interface RemovalWatchOptions {
   onRemoved: (reportedBy: string) => void;
 }
 
-export class RemovalWatch {
+export class RemovalWatch extends Reconciler {
   readonly #options: RemovalWatchOptions;
-  readonly #task: Reconciler;
   #misses = 0;
   #removed = false;
 
   constructor(options: RemovalWatchOptions) {
-    const { clock, logger } = options;
-    this.#options = options;
     const failure = "failed to check this node's membership; retrying";
-    this.#task = new Reconciler({ clock, logger, intervalMs, reconcile: () => this.round(), failure });
-  }
-
-  start(): void {
-    this.#task.start();
-  }
-
-  stop(): Promise<void> {
-    return this.#task.stop();
+    super({ ...options, intervalMs, reconcile: () => this.round(), failure });
+    this.#options = options;
   }
 
   async round(): Promise<void> {

@@ -18,7 +18,7 @@ import { foreignNames } from '../../../data-dir/linux/private-directory.ts';
 import { linuxFiles } from '../../../host/linux/index.ts';
 import { realDir } from '../../../host/linux/real-path.ts';
 import { type Clock, delay, systemClock } from '../../../lib/clock.ts';
-import { errorCode, tolerating } from '../../../lib/errors.ts';
+import { tolerating } from '../../../lib/errors.ts';
 import { createLogger } from '../../../lib/logger.ts';
 import { mountsAt } from '../../../lib/mount-table.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -96,12 +96,8 @@ function removeDir(dir: string, kept: readonly string[]): void {
   if (!existsSync(dir)) return;
   for (const name of readdirSync(dir)) if (!kept.includes(name)) removeScratchSync(join(dir, name));
   if (kept.length > 0) return;
-  try {
-    rmdirSync(dir);
-  } catch (error) {
-    // A separate disk stays mounted there.
-    if (errorCode(error) !== 'EBUSY') throw error;
-  }
+  // A separate disk stays mounted there.
+  tolerating(['EBUSY'], () => rmdirSync(dir));
 }
 
 /**

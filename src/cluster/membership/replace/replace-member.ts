@@ -33,15 +33,7 @@ export async function replaceMember(
       // A worker or witness keeps its role: claiming a lost log must not grant access to the state.
       const log = isWitness(record) ? 'witness' : holdsState(record) ? 'held' : 'none';
       const inherited = { addresses, apiAddress, apiPort, log } as const;
-      const member: MemberRecord = {
-        id: next.id,
-        nodeName,
-        ...inherited,
-        ...(wanted && { wanted }),
-        ...(ownKeysOnly && { ownKeysOnly }),
-        ...(knowsWitness && { knowsWitness }),
-        ...(incarnation !== undefined && { incarnation }),
-      };
+      const member = { id: next.id, nodeName, ...inherited, wanted, ownKeysOnly, knowsWitness, incarnation };
       const conditions = [unchanged, name.read(store).unchanged, fresh.absent()];
       const operations = [old.put(gone), fresh.put(member), name.put(next.id)];
       if ((await store.write({ conditions, operations }, signal)).ok) return 'replaced';

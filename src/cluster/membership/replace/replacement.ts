@@ -111,11 +111,8 @@ async function askMember(options: ReplacementOptions, member: Member, id: string
   for (const address of member.addresses.slice(0, addressesMax)) {
     try {
       const { from, answer } = await ask(address, question, member.id);
-      if (from !== member.id) refusal = 'another node has its address';
-      else {
-        const { outcome } = decodeAnswer('replace', answer) ?? { outcome: 'malformed response' };
-        return outcome;
-      }
+      if (from === member.id) return (decodeAnswer('replace', answer) ?? { outcome: 'malformed response' }).outcome;
+      refusal = 'another node has its address';
     } catch (error) {
       refusal = errorMessage(error);
     }
@@ -134,15 +131,7 @@ export function finishReplacement(files: Files, dataDir: string, paths: NodePath
   files.write(join(dataDir, next.folder, 'damage.json'), `${JSON.stringify({ peer: identity.id, reason: next.reason })}\n`);
   const { incarnation, nodeName, witness } = identity;
   const { id, privateKey } = next;
-  saveIdentity(files, paths, {
-    id,
-    privateKey,
-    incarnation,
-    nodeName,
-    member: true,
-    founder: false,
-    ...(witness && { witness }),
-  });
+  saveIdentity(files, paths, { id, privateKey, incarnation, nodeName, member: true, founder: false, witness });
   dropOldest(files, dataDir, next.folder, logger);
 }
 

@@ -84,9 +84,8 @@ export class ClusterRelay implements RpcClient {
 
   /** Calls the other node's control socket. Throws the other node's error message, or NodeError 'NoVoter'. */
   async call<Name extends JsonCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ResponseOf<Name>> {
-    return (await json(
-      await this.#send(name, body, timeoutSignal(this.#node.host.clock, callTimeoutMs, signal)),
-    )) as ResponseOf<Name>;
+    const answer = await this.#send(name, body, timeoutSignal(this.#node.host.clock, callTimeoutMs, signal));
+    return (await json(answer)) as ResponseOf<Name>;
   }
 
   stream<Name extends StreamCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ByteStream> {

@@ -27,6 +27,7 @@ import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { orderIn, upgradeRecord } from '../../upgrade/record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
+import { membersOf } from '../member-list.ts';
 import { announceRestart, clearPlannedRestart } from '../planned-restart.ts';
 
 /** Changes within this time are reported together. */
@@ -73,8 +74,7 @@ export function clusterRoutes({ store, applied, asks, ca, settings, client, host
     'POST /cluster/program': async ({ id, program }, signal) => {
       await store.barrier(signal);
       await setProgram(store, required(id, 'id'), program, signal);
-      const order = orderIn(store);
-      return order ? { order } : {};
+      return { order: orderIn(store) };
     },
     'POST /cluster/log': async ({ id, from, to }, signal) => {
       await store.barrier(signal);
@@ -89,7 +89,7 @@ export function clusterRoutes({ store, applied, asks, ca, settings, client, host
       const member = memberNamed(store, nodeName);
       // The restart is announced even if this fails.
       const left = member && (await leaveService(client(), member.apiAddress, signal).catch(() => undefined));
-      return left === undefined ? {} : { left };
+      return { left };
     },
     'POST /cluster/serves': async ({ nodeName }, signal) => {
       const member = servingApi(membersIn(store)).find((one) => one.nodeName === nodeName);
@@ -100,10 +100,6 @@ export function clusterRoutes({ store, applied, asks, ca, settings, client, host
       return { answer: Buffer.from(answer).toString('base64') };
     },
   } satisfies Partial<Handlers>;
-}
-
-export function membersOf(store: StoreReader): Member[] {
-  return membersIn(store).map(({ id, addresses, nodeName, log }) => ({ id, addresses, nodeName, log }));
 }
 
 /** Returns the members that a worker must know. Caches the list: after a change, a thousand workers request it at once. */
@@ -127,8 +123,7 @@ function latestCommonUpdate(store: StoreReader): () => CommonUpdate {
   let latest: { revision: number; news: CommonUpdate } | undefined;
   return () => {
     if (latest?.revision !== store.revision) {
-      const upgrade = orderIn(store);
-      latest = { revision: store.revision, news: { ...keyUpdate(store), ...(upgrade ? { upgrade } : {}) } };
+      latest = { revision: store.revision, news: { ...keyUpdate(store), upgrade: orderIn(store) } };
     }
     return latest.news;
   };
@@ -138,10 +133,7 @@ function latestCommonUpdate(store: StoreReader): () => CommonUpdate {
 function keyUpdate(store: StoreReader): Pick<MemberUpdate, 'authority' | 'tokenKey'> {
   const [ca, signing] = [store.get(caKey), store.get(signingKeysKey)];
   const [tokenKey] = signing ? signingKeyIds(signing.value) : [];
-  return {
-    ...(ca ? { authority: caMark(decodeJson(ca.value)) } : {}),
-    ...(tokenKey === undefined ? {} : { tokenKey }),
-  };
+  return { authority: ca && caMark(decodeJson(ca.value)), tokenKey };
 }
 
 /** Yields a line of JSON now and after each change, until the caller disconnects. */
@@ -153,18 +145,16 @@ async function* memberUpdates(
 ): AsyncGenerator<Uint8Array> {
   let changed = deferred<void>();
   let over = false;
+  const wake = () => changed.resolve();
   const watch = store.watch(memberPrefix, store.revision, {
-    onEvents: () => changed.resolve(),
+    onEvents: wake,
     onEnd: () => {
       over = true;
-      changed.resolve();
+      wake();
     },
   });
-  const stopFollowing = watchRecords(store.local, [caKey, signingKeysKey, settingsObjectKey, upgradeRecord.key], () =>
-    changed.resolve(),
-  );
-  const stop = () => changed.resolve();
-  signal.addEventListener('abort', stop, { once: true });
+  const stopFollowing = watchRecords(store.local, [caKey, signingKeysKey, settingsObjectKey, upgradeRecord.key], wake);
+  signal.addEventListener('abort', wake, { once: true });
   let lastSent = '';
   try {
     while (!signal.aborted && !over) {
@@ -182,6 +172,6 @@ async function* memberUpdates(
   } finally {
     watch.cancel();
     stopFollowing();
-    signal.removeEventListener('abort', stop);
+    signal.removeEventListener('abort', wake);
   }
 }

@@ -1,7 +1,9 @@
 /** Watches the member list through a control-plane node, one line per change. Fails over to another node when that one is lost. */
-import { type Clock, delay } from '../../../lib/clock.ts';
+
+import type { Clock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
 import type { ClusterRelay } from './cluster-relay.ts';
 
@@ -17,40 +19,16 @@ export interface MemberFeedOptions {
   logger: Logger;
 }
 
-export class MemberFeed {
-  readonly #options: MemberFeedOptions;
-  #running: { abort: AbortController; ended: Promise<void> } | undefined;
-
-  constructor(options: MemberFeedOptions) {
-    this.#options = options;
-  }
-
-  start(): void {
-    if (this.#running) return;
-    const abort = new AbortController();
-    this.#running = { abort, ended: this.#watch(abort.signal) };
-  }
-
-  async stop(): Promise<void> {
-    const running = this.#running;
-    this.#running = undefined;
-    running?.abort.abort(new Error('stopped'));
-    await running?.ended;
-  }
-
-  async #watch(signal: AbortSignal): Promise<void> {
-    const { relay, onUpdate, clock, logger } = this.#options;
-    while (!signal.aborted) {
-      try {
-        const answer = await relay.stream('GET /cluster/members', undefined, signal);
-        for await (const line of lines(answer)) await onUpdate(JSON.parse(line) as MemberUpdate);
-      } catch (error) {
-        if (!signal.aborted) logger.debug({ error: errorMessage(error) }, 'failed to watch the member list');
-      }
-      // This rejects only when the feed is stopped, which ends the loop.
-      await delay(clock, retryMs, signal).catch(() => undefined);
-    }
-  }
+export function memberFeed({ relay, onUpdate, clock, logger }: MemberFeedOptions): RepeatingTask {
+  return new RepeatingTask({
+    clock,
+    intervalMs: retryMs,
+    async run(signal) {
+      const answer = await relay.stream('GET /cluster/members', undefined, signal);
+      for await (const line of lines(answer)) await onUpdate(JSON.parse(line) as MemberUpdate);
+    },
+    onError: (error) => logger.debug({ error: errorMessage(error) }, 'failed to watch the member list'),
+  });
 }
 
 async function* lines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {

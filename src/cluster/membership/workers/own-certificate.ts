@@ -24,15 +24,8 @@ export interface OwnCertificateOptions {
   logger: Logger;
 }
 
-export function keepOwnCertificate({
-  relay,
-  nodeName,
-  addresses,
-  onTls,
-  keys,
-  clock,
-  logger,
-}: OwnCertificateOptions): RepeatingTask {
+export function keepOwnCertificate(options: OwnCertificateOptions): RepeatingTask {
+  const { relay, nodeName, addresses, onTls, keys, clock, logger } = options;
   let held: { ca: string; sinceMs: number } | undefined;
   return new RepeatingTask({
     clock,

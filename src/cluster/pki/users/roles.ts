@@ -1,11 +1,12 @@
 /** Grants, revokes and lists users' roles, through bindings that it manages. */
+
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { RoleGrant } from '../../../machinery/access/user-access.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import * as r from '../../../machinery/resources.ts';
-import { isReason } from '../../../machinery/status.ts';
+import { ifFound, isReason } from '../../../machinery/status.ts';
 import type { ClusterRoleBinding, RoleBinding } from '../../../machinery/types.ts';
 
 const rolesShownMax = 30;
@@ -55,13 +56,9 @@ export class RoleGrants {
     );
     for (const { metadata } of made) {
       const { name: binding, namespace } = metadata;
-      try {
-        if (namespace === undefined) await this.#client.delete(r.clusterRoleBindings, binding, { signal });
-        else await this.#client.delete(r.roleBindings, binding, { namespace, signal });
-      } catch (error) {
-        // It may have been deleted concurrently.
-        if (!isReason(error, 'NotFound')) throw error;
-      }
+      const resource = namespace === undefined ? r.clusterRoleBindings : r.roleBindings;
+      // It may have been deleted concurrently.
+      await ifFound(this.#client.delete(resource, binding, { namespace, signal }));
     }
     return made.length;
   }
@@ -79,10 +76,7 @@ export class RoleGrants {
   }
 }
 
-export function rightsOf(
-  { name, groups }: { name: string; groups: readonly string[] },
-  bindings: readonly Binding[],
-): RoleGrant[] {
+export function rightsOf({ name, groups }: { name: string; groups: readonly string[] }, bindings: Binding[]): RoleGrant[] {
   return bindings.flatMap(({ metadata: { namespace }, roleRef: { name: role }, subjects }) =>
     (subjects ?? []).flatMap((subject): RoleGrant[] => {
       const isOwn = subject.kind === 'User' && subject.name === name;

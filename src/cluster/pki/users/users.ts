@@ -59,10 +59,7 @@ export class UserAdministration {
   }
 
   /** Issues another kubeconfig with the same user and groups. The old one stays valid until it expires. NodeError 'AccessRefused'. */
-  async renew(
-    { name, forMs = lifeMsMax, server }: Pick<AccessRequest, 'name' | 'forMs' | 'server'>,
-    signal: AbortSignal,
-  ): Promise<string> {
+  async renew({ name, forMs = lifeMsMax, server }: AccessRequest, signal: AbortSignal): Promise<string> {
     checkLife(forMs);
     const url = urlOf(server);
     await this.#certificates.catchUp(signal);

@@ -1,6 +1,7 @@
 /** Stores the uploaded binaries of an upgrade under their checksums, and streams them to other nodes. */
+
 import { createReadStream } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { appendFile, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { digestOf } from '../../../lib/file-digest.ts';
@@ -14,6 +15,8 @@ const bytesMax = 400 * 2 ** 20;
 const pace = { bytes: 2 ** 20, pauseMs: 50 };
 const headBytes = 8_192;
 const partial = '.part';
+
+const refusal = (message: string) => new NodeError('UpgradeRefused', message);
 
 export interface StoredBinary extends ProgramFile {
   version: string;
@@ -40,9 +43,8 @@ export class BinaryStore {
     const content = Buffer.from(data, 'base64');
     const has = await sizeOf(`${path}${partial}`);
     if (has !== from) return has;
-    if (has + content.length > bytesMax) throw new NodeError('UpgradeRefused', `the binary exceeds ${bytesMax} bytes`);
-    const target = await open(`${path}${partial}`, 'a', 0o600);
-    await target.writeFile(content).finally(() => target.close());
+    if (has + content.length > bytesMax) throw refusal(`the binary exceeds ${bytesMax} bytes`);
+    await appendFile(`${path}${partial}`, content, { mode: 0o600 });
     return has + content.length;
   }
 
@@ -50,26 +52,21 @@ export class BinaryStore {
   async finish(sha256: string): Promise<StoredBinary> {
     const path = this.#path(sha256);
     if ((await sizeOf(path)) === 0) {
-      if ((await sizeOf(`${path}${partial}`)) === 0)
-        throw new NodeError('UpgradeRefused', 'the binary was not uploaded; try again');
+      if ((await sizeOf(`${path}${partial}`)) === 0) throw refusal('the binary was not uploaded; try again');
       if ((await digestOf(`${path}${partial}`)) !== sha256) {
         await rm(`${path}${partial}`);
-        throw new NodeError('UpgradeRefused', 'checksum mismatch for the uploaded binary; try again');
+        throw refusal('checksum mismatch for the uploaded binary; try again');
       }
       // Under its final name the file is trusted without another check.
       await sync(`${path}${partial}`);
       await rename(`${path}${partial}`, path);
       await sync(this.#dir);
     }
-    const file = await open(path);
-    try {
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
-      const head = headOf(buffer.toString('latin1', 0, bytesRead));
-      if (!head) throw new NodeError('UpgradeRefused', 'not a Kontiki release binary (packages/ARCH/kontiki)');
-      return { ...head, sha256, bytes: (await file.stat()).size };
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
+    const head = headOf(buffer.toString('latin1', 0, bytesRead));
+    if (!head) throw refusal('not a Kontiki release binary (packages/ARCH/kontiki)');
+    return { ...head, sha256, bytes: (await file.stat()).size };
   }
 
   async *read(sha256: string, from: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
@@ -90,8 +87,7 @@ export class BinaryStore {
   }
 
   #path(sha256: string): string {
-    if (!/^[0-9a-f]{64}$/.test(sha256))
-      throw new NodeError('UpgradeRefused', 'a binary must be identified by its hexadecimal SHA-256');
+    if (!/^[0-9a-f]{64}$/.test(sha256)) throw refusal('a binary must be identified by its hexadecimal SHA-256');
     return join(this.#dir, sha256);
   }
 }

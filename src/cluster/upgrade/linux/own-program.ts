@@ -6,6 +6,7 @@
  *   kontiki.works   exists once the new daemon works
  *   kontiki.trial   the upgrade's ID and outcome
  */
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { access, link, open, rename, rm, writeFile } from 'node:fs/promises';
@@ -15,6 +16,7 @@ import { promisify } from 'node:util';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { digestOf } from '../../../lib/file-digest.ts';
+import { tryParse } from '../../../lib/json.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { sync } from '../../../lib/sync.ts';
 import type { ProgramFacts } from '../../../records/cluster-records.ts';
@@ -90,12 +92,8 @@ export class InstalledBinary {
     // Pods take priority.
     if (tried.child.pid !== undefined) setPriority(tried.child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
     const { stdout } = await tried.catch((error: Error & { stderr?: string }) => {
-      throw new NodeError(
-        'UpgradeRefused',
-        error.stderr?.trim() || `the binary does not run on this node: ${errorMessage(error)}`,
-        {},
-        error,
-      );
+      const why = error.stderr?.trim() || `the binary does not run on this node: ${errorMessage(error)}`;
+      throw new NodeError('UpgradeRefused', why, {}, error);
     });
     // Earlier releases do this when a power failure has emptied their unpacked files.
     if (stdout.trim() === '')
@@ -163,12 +161,8 @@ export class InstalledBinary {
 
   #trial(): Trial | undefined {
     const text = this.file === undefined ? undefined : readIfExists(`${this.file}.trial`);
-    try {
-      return text === undefined ? undefined : (JSON.parse(text) as Trial);
-    } catch {
-      // A power failure has truncated it.
-      return undefined;
-    }
+    // A power failure may have truncated it.
+    return text === undefined ? undefined : (tryParse(text) as Trial | undefined);
   }
 
   #note(trial: Trial): Promise<void> {

@@ -188,7 +188,9 @@ test("a worker gets another node's lease only after the control plane has seen i
   const { signal } = new AbortController();
   const stored = new StoredBackupRecords((await storeOfOne()).store);
   const handlers = recordHandlers(stored, clock);
-  const worker = remoteBackupRecords({ call: (_: unknown, body: never) => handlers['POST /cluster/backups'](body, signal) } as never);
+  const worker = remoteBackupRecords({
+    call: (_: unknown, body: never) => handlers['POST /cluster/backups'](body, signal),
+  } as never);
   const held = (beat: number) => ({ nodeName: 'one', id: 'a', beat });
   const own = { nodeName: 'worker', id: 'b', beat: 0 };
   const take = (beat: number) => worker.moveTurn({ from: held(beat), to: own }, signal);

@@ -5,11 +5,10 @@ import { cp, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathsOf } from '../../../../config/config.ts';
 import { readOfflineLog } from '../../../../consensus/index.ts';
-import type { Identity } from '../../../../data-dir/identity.ts';
-import { readIfExists } from '../../../../host/linux/durable-file.ts';
-import { decodeJson } from '../../../../lib/bytes.ts';
+import { readIdentity } from '../../../../data-dir/identity.ts';
+import { linuxFiles } from '../../../../host/linux/index.ts';
 import { errorMessage } from '../../../../lib/errors.ts';
-import { type SettingsRecord, settingsKey } from '../../../../records/cluster-records.ts';
+import { settingsRecord } from '../../../../records/cluster-records.ts';
 import { membersIn } from '../../../../records/recorded-members.ts';
 import { Store } from '../../../../store/index.ts';
 import type { Found, Inspected } from '../recovery-plan.ts';
@@ -17,18 +16,11 @@ import type { Found, Inspected } from '../recovery-plan.ts';
 /** Copies into `scratch`, an empty directory that the caller removes later. */
 export async function inspectDir(dir: string, scratch: string): Promise<Inspected> {
   const paths = pathsOf(dir);
-  let known: Inspected = {
-    folder: dir,
-    peer: undefined,
-    nodeName: undefined,
-    incarnation: 0,
-    problem: undefined,
-    found: undefined,
-  };
+  let known: Inspected = { folder: dir, incarnation: 0 };
   try {
-    const text = readIfExists(paths.identity);
-    if (text === undefined) return { ...known, problem: "identity.json not found: this is not a node's data directory" };
-    const { id: peer, nodeName, incarnation, member, client, witness } = JSON.parse(text) as Identity;
+    const identity = readIdentity(linuxFiles, paths);
+    if (!identity) return { ...known, problem: "identity.json not found: this is not a node's data directory" };
+    const { id: peer, nodeName, incarnation, member, client, witness } = identity;
     known = { ...known, peer, nodeName, incarnation };
     if (client) return { ...known, problem: 'this was a worker node: it has no Raft log and no state' };
     if (witness)
@@ -53,9 +45,9 @@ async function copyOf(dir: string, scratch: string, name: string): Promise<strin
 
 async function inspectCopies(raftDir: string, storeDir: string): Promise<Found | string> {
   await using store = await Store.open({ dir: storeDir });
-  const settings = store.get(settingsKey);
+  const settings = settingsRecord.get(store);
   if (!settings) return 'its state is not a valid cluster state';
-  const { clusterId } = decodeJson<SettingsRecord>(settings.value);
+  const { clusterId } = settings;
   const members = membersIn(store);
   const { applied, revision, damage } = store;
   const log = await readOfflineLog(raftDir, applied);

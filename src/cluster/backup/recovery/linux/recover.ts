@@ -3,9 +3,8 @@
 import { join, resolve } from 'node:path';
 import { type NodeConfig, pathsOf } from '../../../../config/config.ts';
 import type { Identity } from '../../../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../../../data-dir/linux/lock.ts';
-import { readIfExists } from '../../../../host/linux/durable-file.ts';
-import { linuxHost } from '../../../../host/linux/index.ts';
+import { readIdentity } from '../../../../data-dir/identity.ts';
+import { linuxFiles, linuxHost } from '../../../../host/linux/index.ts';
 import { type Clock, systemClock } from '../../../../lib/clock.ts';
 import { NodeError } from '../../../../lib/node-error.ts';
 import { removeScratchSync } from '../../../../lib/removal.ts';
@@ -15,7 +14,7 @@ import { type Inspected, planRecovery, type RecoveryPlan } from '../recovery-pla
 import type { Freshness } from '../restored-volumes.ts';
 import { inspectDir } from './inspection.ts';
 import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './single-member.ts';
-import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
+import { withStaging } from './staging.ts';
 
 type Answering = Awaited<ReturnType<typeof reachableMembers>>;
 
@@ -40,21 +39,8 @@ export interface RecoverOptions {
 }
 
 /** Undefined when it was not confirmed. Throws RecoveryError, or NodeError 'AlreadyRunning' while the daemon runs. */
-export async function recover(options: RecoverOptions): Promise<SingleMember | undefined> {
-  const { dataDir } = options.config;
-  const paths = pathsOf(dataDir);
-  takeLock(paths);
-  try {
-    finishStaging(dataDir);
-    const staging = beginStaging(dataDir);
-    try {
-      return await recoverIn(staging, options);
-    } finally {
-      abandonStaging(dataDir);
-    }
-  } finally {
-    releaseLock(paths);
-  }
+export function recover(options: RecoverOptions): Promise<SingleMember | undefined> {
+  return withStaging(options.config.dataDir, (staging) => recoverIn(staging, options));
 }
 
 async function recoverIn(staging: string, options: RecoverOptions): Promise<SingleMember | undefined> {
@@ -70,27 +56,15 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Sing
   onInspected(inspected);
   const plan = planRecovery(inspected);
   const others = plan.best.found.members.filter(({ id }) => id !== identity.id);
-  if (
-    !(await confirm(
-      plan,
-      await progress('checking whether the other members are still reachable', reachableMembers(linuxHost().network, others)),
-    ))
-  )
-    return undefined;
+  const probing = reachableMembers(linuxHost().network, others);
+  const alive = await progress('checking whether the other members are still reachable', probing);
+  if (!(await confirm(plan, alive))) return undefined;
   const encrypted = { keyFiles: [...keyFiles, ...from.map((dir) => pathsOf(resolve(dir)).clusterKey)], discard };
   const goOn = async () => {
     const image = await imageOf(plan);
     removeScratchSync(scratch);
-    return becomeSingleMember({
-      config,
-      identity,
-      image,
-      currency: currencyOf(plan),
-      term: plan.term,
-      staging,
-      clock,
-      encrypted,
-    });
+    const currency = currencyOf(plan);
+    return becomeSingleMember({ config, identity, image, currency, term: plan.term, staging, clock, encrypted });
   };
   return progress('bootstrapping a cluster from this Raft log', goOn());
 }
@@ -101,9 +75,7 @@ function currencyOf({ complete, best: { nodeName } }: RecoveryPlan): Freshness {
 }
 
 async function identityOf({ dataDir, nodeName }: NodeConfig): Promise<Identity> {
-  const text = readIfExists(pathsOf(dataDir).identity);
-  if (text === undefined) return newIdentity(nodeName);
-  const identity = JSON.parse(text) as Identity;
+  const identity = readIdentity(linuxFiles, pathsOf(dataDir)) ?? (await newIdentity(nodeName));
   if (identity.nodeName === nodeName) return identity;
   throw new NodeError('InvalidConfig', `${dataDir} belongs to node ${identity.nodeName}, but nodeName is ${nodeName}`);
 }

@@ -1,12 +1,12 @@
 /** Creates a new single-node cluster from a snapshot file. */
+
 import { mkdirSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { noSecrets, readable, type Secrets } from '../../../../backup/encryption.ts';
 import { type NodeConfig, pathsOf } from '../../../../config/config.ts';
-import type { Identity } from '../../../../data-dir/identity.ts';
-import { releaseLock, takeLock } from '../../../../data-dir/linux/lock.ts';
-import { readIfExists } from '../../../../host/linux/durable-file.ts';
+import { readIdentity } from '../../../../data-dir/identity.ts';
+import { linuxFiles } from '../../../../host/linux/index.ts';
 import { type Clock, systemClock } from '../../../../lib/clock.ts';
 import { replaceFile } from '../../../../lib/output.ts';
 import { readImage } from '../../../../store/index.ts';
@@ -15,12 +15,11 @@ import { readSnapshotFile } from '../snapshot-file.ts';
 import { type Progress, silently } from './recover.ts';
 import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './single-member.ts';
 import { bytesOf } from './snapshot-files.ts';
-import { abandonStaging, beginStaging, finishStaging } from './staging.ts';
+import { withStaging } from './staging.ts';
 
 /** Throws RecoveryError 'AlreadyMember' when this node belongs to a cluster. */
 export function checkRestorable(config: NodeConfig): void {
-  const text = readIfExists(pathsOf(config.dataDir).identity);
-  if (text === undefined || !(JSON.parse(text) as Identity).member) return;
+  if (!readIdentity(linuxFiles, pathsOf(config.dataDir))?.member) return;
   throw new RecoveryError(
     'AlreadyMember',
     `${config.dataDir} belongs to a cluster member; wipe it first with "kontiki reset --yes", or set another dataDir`,
@@ -38,10 +37,9 @@ export async function withSnapshotFile<T>(
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const file = join(dataDir, 'incoming.snapshot');
   try {
-    await progress(
-      'reading the backup',
-      replaceFile(file, typeof source === 'string' ? bytesOf(source) : source, async () => undefined),
-    );
+    const content = typeof source === 'string' ? bytesOf(source) : source;
+    const copying = replaceFile(file, content, async () => undefined);
+    await progress('reading the backup', copying);
     return await work(file);
   } finally {
     await rm(file, { force: true });
@@ -58,35 +56,20 @@ export async function restoreSnapshot(
   encrypted: EncryptedValuesOptions & { secrets?: Secrets } = { keyFiles: [], discard: false },
   clock: Clock = systemClock,
 ): Promise<SingleMember> {
-  const paths = pathsOf(config.dataDir);
   mkdirSync(config.dataDir, { recursive: true, mode: 0o700 });
-  takeLock(paths);
-  try {
-    finishStaging(config.dataDir);
+  return withStaging(config.dataDir, async (staging) => {
     checkRestorable(config);
-    const staging = beginStaging(config.dataDir);
-    try {
-      const content = readable(bytesOf(file), encrypted.secrets ?? noSecrets);
-      const { header, clusterKey, result: image } = await readSnapshotFile(content, (_, chunks) => readImage(chunks));
-      const known = { ...encrypted, ...(clusterKey && { clusterKey }) };
-      const identity = await newIdentity(config.nodeName);
-      const passedMs = Date.parse(header.savedAt);
-      const currency = { type: 'snapshot' } as const;
-      return await becomeSingleMember({
-        config,
-        identity,
-        image,
-        currency,
-        term: image.term + 1,
-        staging,
-        clock,
-        passedMs,
-        encrypted: known,
-      });
-    } finally {
-      abandonStaging(config.dataDir);
-    }
-  } finally {
-    releaseLock(paths);
-  }
+    const content = readable(bytesOf(file), encrypted.secrets ?? noSecrets);
+    const { header, clusterKey, result: image } = await readSnapshotFile(content, (_, chunks) => readImage(chunks));
+    const identity = await newIdentity(config.nodeName);
+    const saved = { image, currency: { type: 'snapshot' } as const, term: image.term + 1, passedMs: Date.parse(header.savedAt) };
+    return becomeSingleMember({
+      ...saved,
+      config,
+      identity,
+      staging,
+      clock,
+      encrypted: { ...encrypted, ...(clusterKey && { clusterKey }) },
+    });
+  });
 }

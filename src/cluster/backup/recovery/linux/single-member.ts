@@ -22,8 +22,9 @@ import {
   type StoreImage,
   writeImage,
 } from '../../../../store/index.ts';
+import { stampOf } from '../../../membership/replace/log-damage.ts';
 import { RecoveryError } from '../errors.ts';
-import { forceNewCluster, type NewClusterResult } from '../force-new-cluster.ts';
+import { forceNewCluster } from '../force-new-cluster.ts';
 import { type Freshness, unverifiedVolumes } from '../restored-volumes.ts';
 import { commitStaging } from './staging.ts';
 
@@ -56,11 +57,7 @@ export interface EncryptedValuesOptions {
  * The cluster keys from the file that has the image's key, that one first. Undefined when there are no encrypted values or they
  * are discarded. Throws RecoveryError 'ClusterKeyMissing'.
  */
-function clusterKeysFor(
-  image: StoreImage,
-  files: readonly string[],
-  known: EncryptedValuesOptions,
-): readonly Buffer[] | undefined {
+function clusterKeysFor(image: StoreImage, files: readonly string[], known: EncryptedValuesOptions) {
   if (known.discard) return undefined;
   const record = image.records.flat().find(({ key }) => key === encryptionKeysKey);
   if (!record) return undefined;
@@ -109,10 +106,8 @@ export async function becomeSingleMember(options: {
   const keys = clusterKeysFor(image, [...encrypted.keyFiles, pathsOf(config.dataDir).clusterKey], encrypted);
   if (keys) writeClusterKeys(linuxFiles, join(staging, 'cluster.key'), keys);
   const ca = encrypted.discard ? await createCa({ ...linuxHost(), clock }, 'kontiki-ca') : undefined;
-  const refounding: NewClusterResult = forceNewCluster(image, self, clusterId, Math.max(clock.wallMs(), passedMs), {
-    discardEncrypted: encrypted.discard,
-    ca,
-  });
+  const nowMs = Math.max(clock.wallMs(), passedMs);
+  const refounding = forceNewCluster(image, self, clusterId, nowMs, { discardEncrypted: encrypted.discard, ca });
   const unverified = unverifiedVolumes(image, options.currency);
   const puts = new Map([...refounding.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);
   await writeImage(join(staging, 'store'), reviseImage(image, { ...refounding, puts }));
@@ -121,8 +116,7 @@ export async function becomeSingleMember(options: {
   // Never a founder: if this log is lost later, an empty one must not bootstrap a second cluster under this identity.
   const next: Identity = { id, privateKey, incarnation: incarnation + 1, nodeName, member: true, founder: false };
   writeDurably(join(staging, 'identity.json'), `${JSON.stringify(next, null, 2)}\n`);
-  const stamp = new Date(clock.wallMs()).toISOString().replaceAll(/[-:.]/g, '');
-  const replaced = commitStaging(config.dataDir, `replaced-${stamp}`);
+  const replaced = commitStaging(config.dataDir, `replaced-${stampOf(clock)}`);
   const { formerClusterId, revision, fenced, nodes } = refounding;
   return {
     peer: id,

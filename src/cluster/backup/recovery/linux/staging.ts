@@ -6,6 +6,8 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathsOf } from '../../../../config/paths.ts';
+import { releaseLock, takeLock } from '../../../../data-dir/linux/lock.ts';
 import { writeDurably } from '../../../../host/linux/durable-file.ts';
 import { removeScratchSync } from '../../../../lib/removal.ts';
 import { syncNow } from '../../../../lib/sync.ts';
@@ -29,6 +31,18 @@ export function beginStaging(dataDir: string): string {
   abandonStaging(dataDir);
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   return dir;
+}
+
+/** Runs `work` with a staging directory, under the lock of the data directory. Throws NodeError 'AlreadyRunning'. */
+export async function withStaging<T>(dataDir: string, work: (staging: string) => Promise<T>): Promise<T> {
+  const paths = pathsOf(dataDir);
+  takeLock(paths);
+  try {
+    finishStaging(dataDir);
+    return await work(beginStaging(dataDir)).finally(() => abandonStaging(dataDir));
+  } finally {
+    releaseLock(paths);
+  }
 }
 
 export function abandonStaging(dataDir: string): void {

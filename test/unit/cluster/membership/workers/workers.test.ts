@@ -12,7 +12,7 @@ import { initialLogRole } from '../../../../../src/cluster/membership/join/join.
 import { DemotionWatch } from '../../../../../src/cluster/membership/leave/demotion-watch.ts';
 import type { MemberQuestions } from '../../../../../src/cluster/membership/member-questions.ts';
 import { clusterRoutes } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
-import { MemberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
+import { memberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
 import { KnownMembers } from '../../../../../src/cluster/membership/workers/known-members.ts';
 import type { ConsensusStatus } from '../../../../../src/consensus/types.ts';
 import { workerRoutes } from '../../../../../src/daemon/control/worker-calls.ts';
@@ -259,7 +259,7 @@ test('members are watched line by line, starting from a consistent read, and aga
   const waiting: { count: number; resolve: () => void }[] = [];
   const reached = (count: number) => new Promise<void>((resolve) => waiting.push({ count, resolve }));
   let answer: Readable | undefined;
-  const feed = new MemberFeed({
+  const feed = memberFeed({
     relay: {
       stream: async (_name, _body, signal) => {
         const bytes = await routes['GET /cluster/members']({}, signal);
