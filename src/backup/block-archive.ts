@@ -11,6 +11,7 @@ import { zstdCompress, zstdDecompress } from 'node:zlib';
 import { systemClock } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { readWhole } from '../lib/read-all.ts';
+import { oneChunk } from './chunks.ts';
 import { encrypted, noSecrets, readable, type Secrets } from './encryption.ts';
 import { type BackupTarget, TargetError } from './target.ts';
 import { backupsToPrune, readTimedName, timedName } from './timed-name.ts';
@@ -106,11 +107,8 @@ export async function archiveFile(
   if (failure) throw failure.error;
   const name = timedName(savedMs, id, archiveKind);
   const locked = owner && { encrypted: (await lockedFor(owner, Buffer.from(JSON.stringify(list)))).toString('base64') };
-  await writeChecked(
-    target,
-    `${dir}/${name}`,
-    Buffer.from(JSON.stringify(locked ? { ...list, blocks: files, ...locked } : list)),
-  );
+  const listed = locked ? { ...list, blocks: files, ...locked } : list;
+  await writeChecked(target, `${dir}/${name}`, Buffer.from(JSON.stringify(listed)));
   return { name, bytes: list.bytes, storedBytes };
 }
 
@@ -119,18 +117,14 @@ const fileOf = (digest: string, owner: ArchiveOwner | undefined): string =>
   owner ? createHmac('sha256', owner.secret).update(`${owner.recipient} ${digest}`).digest('hex') : digest;
 
 const lockedFor = async (owner: ArchiveOwner | undefined, content: Buffer): Promise<Buffer> =>
-  owner ? readAll(encrypted(one(content), owner.recipient)) : content;
+  owner ? readAll(encrypted(oneChunk(content), owner.recipient)) : content;
 
 async function writeChecked(target: BackupTarget, name: string, content: Uint8Array): Promise<void> {
   const digest = sha256(content);
-  await target.write(name, one(content), async (written) => {
+  await target.write(name, oneChunk(content), async (written) => {
     if (sha256(await readAll(written)) !== digest)
       throw new TargetError('Damaged', `verification of ${name} failed: the data read back differs from the data written`);
   });
-}
-
-async function* one(content: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield content;
 }
 
 async function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
@@ -171,7 +165,7 @@ export async function readBlockList(target: BackupTarget, name: string): Promise
 /** TargetError 'WrongKey' unless one of the secret keys decrypts it. The keys are requested only if needed. */
 export async function openedList(list: BlockList, secrets: Secrets): Promise<OpenedList> {
   if (list.encrypted === undefined) return { ...list, files: list.blocks };
-  const content = await readAll(readable(one(Buffer.from(list.encrypted, 'base64')), secrets));
+  const content = await readAll(readable(oneChunk(Buffer.from(list.encrypted, 'base64')), secrets));
   return { ...(JSON.parse(content.toString()) as BlockList), files: list.blocks };
 }
 

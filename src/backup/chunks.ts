@@ -15,3 +15,7 @@ export async function* inChunks(bytes: AsyncIterable<Uint8Array>, size: number):
   if (length > 0) yield Buffer.concat(pieces);
   return undefined;
 }
+
+export async function* oneChunk(content: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield content;
+}

@@ -5,7 +5,7 @@
  */
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
-import { unshifted } from '../lib/read-all.ts';
+import { readUpTo, unshifted } from '../lib/read-all.ts';
 import { inChunks } from './chunks.ts';
 import { TargetError } from './target.ts';
 
@@ -123,12 +123,7 @@ export async function* readable(content: AsyncIterable<Uint8Array>, secrets: Sec
 
 /** Reads only as much as it needs. */
 export async function beginsEncrypted(content: AsyncIterable<Uint8Array>): Promise<boolean> {
-  let head: Buffer = Buffer.alloc(0);
-  for await (const piece of content) {
-    head = Buffer.concat([head, piece]);
-    if (head.length >= firstLine.length) break;
-  }
-  return isEncrypted(head);
+  return isEncrypted(await readUpTo(content, firstLine.length - 1));
 }
 
 /** Reads until `suffices`, or to the end; `whole` yields everything from the start. */

@@ -26,9 +26,8 @@ export interface AddressWatchOptions {
   network: Pick<HostNetwork, 'devices' | 'defaultDevice'>;
 }
 
-export class AddressWatch {
+export class AddressWatch extends RepeatingTask {
   readonly #options: AddressWatchOptions;
-  readonly #task: RepeatingTask;
   #address: string;
   #former: string | undefined;
   /** The interface that last had the address. */
@@ -36,25 +35,15 @@ export class AddressWatch {
   #found: { address: string | undefined; sightings: number } | undefined;
 
   constructor(options: AddressWatchOptions) {
-    const { address, clock, logger } = options;
-    this.#options = options;
-    this.#address = address;
-    this.#former = options.former;
-    const onError = (error: unknown) => logger.warn({ error }, "failed to read the host's IP addresses; retrying");
-    this.#task = new RepeatingTask({
-      clock,
+    super({
+      clock: options.clock,
       intervalMs: () => (this.#found ? pollIntervalMs : idleIntervalMs),
       run: () => this.#poll(),
-      onError,
+      onError: (error) => options.logger.warn({ error }, "failed to read the host's IP addresses; retrying"),
     });
-  }
-
-  start(): void {
-    this.#task.start();
-  }
-
-  stop(): Promise<void> {
-    return this.#task.stop();
+    this.#options = options;
+    this.#address = options.address;
+    this.#former = options.former;
   }
 
   #poll(): void {

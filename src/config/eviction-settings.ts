@@ -20,11 +20,8 @@ const pollIntervalMs = 10_000;
 export function evictionProblems({ hard, soft, softGracePeriodSeconds, minimumReclaim }: EvictionConfig): string[] {
   const problems: string[] = [];
   for (const signal of signals) {
-    for (const [group, text] of Object.entries({
-      hard: hard[signal],
-      soft: soft[signal],
-      minimumReclaim: minimumReclaim[signal],
-    })) {
+    for (const [group, amounts] of Object.entries({ hard, soft, minimumReclaim })) {
+      const text = amounts[signal];
       if (text?.endsWith('%') && Number.parseFloat(text) > 100) {
         problems.push(`agent.eviction.${group}.${signal} must not exceed 100%; got "${text}"`);
       }

@@ -78,6 +78,16 @@ export function valueAt(group: unknown, path: readonly string[]): unknown {
   return path.reduce<unknown>((part, name) => (part as Record<string, unknown> | null | undefined)?.[name], group);
 }
 
+/** Creates the groups that are missing. */
+export function setValueAt(root: object, path: readonly string[], value: unknown): void {
+  let group = root as Record<string, unknown>;
+  for (const name of path.slice(0, -1)) {
+    group[name] ??= {};
+    group = group[name] as Record<string, unknown>;
+  }
+  group[path.at(-1) as string] = value;
+}
+
 /** A row for each key, and one for each group that has a description. */
 function rowsOf(schema: JsonSchema, path: string[] = []): string[] {
   return Object.entries(schema.properties ?? {}).flatMap(([name, part]) => {

@@ -1,5 +1,5 @@
 /** Checks that the container runtime at `agent.runtimeEndpoint` responds and is configured for pods. */
-import { access } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { CriClient, infoOf } from '../agent/cri/client.ts';
 import { dirsIn } from '../agent/cri/cni-plugin.ts';
@@ -23,18 +23,16 @@ export async function examineContainerRuntime(endpoint: string | undefined, answ
     const { runtimeName = '', runtimeVersion = '' } = await client.call('Version', {}, options);
     const { status, info } = await client.call('Status', { verbose: true }, options);
     const unready = status?.conditions?.find(({ type, status }) => type === 'RuntimeReady' && !status);
-    if (unready)
-      return [
-        problem(about, `${runtimeName} is not ready: ${unready.message || unready.reason}`, 'fix this, then restart the runtime'),
-      ];
+    const why = unready?.message || unready?.reason;
+    if (unready) return [problem(about, `${runtimeName} is not ready: ${why}`, 'fix this, then restart the runtime')];
     const settings = infoOf(info, 'config') as Settings;
     const handlers = Object.keys(settings.containerd?.runtimes ?? {});
     const classes = handlers.length > 0 ? `; RuntimeClass handlers: ${handlers.join(', ')}` : '';
     return [
       good(about, `${runtimeName} ${runtimeVersion} is ready${classes}`),
-      ...(settings.cni && !settings.cni.useInternalLoopback ? await examinePlugin(dirsIn(info).binDir) : []),
+      ...(settings.cni && !settings.cni.useInternalLoopback ? examinePlugin(dirsIn(info).binDir) : []),
       ...examineCgroupDriver(settings),
-      ...(await examineSandboxImage(client, settings, options)),
+      ...(await examineSandboxImage(client, settings, answerMs)),
     ];
   } catch (error) {
     const fix =
@@ -44,12 +42,8 @@ export async function examineContainerRuntime(endpoint: string | undefined, answ
 }
 
 /** containerd itself brings up each pod's loopback device, with a CNI plugin. */
-async function examinePlugin(binDir: string): Promise<Finding[]> {
-  const isThere = await access(join(binDir, 'loopback')).then(
-    () => true,
-    () => false,
-  );
-  if (isThere) return [];
+function examinePlugin(binDir: string): Finding[] {
+  if (existsSync(join(binDir, 'loopback'))) return [];
   const fix = `apt install containernetworking-plugins; if they are not installed in ${binDir}, link the plugin: ln -s /usr/lib/cni/loopback ${binDir}/`;
   return [problem(about, `the loopback CNI plugin is missing from ${binDir}, so no pod can start`, fix)];
 }
@@ -66,13 +60,9 @@ function examineCgroupDriver({ containerd }: Settings): Finding[] {
 }
 
 /** No pod would start without access to this image's registry. */
-async function examineSandboxImage(
-  client: CriClient,
-  { sandboxImage }: Settings,
-  options: { timeoutMs: number },
-): Promise<Finding[]> {
+async function examineSandboxImage(client: CriClient, { sandboxImage }: Settings, timeoutMs: number): Promise<Finding[]> {
   if (!sandboxImage) return [];
-  const { image } = await client.call('ImageStatus', { image: { image: sandboxImage } }, options);
+  const { image } = await client.call('ImageStatus', { image: { image: sandboxImage } }, { timeoutMs });
   if (image?.id) return [];
   const fix = 'if this node cannot reach that registry: ctr -n k8s.io images import FILE, or set sandbox_image';
   return [{ ...good(about, `the sandbox image ${sandboxImage} will be pulled for the first pod`), cure: fix }];

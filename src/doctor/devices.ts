@@ -1,9 +1,10 @@
 /** Lists devices that pods could use, with the configuration to expose them, and configured devices that are missing. */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConfiguredDevice, devicePath } from '../agent/devices/configured-devices.ts';
 import { isQualifiedDevice } from '../agent/runtime/cdi/specification.ts';
-import { errorCode } from '../lib/errors.ts';
+import { tolerating } from '../lib/errors.ts';
 import { type Finding, good, warning } from './finding.ts';
 
 /** Common USB devices and GPUs. Names that are stable across hotplugs come first. */
@@ -65,11 +66,6 @@ export function examineDevices(configured: readonly ConfiguredDevice[], root = '
 }
 
 function filesIn(dir: string, file: RegExp): string[] {
-  try {
-    const names = readdirSync(dir).filter((name) => file.test(name));
-    return names.sort().map((name) => join(dir, name));
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return [];
-    throw error;
-  }
+  const names = (tolerating(['ENOENT'], () => readdirSync(dir)) ?? []).filter((name) => file.test(name));
+  return names.sort().map((name) => join(dir, name));
 }

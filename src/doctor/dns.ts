@@ -21,12 +21,8 @@ export async function examineDns(read: () => Promise<DnsState>): Promise<Finding
   const about = 'names';
   try {
     const { servers, problem: cause } = await read();
-    if (cause)
-      return problem(
-        about,
-        `pods on this node cannot resolve DNS names: ${cause}`,
-        'fix the cause; the agent retries every second',
-      );
+    const retried = 'fix the cause; the agent retries every second';
+    if (cause) return problem(about, `pods on this node cannot resolve DNS names: ${cause}`, retried);
     if (servers.length === 0)
       return problem(about, 'the cluster has no DNS Service', 'recreate the kube-dns Service in kube-system');
     const resolver = new Resolver({ timeout: answerMs, tries: 1 });

@@ -10,16 +10,10 @@ export interface Finding {
 }
 
 export const good = (about: string, message: string): Finding => ({ about, state: 'good', message });
-export const hint = (about: string, message: string, fix: string): Finding => ({ about, state: 'hint', message, cure: fix });
-export const warning = (about: string, message: string, fix: string): Finding => ({
-  about,
-  state: 'warning',
-  message,
-  cure: fix,
-});
-export const problem = (about: string, message: string, fix: string): Finding => ({
-  about,
-  state: 'problem',
-  message,
-  cure: fix,
-});
+
+const withFix = (state: Finding['state']) => {
+  return (about: string, message: string, fix: string): Finding => ({ about, state, message, cure: fix });
+};
+export const hint = withFix('hint');
+export const warning = withFix('warning');
+export const problem = withFix('problem');

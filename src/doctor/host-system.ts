@@ -51,9 +51,6 @@ function examineDevices({ managedDevices }: HostSystem): Finding | undefined {
   if (!taken || /:(unmanaged|connected \(externally\))$/.test(taken)) return undefined;
   const file = '/etc/NetworkManager/conf.d/kontiki.conf';
   const text = '[keyfile]\\nunmanaged-devices=interface-name:kontiki*;interface-name:ktk*\\n';
-  return warning(
-    'network devices',
-    `NetworkManager manages ${bridgeName} and may remove its IP addresses`,
-    `printf '${text}' > ${file} && systemctl reload NetworkManager`,
-  );
+  const fix = `printf '${text}' > ${file} && systemctl reload NetworkManager`;
+  return warning('network devices', `NetworkManager manages ${bridgeName} and may remove its IP addresses`, fix);
 }

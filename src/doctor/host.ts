@@ -113,11 +113,8 @@ export function examineDisk({ dataDir }: Pick<NodeConfig, 'dataDir'>): Finding {
   const ms = syncMs(dir);
   const summary = `${freeGiB} GiB free, fsync latency ${ms.toFixed(1)} ms`;
   if (ms < slowMs) return good('disk', summary);
-  return warning(
-    'disk',
-    `${summary}, which delays every write to the cluster`,
-    'use an SSD for dataDir, or move the control-plane role to another node',
-  );
+  const fix = 'use an SSD for dataDir, or move the control-plane role to another node';
+  return warning('disk', `${summary}, which delays every write to the cluster`, fix);
 }
 
 /** The median latency of a few small writes like those of the log. */

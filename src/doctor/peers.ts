@@ -30,6 +30,14 @@ export function isAtOtherSite(host: string, path: MemberPath | undefined, networ
   return path?.path === 'relayed' || (path?.path === 'direct' && !networks.some(({ range }) => isWithin(range, host)));
 }
 
+/** Resolves when a TCP connection was made. Rejects with the kernel's code, or ETIMEDOUT. */
+export async function probePort(host: string, port: number): Promise<void> {
+  const socket = connect({ host, port });
+  const timedOut = Object.assign(new Error(`timed out after ${answerMs / 1000} s`), { code: 'ETIMEDOUT' });
+  socket.setTimeout(answerMs, () => socket.destroy(timedOut));
+  await once(socket, 'connect').finally(() => socket.destroy());
+}
+
 /** Without the CA, as on a witness, clocks are not checked. `path` is this node's path to the member. */
 export async function examinePeer(member: MemberView, issuerCa?: Ca, path?: MemberPath): Promise<Finding[]> {
   const { name, verdict, addresses, witness } = member;
@@ -40,10 +48,7 @@ export async function examinePeer(member: MemberView, issuerCa?: Ca, path?: Memb
   const { host, port } = endpoint;
   try {
     const startedMs = performance.now();
-    const socket = connect({ host, port });
-    socket.setTimeout(answerMs, () => socket.destroy(new Error(`timed out after ${answerMs / 1000} s`)));
-    await once(socket, 'connect');
-    socket.destroy();
+    await probePort(host, port);
     const reachability = `${host}:${port} is reachable in ${(performance.now() - startedMs).toFixed(1)} ms`;
     const mtu = pathMtu(socketsTo(host, port));
     const finding = good(about, mtu === undefined ? reachability : `${reachability}, path MTU ${mtu}`);
@@ -100,10 +105,7 @@ async function examineClock(name: string, host: string, { ca, apiPort }: Ca): Pr
     const fix = 'on both nodes: apt install chrony; certificates and tokens depend on correct time';
     return warning(about, `differs from this node's clock by ${Math.round(apartMs / 1000)} s`, fix);
   } catch (error) {
-    return problem(
-      about,
-      `failed to get the time from its API server at ${host}:${apiPort}: ${errorMessage(error)}`,
-      `on ${name}: kontiki status`,
-    );
+    const message = `failed to get the time from its API server at ${host}:${apiPort}: ${errorMessage(error)}`;
+    return problem(about, message, `on ${name}: kontiki status`);
   }
 }

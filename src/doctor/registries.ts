@@ -1,19 +1,16 @@
 /** Checks the node's registries.yaml. */
+
 import { existsSync, statSync } from 'node:fs';
 import { RegistriesFile } from '../agent/images/registry/registries-file.ts';
+import type { NodeConfig } from '../config/config.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { type Finding, good, hint, problem, warning } from './finding.ts';
 
 const about = 'registries';
 
 /** Empty without the file. */
-export function examineRegistries({
-  registriesFile: file,
-  runtimeEndpoint,
-}: {
-  registriesFile: string;
-  runtimeEndpoint?: string;
-}): Finding[] {
+export function examineRegistries(agent: Pick<NodeConfig['agent'], 'registriesFile' | 'runtimeEndpoint'>): Finding[] {
+  const { registriesFile: file, runtimeEndpoint } = agent;
   if (!existsSync(file)) return [];
   if (runtimeEndpoint) return [warning(about, `${file} has no effect with containerd`, "use containerd's hosts.toml instead")];
   try {
@@ -23,11 +20,8 @@ export function examineRegistries({
       .find((path) => path && !existsSync(path));
     if (missing) return [problem(about, `${file} names ${missing}, which does not exist`, 'create it, or correct the path')];
     const isExposed = configs.some(({ credentials }) => credentials) && (statSync(file).mode & 0o004) !== 0;
-    return [
-      isExposed
-        ? hint(about, `every user can read the passwords in ${file}`, `chmod 600 ${file}`)
-        : good(about, `${file} is valid`),
-    ];
+    if (isExposed) return [hint(about, `every user can read the passwords in ${file}`, `chmod 600 ${file}`)];
+    return [good(about, `${file} is valid`)];
   } catch (error) {
     return [problem(about, `image pulls fail: ${errorMessage(error)}`, 'correct the file')];
   }

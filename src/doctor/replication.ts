@@ -1,6 +1,5 @@
 /** Tests the replication port of the nodes that hold replicas of the same volumes as this node. */
-import { once } from 'node:events';
-import { connect } from 'node:net';
+
 import { mirrorPort } from '../agent/mirror/mirror-process.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
@@ -9,7 +8,7 @@ import { nodes, persistentVolumes } from '../machinery/resources.ts';
 import { replicaNodesOf, replicaRecordOf } from '../machinery/volumes/replica-record.ts';
 import type { MemberPath } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
-import { isAtOtherSite } from './peers.ts';
+import { isAtOtherSite, probePort } from './peers.ts';
 
 const timeoutMs = 3_000;
 
@@ -58,18 +57,6 @@ export async function readReplicaPeers(client: Client, nodeName: string, signal:
     if (name === nodeName || shared.length === 0 || host === undefined) return [];
     return { name, host, isInSync: shared.every(({ current }) => current.includes(name) && current.includes(nodeName)) };
   });
-}
-
-/** Resolves when a TCP connection was made. Rejects with the kernel's code, or ETIMEDOUT. */
-async function probePort(host: string, port: number): Promise<void> {
-  const socket = connect({ host, port });
-  const timedOut = Object.assign(new Error(`timed out after ${timeoutMs / 1000} s`), { code: 'ETIMEDOUT' });
-  socket.setTimeout(timeoutMs, () => socket.destroy(timedOut));
-  try {
-    await once(socket, 'connect');
-  } finally {
-    socket.destroy();
-  }
 }
 
 export async function examineReplicationPort(

@@ -14,13 +14,8 @@ import { type Finding, warning } from './finding.ts';
 export function examineRepositories(repositories: readonly unknown[], path = process.env.PATH ?? ''): Finding[] {
   const hasGit = path.split(':').some((dir) => existsSync(join(dir, 'git')));
   if (repositories.length === 0 || hasGit) return [];
-  return [
-    warning(
-      'manifests',
-      'git is not installed, so this node cannot sync Git repositories while it is the leader',
-      'apt install git',
-    ),
-  ];
+  const message = 'git is not installed, so this node cannot sync Git repositories while it is the leader';
+  return [warning('manifests', message, 'apt install git')];
 }
 
 /** The settings reference files by path, so each node that can become leader needs them. Workers do not receive these sections. */
@@ -39,11 +34,6 @@ export async function examineNamedFiles({ alerts, openId }: SettingsReport['now'
 
 export function examineSettings(overriddenKeys: readonly string[]): Finding[] {
   if (overriddenKeys.length === 0) return [];
-  return [
-    warning(
-      'settings',
-      `ClusterSettings overrides ${overriddenKeys.join(', ')} in this node's configuration file`,
-      'remove it from the file, or change the cluster settings: kubectl edit clustersettings',
-    ),
-  ];
+  const message = `ClusterSettings overrides ${overriddenKeys.join(', ')} in this node's configuration file`;
+  return [warning('settings', message, 'remove it from the file, or change the cluster settings: kubectl edit clustersettings')];
 }

@@ -54,24 +54,16 @@ async function examineFiles(fileSystem: CowFileSystem, volumes: readonly StoredV
   };
   if (fileSystem !== 'btrfs' && fileSystem !== 'XFS') {
     const message = `${fileSystem} is copy-on-write, so space cannot be reserved for volumes. ${consequence(volumes)}`;
-    return [
-      warning(
-        about,
-        message,
-        'put dataDir on ext4 or XFS (with ZFS: on a zvol that is not sparse), or keep the disk from filling',
-      ),
-    ];
+    const fix = 'put dataDir on ext4 or XFS (with ZFS: on a zvol that is not sparse), or keep the disk from filling';
+    return [warning(about, message, fix)];
   }
   const reasons: (CowReason | undefined)[] = [];
   for (const { file } of volumes) reasons.push(await cowReason(directRunner, file));
   const findings = Object.entries(explanations).flatMap(([reason, [cause, fix]]) => {
     const affected = volumes.filter((_, index) => reasons[index] === reason);
     if (affected.length === 0) return [];
-    return warning(
-      about,
-      `${fileSystem} needs free space to overwrite ${named(affected)}: ${cause}. ${consequence(affected)}`,
-      fix,
-    );
+    const message = `${fileSystem} needs free space to overwrite ${named(affected)}: ${cause}. ${consequence(affected)}`;
+    return warning(about, message, fix);
   });
   if (findings.length > 0) return findings;
   const how = fileSystem === 'btrfs' ? 'are NOCOW files (no btrfs checksums or compression)' : 'share no blocks';

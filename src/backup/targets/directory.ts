@@ -3,7 +3,7 @@
 import { createReadStream } from 'node:fs';
 import { access, constants, mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { errorCode } from '../../lib/errors.ts';
+import { errorCode, ignoring } from '../../lib/errors.ts';
 import { replaceFile } from '../../lib/output.ts';
 import { sync } from '../../lib/sync.ts';
 import { type BackupTarget, type Stored, TargetError } from '../target.ts';
@@ -47,11 +47,11 @@ export class DirectoryTarget implements BackupTarget {
   async list(dir: string): Promise<Stored[]> {
     await this.#inspect();
     const path = this.#path(dir);
-    const entries = await readdir(path, { withFileTypes: true }).catch(ifMissing(undefined));
+    const entries = await readdir(path, { withFileTypes: true }).catch(ignoring('ENOENT'));
     const files = (entries ?? []).filter((entry) => entry.isFile() && !unfinished.test(entry.name));
     const found = await Promise.all(
       files.map(async ({ name }) => {
-        const about = await stat(join(path, name)).catch(ifMissing(undefined));
+        const about = await stat(join(path, name)).catch(ignoring('ENOENT'));
         return about ? [{ name, bytes: about.size }] : [];
       }),
     );
@@ -60,7 +60,7 @@ export class DirectoryTarget implements BackupTarget {
 
   async dirs(dir: string): Promise<string[]> {
     await this.#inspect();
-    const entries = await readdir(this.#path(dir), { withFileTypes: true }).catch(ifMissing(undefined));
+    const entries = await readdir(this.#path(dir), { withFileTypes: true }).catch(ignoring('ENOENT'));
     return (entries ?? [])
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => name)
@@ -97,7 +97,7 @@ export class DirectoryTarget implements BackupTarget {
   }
 
   async tidy(dir: string, isOurs: (name: string) => boolean): Promise<void> {
-    for (const name of (await readdir(this.#path(dir)).catch(ifMissing(undefined))) ?? []) {
+    for (const name of (await readdir(this.#path(dir)).catch(ignoring('ENOENT'))) ?? []) {
       if (unfinished.test(name) && isOurs(name.replace(unfinished, ''))) await rm(join(this.#path(dir), name), { force: true });
     }
   }
@@ -108,7 +108,7 @@ export class DirectoryTarget implements BackupTarget {
 
   async #inspect() {
     const { dir } = this.#options;
-    const found = await stat(dir).catch(ifMissing(undefined));
+    const found = await stat(dir).catch(ignoring('ENOENT'));
     if (found?.isDirectory()) return found;
     const what = found ? `${dir} is not a directory` : `directory ${dir} does not exist`;
     throw new TargetError('NoPlace', `${what}: mount the backup disk, or create the directory with mkdir`);
@@ -121,13 +121,6 @@ async function makeDurably(dir: string): Promise<void> {
   if (first === undefined) return;
   for (let made = dir; made.startsWith(first); made = dirname(made)) await sync(dirname(made));
 }
-
-const ifMissing =
-  <T>(otherwise: T) =>
-  (error: unknown): T => {
-    if (errorCode(error) === 'ENOENT') return otherwise;
-    throw error;
-  };
 
 /** Opens the file on the first read. A stream that nobody reads would report a failure to open it as an uncaught error. */
 async function* contentOf(file: string): AsyncGenerator<Uint8Array> {

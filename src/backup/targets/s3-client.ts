@@ -1,6 +1,6 @@
 /** Signed requests to an S3 server, retried a few times when it is busy or unreachable. */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Agent as HttpAgent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
@@ -99,18 +99,10 @@ export class S3Client {
         headers: {
           ...headers,
           // Buckets with object lock require it, and no server rejects it, unlike the newer checksums.
-          ...(method === 'PUT'
-            ? {
-                'content-md5': createHash('md5')
-                  .update(body ?? '')
-                  .digest('base64'),
-              }
-            : {}),
+          ...(method === 'PUT' && { 'content-md5': hash('md5', body ?? '', 'base64') }),
           host: this.#inHost ? `${bucket}.${host}` : host,
           'content-length': String(body?.byteLength ?? 0),
-          'x-amz-content-sha256': createHash('sha256')
-            .update(body ?? '')
-            .digest('hex'),
+          'x-amz-content-sha256': hash('sha256', body ?? ''),
         },
       },
       credentials,

@@ -1,7 +1,7 @@
 /** `kontiki access`: per-user kubeconfigs, which the daemon issues and revokes. */
 
 import { rmSync, writeFileSync } from 'node:fs';
-import { stdin, stdout } from 'node:process';
+import { stdout } from 'node:process';
 import type { Command } from 'commander';
 import { errorCode } from '../../lib/errors.ts';
 import type { AccessRequest } from '../../rpc/messages/pki.ts';
@@ -9,7 +9,7 @@ import { type Caller, withCaller } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { peerWith } from '../client/local-cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { spanOf } from '../terminal/moment.ts';
 import { collected, print, serverOption, wantsJson, withOutput } from '../terminal/output.ts';
 import { accessTable, revocationText } from './access-text.ts';
@@ -67,9 +67,9 @@ function withNew(command: Command): Command {
 }
 
 async function add(name: string, { role, namespace, cluster, group, ...options }: AddOptions): Promise<void> {
-  if (cluster && namespace !== undefined) throw new CliError('Usage', '--cluster and -n are mutually exclusive');
+  if (cluster && namespace !== undefined) throw usageError('--cluster and -n are mutually exclusive');
   if (role === undefined && group.length === 0) {
-    throw new CliError('Usage', `specify a role for ${name}, for example: --role edit -n NAMESPACE, or --role view --cluster`);
+    throw usageError(`specify a role for ${name}, for example: --role edit -n NAMESPACE, or --role view --cluster`);
   }
   await deliver('POST /access/add', { name, role, namespace, groups: group }, options);
 }
@@ -81,7 +81,7 @@ async function deliver(
   { for: life, server: named, output, ...caller }: NewOptions,
 ): Promise<void> {
   const forMs = spanOf(life ?? '');
-  if (forMs === undefined) throw new CliError('Usage', `invalid duration --for ${life}: use a value such as 12h or 90d`);
+  if (forMs === undefined) throw usageError(`invalid duration --for ${life}: use a value such as 12h or 90d`);
   const local = peerWith(caller.config)?.state;
   const server = named ?? (local && `https://127.0.0.1:${local.port}`);
   // Create the file first, so that no valid kubeconfig is issued that cannot be saved.
@@ -102,13 +102,13 @@ function claim(file: string): void {
     writeFileSync(file, '', { flag: 'wx', mode: 0o600 });
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error;
-    throw new CliError('Usage', `${file} already exists: choose another file name`, {}, error);
+    throw usageError(`${file} already exists: choose another file name`, error);
   }
 }
 
 async function revoke(who: string, { yes, ...caller }: Caller & { yes?: boolean }): Promise<void> {
   stdout.write(revocationText(who, await listed(caller), Date.now()));
-  if (!(await confirmed(yes, 'Continue?', stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
+  if (!(await confirmed(yes, 'Continue?'))) return void stdout.write('Nothing was changed.\n');
   const { certificates, bindings } = await callCluster(caller, 'POST /access/revoke', { who });
   stdout.write(`certificates revoked: ${certificates}; role bindings removed: ${bindings}\n`);
 }

@@ -1,11 +1,12 @@
 /** Waits for this node's agent, which starts listening shortly after its daemon. */
+
 import { connect } from 'node:net';
 import { type NodePaths, pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { runningDaemon } from '../../data-dir/cli.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
-import { errorCode } from '../../lib/errors.ts';
-import { CliError } from '../terminal/errors.ts';
+import { tolerating } from '../../lib/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 
 /** An agent that takes longer has a fault; see its log. */
 const timeoutMs = 60_000;
@@ -23,21 +24,14 @@ export async function agentSocketOf({ config }: { config?: string }): Promise<st
 export async function startedAgent(paths: Pick<NodePaths, 'agentSocket' | 'controlSocket' | 'lock' | 'run'>): Promise<string> {
   const timeout = AbortSignal.timeout(timeoutMs);
   while (!(await listens(paths.agentSocket)) && ((await listens(paths.controlSocket)) || isDaemonHere(paths))) {
-    if (timeout.aborted) throw new CliError('CommandFailed', 'the agent on this node failed to start; see kontiki logs');
+    if (timeout.aborted) throw commandFailed('the agent on this node failed to start; see kontiki logs');
     await delay(systemClock, pollMs);
   }
   return paths.agentSocket;
 }
 
-function isDaemonHere(paths: Pick<NodePaths, 'lock' | 'run'>): boolean {
-  try {
-    return runningDaemon(paths) !== undefined;
-  } catch (error) {
-    // Only root can check this.
-    if (errorCode(error) === 'EACCES') return false;
-    throw error;
-  }
-}
+/** Only root can check this. */
+const isDaemonHere = (paths: Pick<NodePaths, 'lock' | 'run'>) => tolerating(['EACCES'], () => runningDaemon(paths)) !== undefined;
 
 function listens(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {

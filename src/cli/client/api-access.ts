@@ -11,7 +11,7 @@ import { isUnknownCaError } from '../../lib/system-trust.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient, type RemoteServer } from '../../machinery/client/http-client.ts';
 import { isReason } from '../../machinery/status.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 import { withConfig } from '../terminal/output.ts';
 import {
   type Cluster,
@@ -109,7 +109,7 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
     }
   };
   const ask: Api['ask'] = async <T>(method: Method, path: string, body?: object) => {
-    const tooLarge = () => new CliError('CommandFailed', 'the response is too large');
+    const tooLarge = () => commandFailed('the response is too large');
     return JSON.parse((await readWhole(await stream(method, path, body), answerBytesMax, tooLarge)).toString()) as T;
   };
   return { url: server.url, namespace: namespace ?? meant(context), client, stream, ask, close: () => client.close() };
@@ -125,7 +125,7 @@ export function accessError(error: unknown, { url }: Pick<RemoteServer, 'url'>):
   let text = errorMessage(error);
   if (isUnknownCaError(error)) text = `the API server at ${url} belongs to a different cluster than these credentials: ${fix}`;
   if (isReason(error, 'Unauthorized')) text = `these credentials have expired or were revoked: ${fix}`;
-  return new CliError('CommandFailed', text, {}, error);
+  return commandFailed(text, error);
 }
 
 /** Whether the options select an identity, which disables the node's administrator credentials. */

@@ -6,7 +6,7 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { ByteStream, JsonCall, ResponseOf, StreamCall } from '../../rpc/table.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, type Api, accessError, openApi, selectsIdentity, sourceOfUser } from './api-access.ts';
 import { type CallArguments, callDaemon, requestStream } from './control-client.ts';
@@ -64,7 +64,7 @@ const refusedBy =
     const { cause } = error;
     if (!isReason(cause, 'NotFound') || cause.status.details?.name) throw error;
     const fix = 'choose another cluster with --context, or run this as root on one of its nodes';
-    throw new CliError('CommandFailed', `the API server at ${url} is not Kontiki 0.2.0 or later: ${fix}`, {}, error);
+    throw commandFailed(`the API server at ${url} is not Kontiki 0.2.0 or later: ${fix}`, error);
   };
 
 async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, ofApi: () => Promise<T>): Promise<T> {

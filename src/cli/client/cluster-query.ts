@@ -31,21 +31,14 @@ export async function queryCluster<Question extends 'why' | 'what-if' | 'usage'>
     }
   }
   try {
-    return await withApi(
-      options,
-      (api) => api.ask<Answer>('GET', `/kontiki/${question}?${new URLSearchParams({ ...query, namespace: api.namespace })}`),
-      sourceOfUser(options),
-    );
+    const pathIn = (namespace: string) => `/kontiki/${question}?${new URLSearchParams({ ...query, namespace })}`;
+    return await withApi(options, (api) => api.ask<Answer>('GET', pathIn(api.namespace)), sourceOfUser(options));
   } catch (error) {
     if (errorCode(error) !== 'NoKubeconfig') throw error;
     const nearby = nearbyCluster();
     const example = nearby ? `, such as the local cluster's: --kubeconfig ${kubeconfigOf(nearby)}` : ' with --kubeconfig';
     const fix = `start it with: kontiki up, or pass a kubeconfig${example}`;
-    throw new CliError(
-      'DaemonNotRunning',
-      `no daemon is running on this host, and no kubeconfig defines a cluster; ${fix}`,
-      {},
-      error,
-    );
+    const why = 'no daemon is running on this host, and no kubeconfig defines a cluster';
+    throw new CliError('DaemonNotRunning', `${why}; ${fix}`, {}, error);
   }
 }

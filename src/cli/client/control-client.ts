@@ -1,11 +1,12 @@
 /** Calls the control socket of this node's daemon, and the socket of its agent. */
+
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { type Status, StatusError } from '../../machinery/status.ts';
 import type { ByteStream, CallName, JsonCall, RequestOf, ResponseOf } from '../../rpc/table.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 import { rootFix } from '../terminal/failure-text.ts';
 import { insteadOf } from './local-cluster.ts';
 
@@ -63,22 +64,17 @@ async function* unbroken(response: IncomingMessage): AsyncGenerator<Uint8Array> 
   try {
     yield* response as AsyncIterable<Uint8Array>;
   } catch (error) {
-    throw new CliError(
-      'CommandFailed',
-      'the daemon closed the connection before its response was complete; see kontiki logs',
-      {},
-      error,
-    );
+    throw commandFailed('the daemon closed the connection before its response was complete; see kontiki logs', error);
   }
 }
 
 function onFailure(call: ClientRequest, socketPath: string, timeoutMs: number, reject: (error: CliError) => void): void {
-  call.on('timeout', () => call.destroy(new CliError('CommandFailed', `the daemon did not respond within ${timeoutMs} ms`)));
+  call.on('timeout', () => call.destroy(commandFailed(`the daemon did not respond within ${timeoutMs} ms`)));
   call.on('error', (error) => {
     const absent = ['ENOENT', 'ECONNREFUSED'].includes(errorCode(error) ?? '');
     if (absent) reject(new CliError('DaemonNotRunning', `no daemon is listening on ${socketPath}; ${insteadOf(socketPath)}`));
     else if (errorCode(error) === 'EACCES')
       reject(new CliError('NotRoot', `only root can connect to the daemon${rootFix()}`, {}, error));
-    else reject(error instanceof CliError ? error : new CliError('CommandFailed', errorMessage(error), {}, error));
+    else reject(error instanceof CliError ? error : commandFailed(errorMessage(error), error));
   });
 }

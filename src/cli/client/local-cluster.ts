@@ -2,26 +2,20 @@
  * Support for commands that target a local cluster from outside its network, where its addresses are unreachable or belong to
  * other hosts.
  */
+
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { delimiter, dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { tolerating } from '../../lib/errors.ts';
 import { isOfCluster } from '../lab-state/leak-guard.ts';
 import { type OpenPort, readPorts } from '../lab-state/ports.ts';
 import { type LabPeer, type LabState, labDirDefault, labExists, readLab } from '../lab-state/state.ts';
 
 /** Also undefined if only root can read the directory. */
-function at(dir: string): LabState | undefined {
-  try {
-    return labExists(dir) ? readLab(dir) : undefined;
-  } catch (error) {
-    if (errorCode(error) !== 'EACCES') throw error;
-    return undefined;
-  }
-}
+const at = (dir: string) => tolerating(['EACCES'], () => (labExists(dir) ? readLab(dir) : undefined));
 
 /** The peer whose configuration this is. */
 export function peerWith(config: string | undefined): { state: LabState; peer: LabPeer } | undefined {

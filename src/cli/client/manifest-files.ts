@@ -8,7 +8,7 @@ import { isManifestFile, type Manifest, manifestsIn } from '../../machinery/mani
 
 const standardInput = 0;
 
-/** `-` is standard input. A directory yields all files with a manifest extension. Throws ManifestMistake. */
+/** `-` is standard input. A directory yields all files with a manifest extension. Throws ManifestError. */
 export function manifestFiles(named: readonly string[]): Manifest[] {
   return named.flatMap((name) => {
     if (name === '-') return manifestsIn(readFileSync(standardInput), 'standard input');
@@ -25,7 +25,7 @@ const inDir = (dir: string) =>
 
 const outputBytesMax = 256 << 20;
 
-/** Runs kustomize on a directory with the user's own permissions, like `kubectl apply -k`. Throws ManifestMistake. */
+/** Runs kustomize on a directory with the user's own permissions, like `kubectl apply -k`. Throws ManifestError. */
 export function kustomizationHere(directory: string): Manifest[] {
   const [program, ...args] = kustomizeCommand(resolve(directory), findProgram('helm') !== undefined);
   const { error, status, stdout, stderr } = spawnSync(program, args, { maxBuffer: outputBytesMax });

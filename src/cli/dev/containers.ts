@@ -9,7 +9,7 @@ import { isReady } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { withApi } from '../client/api-access.ts';
 import { refuseExisting } from '../lab-state/ownership.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 
 const image = 'kontiki';
 /** Part of the network and container names, and the containers' label. */
@@ -19,13 +19,7 @@ const readyMs = 120_000;
 const pollMs = 200;
 const outputMax = 1 << 30;
 
-interface CommandResult {
-  code: number | null;
-  stdout: string;
-  stderr: string;
-}
-
-function runCommand(program: string, ...words: string[]): CommandResult {
+function runCommand(program: string, ...words: string[]) {
   const { status: code, stdout, stderr } = spawnSync(program, words, { encoding: 'utf8', maxBuffer: outputMax });
   return { code, stdout: stdout ?? '', stderr: stderr ?? '' };
 }
@@ -33,7 +27,7 @@ function runCommand(program: string, ...words: string[]): CommandResult {
 /** Docker or Podman, whichever responds. */
 export function containerEngine(): string {
   const engine = engines.find((name) => runCommand(name, 'info').code === 0);
-  if (!engine) throw new CliError('CommandFailed', 'neither Docker nor Podman is available: check docker info');
+  if (!engine) throw commandFailed('neither Docker nor Podman is available: check docker info');
   return engine;
 }
 
@@ -62,10 +56,7 @@ export class ContainerCluster {
   /** Resolves with the kubeconfig's path when all nodes are ready. */
   async up(count: number): Promise<string> {
     if (runCommand(this.#engine, 'image', 'inspect', image).code !== 0)
-      throw new CliError(
-        'CommandFailed',
-        `image "${image}" not found; load it with: ${this.#engine} load --input kontiki-image.tar`,
-      );
+      throw commandFailed(`image "${image}" not found; load it with: ${this.#engine} load --input kontiki-image.tar`);
     const there = this.peers();
     if (there.length > 0)
       throw new CliError('LabExists', `containers already exist: ${there.join(', ')}; remove them with: kontiki dev down`);
@@ -133,7 +124,7 @@ export class ContainerCluster {
 
   #run(...words: string[]): string {
     const { code, stdout, stderr } = runCommand(this.#engine, ...words);
-    if (code !== 0) throw new CliError('CommandFailed', `${this.#engine} ${words[0]}: ${stderr.trim()}`);
+    if (code !== 0) throw commandFailed(`${this.#engine} ${words[0]}: ${stderr.trim()}`);
     return stdout;
   }
 

@@ -1,6 +1,7 @@
 /** `kontiki dev`: a local cluster on one host, with fault injection. Commands load their own dependencies lazily. */
 
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { readGivenToken } from '../../cluster/membership/cli.ts';
@@ -19,7 +20,7 @@ import { readPorts } from '../lab-state/ports.ts';
 import { isAlive, type LabPeer, type LabState, labDirDefault, labExists, peerOf, pidOf, readLab } from '../lab-state/state.ts';
 import { type GivenToken, joiningOf } from '../nodes/joining.ts';
 import { roleText } from '../nodes/status-text.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import type { UpOptions } from './dev-up.ts';
@@ -38,6 +39,8 @@ export function addDevCommands(program: Command): void {
   const dev = program.command('dev').description('run a local multi-node cluster on this host, and inject faults');
   const command = (usage: string, description: string) =>
     dev.command(usage).description(description).option('--dir <directory>', 'directory of the local cluster', labDirDefault);
+  const nodeCommand = (verb: string, description: string, action: (name: string, dir: string) => Promise<void> | void) =>
+    command(`${verb} <node>`, description).action((name: string, { dir }: DirOption) => action(name, dir));
 
   command('up', 'start or repair the local cluster. Waits until its nodes are Ready')
     .option('--nodes <number>', 'number of nodes; default: 3')
@@ -61,10 +64,8 @@ export function addDevCommands(program: Command): void {
       return say(cluster ? 'removed' : `there is no local cluster in ${resolve(dir)}`);
     }
     const [{ withLabLock }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../lab/lab.ts')]);
-    await withProgress(
-      'stopping the local cluster',
-      withLabLock(dir, () => destroyLab(readOwnLab(dir))),
-    );
+    const destroying = withLabLock(dir, () => destroyLab(readOwnLab(dir)));
+    await withProgress('stopping the local cluster', destroying);
     say('removed');
   });
   withOutput(command('ports', 'list the ports on 127.0.0.1 that are forwarded to the cluster')).action(ports);
@@ -78,13 +79,9 @@ export function addDevCommands(program: Command): void {
       return forwardPorts(readLab(dir), stopping.signal);
     });
   withOutput(command('status', 'list the nodes of the local cluster')).action(status);
-  command('kill <node>', "kill a node's daemon and agent with SIGKILL").action((peer: string, { dir }: DirOption) =>
-    kill(dir, peer),
-  );
-  command('stop <node>', 'stop a node gracefully. Its containers keep running').action(
-    async (peer: string, { dir }: DirOption) => {
-      await withProgress(`stopping ${peer}`, stopPeer(peerOf(readLab(dir), peer), 'SIGTERM'));
-    },
+  nodeCommand('kill', "kill a node's daemon and agent with SIGKILL", kill);
+  nodeCommand('stop', 'stop a node gracefully. Its containers keep running', (name, dir) =>
+    withProgress(`stopping ${name}`, stopPeer(peerIn(name, dir), 'SIGTERM')),
   );
   command('start <node>', 'start a node that was stopped or killed')
     .option('--join <address>', 'as for kontiki up')
@@ -93,7 +90,7 @@ export function addDevCommands(program: Command): void {
     .action(async (name: string, { dir, ...options }: DirOption & GivenToken & { join?: string }) => {
       const state = readLab(dir);
       const peer = peerOf(state, name);
-      if (isAlive(peer)) throw new CliError('Usage', `${peer.name} is already running (process ${pidOf(peer)})`);
+      if (isAlive(peer)) throw usageError(`${peer.name} is already running (process ${pidOf(peer)})`);
       const { address, token, tokenFile } = joiningOf(options, process.env) ?? {};
       startPeer(state, peer, { address, token: tokenFile === undefined ? token : await readGivenToken(tokenFile) });
       await withProgress(`starting ${peer.name}`, statusWhenReady(peer));
@@ -104,27 +101,18 @@ export function addDevCommands(program: Command): void {
       await movePeer(state, peerOf(state, name), address);
     },
   );
-  command('pause <node>', "freeze a node's daemon and agent").action((peer: string, { dir }: DirOption) =>
-    signalPeer(runningPeer(dir, peer), 'SIGSTOP'),
-  );
-  command('resume <node>', 'resume a paused node').action((peer: string, { dir }: DirOption) =>
-    signalPeer(runningPeer(dir, peer), 'SIGCONT'),
-  );
+  nodeCommand('pause', "freeze a node's daemon and agent", (name, dir) => signalPeer(runningPeer(name, dir), 'SIGSTOP'));
+  nodeCommand('resume', 'resume a paused node', (name, dir) => signalPeer(runningPeer(name, dir), 'SIGCONT'));
   command('stall <node> <ms>', "block the main thread of a node's daemon, but not its peer thread").action(stall);
-  command('fill <node>', "fill a node's disk. Requires a cluster started with --disk").action(
-    (peer: string, { dir }: DirOption) => fillDisk(peerOf(readLab(dir), peer)),
-  );
-  command('free <node>', 'free the disk space taken by fill').action((peer: string, { dir }: DirOption) =>
-    freeDisk(peerOf(readLab(dir), peer)),
-  );
+  nodeCommand('fill', "fill a node's disk. Requires a cluster started with --disk", (name, dir) => fillDisk(peerIn(name, dir)));
+  nodeCommand('free', 'free the disk space taken by fill', (name, dir) => freeDisk(peerIn(name, dir)));
   command('cut <nodes>', 'partition the network. 1,2 isolates these nodes from all others; 1:2 only from each other')
     .option('--one-way', 'drop only packets that these nodes send (with 1:2, from 1 to 2)')
     .action(cut);
   command('slow-disk <node>', "delay every fsync of a node's daemon. Requires strace")
     .requiredOption('--ms <number>', 'delay of each fsync, in milliseconds')
     .action(async (name: string, { dir, ms }: DirOption & { ms: string }) => {
-      if (!(Number(ms) > 0 && Number(ms) <= slowDiskMsMax))
-        throw new CliError('Usage', `--ms must be a number from 1 to ${slowDiskMsMax}`);
+      if (!(Number(ms) > 0 && Number(ms) <= slowDiskMsMax)) throw usageError(`--ms must be a number from 1 to ${slowDiskMsMax}`);
       const lab = readLab(dir);
       await slowDisk(peerOf(lab, name), Number(ms), lab.peers.length === 1);
     });
@@ -169,18 +157,12 @@ export interface PeerRow {
 
 /** A daemon that does not respond within a second is shown without a role. */
 export function peerRows(state: LabState): Promise<PeerRow[]> {
-  return Promise.all(
-    state.peers.map(async (peer) => {
-      const answer = isAlive(peer) ? await statusOf(peer) : undefined;
-      return {
-        name: peer.name,
-        pid: pidOf(peer),
-        role: answer ? roleOf(answer.consensus.role) : undefined,
-        alive: isAlive(peer),
-        apiPort: peer.localPort,
-      };
-    }),
-  );
+  const rowOf = async (peer: LabPeer): Promise<PeerRow> => {
+    const answer = isAlive(peer) ? await statusOf(peer) : undefined;
+    const role = answer && roleOf(answer.consensus.role);
+    return { name: peer.name, pid: pidOf(peer), role, alive: isAlive(peer), apiPort: peer.localPort };
+  };
+  return Promise.all(state.peers.map(rowOf));
 }
 
 function ports({ dir, ...output }: DirOption & { output?: string }): void {
@@ -198,13 +180,9 @@ async function status({ dir, ...output }: DirOption & { output?: string }): Prom
   const isJson = wantsJson(output);
   const rows = await peerRows(readLab(dir));
   if (isJson) return print(rows);
-  const cells = rows.map((row) => [
-    row.name,
-    String(row.pid ?? '-'),
-    roleText(row.role ?? '-'),
-    String(row.alive),
-    `127.0.0.1:${row.apiPort}`,
-  ]);
+  const cells = rows.map(({ name, pid = '-', role = '-', alive, apiPort }) => {
+    return [name, String(pid), roleText(role), String(alive), `127.0.0.1:${apiPort}`];
+  });
   process.stdout.write(textTable([['NAME', 'PID', 'ROLE', 'ALIVE', 'API'], ...cells]));
 }
 
@@ -213,16 +191,18 @@ function roleOf(role: string): PeerRow['role'] {
 }
 
 /** Containers and their supervisors keep running. */
-async function kill(dir: string, name: string): Promise<void> {
-  const peer = runningPeer(dir, name);
+async function kill(name: string, dir: string): Promise<void> {
+  const peer = runningPeer(name, dir);
   const [, ...children] = await daemonTree(pidOf(peer) as number);
   await stopPeer(peer, 'SIGKILL');
   for (const pid of children) trySignal(pid, 'SIGKILL');
 }
 
-function runningPeer(dir: string, name: string): LabPeer {
-  const peer = peerOf(readLab(dir), name);
-  if (!isAlive(peer)) throw new CliError('Usage', `${peer.name} is not running`);
+const peerIn = (name: string, dir: string) => peerOf(readLab(dir), name);
+
+function runningPeer(name: string, dir: string): LabPeer {
+  const peer = peerIn(name, dir);
+  if (!isAlive(peer)) throw usageError(`${peer.name} is not running`);
   return peer;
 }
 
@@ -231,8 +211,8 @@ async function stall(name: string, ms: string, { dir }: DirOption): Promise<void
   const state = readLab(dir);
   const peer = peerOf(state, name);
   const pid = pidOf(peer);
-  if (pid === undefined) throw new CliError('Usage', `${peer.name} is not running`);
-  if (!(Number(ms) > 0 && Number(ms) <= stallMsMax)) throw new CliError('Usage', `<ms> must be a number from 1 to ${stallMsMax}`);
+  if (pid === undefined) throw usageError(`${peer.name} is not running`);
+  if (!(Number(ms) > 0 && Number(ms) <= stallMsMax)) throw usageError(`<ms> must be a number from 1 to ${stallMsMax}`);
   const { netnsFile } = new LabNetwork(state.id).peer(peer.number);
   const command = [process.execPath, ...process.execArgv, process.argv[1] as string, 'dev', 'stall-here', String(pid), ms];
   await run('nsenter', [`--net=${netnsFile}`, ...command]);
@@ -244,14 +224,12 @@ async function cut(peers: string, { dir, oneWay }: DirOption & { oneWay?: boolea
   const pair = peers.split(':');
   if (pair.length === 2) {
     const [left, right] = pair.map((name) => peerOf(state, name).number) as [number, number];
-    if (left === right) throw new CliError('Usage', 'a pair needs two different nodes');
+    if (left === right) throw usageError('a pair needs two different nodes');
     return network.cutPair(left, right, oneWay);
   }
-  await network.cut(
-    peers.split(',').map((name) => peerOf(state, name).number),
-    state.peers.map((peer) => peer.number),
-    oneWay,
-  );
+  const isolated = peers.split(',').map((name) => peerOf(state, name).number);
+  const all = state.peers.map((peer) => peer.number);
+  await network.cut(isolated, all, oneWay);
 }
 
 async function heal({ dir }: DirOption): Promise<void> {
@@ -267,19 +245,13 @@ export function innerCommand(words: readonly string[], dir: string): DirOption &
   return { dir, command: words.slice(first === '--' ? 1 : 0) };
 }
 
-function shell(name: string, { dir, command }: ReturnType<typeof innerCommand>): Promise<void> {
+async function shell(name: string, { dir, command }: ReturnType<typeof innerCommand>): Promise<void> {
   const state = readLab(dir);
   const peer = peerOf(state, name);
   const words = command.length > 0 ? command : [process.env.SHELL ?? '/bin/sh'];
   // The user's kubeconfig points to 127.0.0.1, which is a different loopback in that namespace.
   const ofPeer = { KUBECONFIG: pathsOf(peer.dataDir).kubeconfig, [configVariable]: peer.configFile };
   const env = { ...process.env, ...ofPeer, PS1: `${peer.name}# ` };
-  return new Promise((done, reject) => {
-    const child = spawn('nsenter', onPeer(state, peer, words), { stdio: 'inherit', env });
-    child.on('error', reject);
-    child.on('exit', (code) => {
-      process.exitCode = code ?? 1;
-      done();
-    });
-  });
+  const [code] = await once(spawn('nsenter', onPeer(state, peer, words), { stdio: 'inherit', env }), 'exit');
+  process.exitCode = code ?? 1;
 }

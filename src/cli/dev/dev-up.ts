@@ -17,7 +17,7 @@ import { createLab, destroyLab, repairLab } from '../lab/lab.ts';
 import { areSet, readSettings } from '../lab/settings.ts';
 import { readOwnLab } from '../lab-state/ownership.ts';
 import { kubeconfigOf, type LabPeer, type LabState, labExists } from '../lab-state/state.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { peersOf } from './peer-count.ts';
 
@@ -38,10 +38,10 @@ export interface UpOptions {
 export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void> {
   const count = peersOf(options.peers);
   if (options.witness && count < 3)
-    throw new CliError('Usage', '--witness requires --nodes 3 or more: two control-plane nodes and the witness');
+    throw usageError('--witness requires --nodes 3 or more: two control-plane nodes and the witness');
   const diskMiB = options.disk === undefined ? undefined : Number(options.disk);
   if (diskMiB !== undefined && !(Number.isInteger(diskMiB) && diskMiB >= diskMiBMin && diskMiB <= diskMiBMax))
-    throw new CliError('Usage', `--disk must be a number from ${diskMiBMin} to ${diskMiBMax}`);
+    throw usageError(`--disk must be a number from ${diskMiBMin} to ${diskMiBMax}`);
   const settings = options.config === undefined ? [] : readSettings(options.config);
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'a local cluster creates namespaces and cgroups: run this as root');
   const startedMs = systemClock.monotonicMs();

@@ -9,7 +9,7 @@ import { removeScratchSync } from '../../lib/removal.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { importImage } from '../images/image-commands.ts';
 import { isAlive, labExists, readLab } from '../lab-state/state.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 import { ContainerCluster, containerEngine } from './containers.ts';
 
 /** `image`: a name, or a file. Resolves with the names of the peers that have it now. */
@@ -20,7 +20,7 @@ export async function loadImage(image: string, dir: string): Promise<string[]> {
   try {
     const file = join(directory, 'image.tar');
     const { status, stderr } = spawnSync(engine, ['save', '--output', file, image], { encoding: 'utf8' });
-    if (status !== 0) throw new CliError('CommandFailed', `${engine} save: ${stderr.trim()}`);
+    if (status !== 0) throw commandFailed(`${engine} save: ${stderr.trim()}`);
     // Podman names its own web:1 localhost/web:1, which pods would not find.
     return await give(file, dir, image);
   } finally {

@@ -11,10 +11,10 @@ import { isReason, StatusError } from '../../machinery/status.ts';
 import { type AccessOptions, type Api, type Source, sourceOf, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { presentOf } from '../client/kubeconfig/point-in-time.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 import { momentOf, queryOf, sinceOf } from '../terminal/moment.ts';
 import { objectName } from '../terminal/object-name.ts';
-import { collected, print, textTable, wantsJson, withOutput } from '../terminal/output.ts';
+import { collected, print, say, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { fieldLines, historyText, timeText } from './history-text.ts';
@@ -51,14 +51,12 @@ export function addHistoryCommands(program: Command): void {
     .option('--new-ports', 'assign new node ports to Services whose ports are now in use')
     .option('--full', 'list every object instead of a count')
     .option('--yes', 'do not ask')
-    .action(bringBack);
+    .action(restore);
 }
 
-async function history(
-  first: string,
-  name: string | undefined,
-  { since, limit, status, ...options }: Options & { since?: string; limit: string; status?: boolean },
-): Promise<void> {
+type HistoryOptions = Options & { since?: string; limit: string; status?: boolean };
+
+async function history(first: string, name: string | undefined, { since, limit, status, ...options }: HistoryOptions) {
   const isJson = wantsJson(options);
   const sinceMs = since === undefined ? 0 : sinceOf(since, Date.now());
   const query = { of: objectName(first, name), since: String(sinceMs), limit, ...(status && { status: 'true' }) };
@@ -74,7 +72,7 @@ async function diff(first: string, name: string | undefined, { at, ...options }:
   if (isJson) return print(found);
   const { object, existed, exists, fields } = found;
   const when = `${timeText(found.at)} (revision ${found.revision})`;
-  if (!existed && !exists) throw new CliError('CommandFailed', `${object} does not exist, and did not exist at ${when}`);
+  if (!existed && !exists) throw commandFailed(`${object} does not exist, and did not exist at ${when}`);
   if (!existed) process.stdout.write(`${object} did not exist at ${when}\n`);
   else if (!exists) process.stdout.write(`${object} existed at ${when} and has been deleted; to restore it: kontiki restore\n`);
   else if (fields.length === 0) process.stdout.write(`${object} is unchanged since ${when}\n`);
@@ -92,11 +90,11 @@ interface RestoreOptions extends Omit<Options, 'at'> {
   full?: boolean;
 }
 
-async function bringBack(
+async function restore(
   first: string | undefined,
   name: string | undefined,
   { at, yes, dryRun, full, ...options }: RestoreOptions,
-): Promise<void> {
+) {
   if (first === undefined) return withHistory(options, listRecentRestores);
   const of = objectName(first, name);
   const { except = [], newPorts } = options;
@@ -107,17 +105,14 @@ async function bringBack(
     const { object, steps, clashes = [], withoutData = [] } = plan;
     process.stdout.write(restorePlanText(plan, full === true));
     if (steps.length === 0) return;
-    if (clashes.some(({ reason }) => reason === 'volume')) throw new CliError('CommandFailed', volumeFix);
-    if (clashes.some(({ isRefused }) => isRefused)) throw new CliError('CommandFailed', clashFix);
-    if (plan.plan === undefined) throw new CliError('CommandFailed', olderRelease);
+    if (clashes.some(({ reason }) => reason === 'volume')) throw commandFailed(volumeFix);
+    if (clashes.some(({ isRefused }) => isRefused)) throw commandFailed(clashFix);
+    if (plan.plan === undefined) throw commandFailed(olderRelease);
     if (dryRun) {
       const trial = ask<DryRunResult>(api, restorationPath, { ...query, dryRun: 'true' }, 'POST');
-      return foretell(await withProgress(`dry run for ${object}`, trial));
+      return showDryRun(await withProgress(`dry run for ${object}`, trial));
     }
-    if (!(await confirmed(yes, 'Apply these changes?', process.stdin.isTTY === true))) {
-      process.stdout.write('nothing was changed\n');
-      return;
-    }
+    if (!(await confirmed(yes, 'Apply these changes?', process.stdin.isTTY === true))) return say('nothing was changed');
     const wanted = { ...query, plan: plan.plan, id: randomUUID() };
     let progress = '';
     const work = awaitRestore(
@@ -129,9 +124,9 @@ async function bringBack(
     );
     const run = await withProgress(() => `restoring ${object}${progress}`, work).catch((error: unknown) => {
       if (!isLost(error)) throw error;
-      throw new CliError('CommandFailed', `${errorMessage(error)}; to see the outcome, run kontiki restore`, {}, error);
+      throw commandFailed(`${errorMessage(error)}; to see the outcome, run kontiki restore`, error);
     });
-    if (run.state !== 'done') throw new CliError('CommandFailed', runText(run));
+    if (run.state !== 'done') throw commandFailed(runText(run));
     process.stdout.write(`${runText(run)}${except.length > 0 ? ', except for the excluded objects' : ''}\n`);
     if (withoutData.length > 0)
       process.stderr.write(`Warning: the data of these PVCs was not restored: ${withoutData.join(', ')}\n`);
@@ -142,7 +137,7 @@ async function beforeDeletion(api: Api, of: string): Promise<{ revision: string 
   const { revision } = await ask<HistoryMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
     // Earlier releases do not know the path.
     if (!isReason(error.cause, 'NotFound')) throw error;
-    throw new CliError('CommandFailed', `${error.message}; to restore it as of a given time: --at 1h`, {}, error);
+    throw commandFailed(`${error.message}; to restore it as of a given time: --at 1h`, error);
   });
   return { revision: String(revision) };
 }
@@ -156,7 +151,7 @@ function isLost(error: unknown): boolean {
 /** Lists the user's recent restores and their outcomes. */
 async function listRecentRestores(api: Api): Promise<void> {
   const { items } = await ask<{ items: RestorationRun[] }>(api, '/kontiki/history/restorations', {}).catch((error: Error) => {
-    throw isReason(error.cause, 'NotFound') ? new CliError('CommandFailed', olderRelease) : error;
+    throw isReason(error.cause, 'NotFound') ? commandFailed(olderRelease) : error;
   });
   const rows = items.map((run) => [timeText(run.began), run.namespace ?? '', run.object, timeText(run.at), runText(run, 'it')]);
   process.stdout.write(textTable([['STARTED', 'NAMESPACE', 'OBJECT', 'AS OF', 'STATE'], ...rows]));
@@ -171,10 +166,9 @@ const volumeFix =
 const clashFix =
   'nothing was changed because of conflicts: exclude the objects with --except TYPE/NAME, or assign new node ports with --new-ports';
 
-function foretell({ refused }: DryRunResult): void {
+function showDryRun({ refused }: DryRunResult): void {
   if (!refused) process.stdout.write('Quota and admission checks run only once the namespace exists.\n');
-  else if (refused.length > 0)
-    throw new CliError('CommandFailed', `nothing would be changed:\n${refused.map(failureText).join('\n')}`);
+  else if (refused.length > 0) throw commandFailed(`nothing would be changed:\n${refused.map(failureText).join('\n')}`);
 }
 
 /** Resolves a time to a revision, which is the same on every node. */
@@ -189,12 +183,7 @@ function withHistory<T>(options: AccessOptions, use: (api: Api) => Promise<T>, s
 }
 
 /** List values become repeated query parameters. */
-function ask<T>(
-  api: Api,
-  path: string,
-  query: Record<string, string | readonly string[]>,
-  method: 'GET' | 'POST' = 'GET',
-): Promise<T> {
+function ask<T>(api: Api, path: string, query: Record<string, string | string[]>, method: 'GET' | 'POST' = 'GET'): Promise<T> {
   const words = Object.entries({ ...query, namespace: api.namespace }).flatMap(([name, value]) =>
     [value].flat().map((one): [string, string] => [name, one]),
   );

@@ -8,9 +8,8 @@ const namedMax = 20;
 
 export function restorePlanText({ object, at, revision, steps, notes, clashes = [] }: Restoration, isFull: boolean): string {
   const when = `${timeText(at)} (revision ${revision})`;
-  const first = [...clashes.map((clash) => `Conflict: ${clashText(clash)}\n`), ...notes.map((note) => `Note: ${note}\n`)].join(
-    '',
-  );
+  const conflicts = clashes.map((clash) => `Conflict: ${clashText(clash)}\n`);
+  const first = [...conflicts, ...notes.map((note) => `Note: ${note}\n`)].join('');
   if (steps.length === 0) return `${first ? 'Nothing would be changed' : `${object} is unchanged since ${when}`}\n${first}`;
   const changed = steps.filter(({ verb }) => verb === 'update');
   const changes = changed.map(({ title, changes }) => `  change ${title}\n${fieldLines(changes, '    ')}`).join('');

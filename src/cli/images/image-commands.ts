@@ -2,14 +2,14 @@
 
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { isStandardOutput, outputAt, replaceFile, writtenTo } from '../../lib/output.ts';
+import { isStandardOutput } from '../../lib/output.ts';
 import { agentSocketOf } from '../client/agent-start.ts';
 import { requestJson, requestStream } from '../client/control-client.ts';
-import { CliError } from '../terminal/errors.ts';
+import { download } from '../terminal/download.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { formatImages, type ListedImage, nameHelp, readableBytes } from './image-text.ts';
@@ -89,15 +89,10 @@ async function exportImage(name: string, target: string, options: Options): Prom
 /** Returns the size. */
 async function writeImage(name: string, target: string, socket: string): Promise<number> {
   try {
-    const output = await outputAt(target);
-    const content = await requestStream(socket, `GET /images/export?name=${encodeURIComponent(name)}`);
-    if ('file' in output) return await replaceFile(output.file, content, async (written) => (await stat(written)).size);
-    let size = 0;
-    for await (const piece of writtenTo(output.stream, content)) size += piece.length;
-    return size;
+    return await download(target, () => requestStream(socket, `GET /images/export?name=${encodeURIComponent(name)}`));
   } catch (error) {
     if (error instanceof CliError) throw error;
-    throw new CliError('CommandFailed', `cannot write ${target}: ${errorMessage(error)}`, {}, error);
+    throw commandFailed(`cannot write ${target}: ${errorMessage(error)}`, error);
   }
 }
 
@@ -119,7 +114,7 @@ async function remove(names: string[], options: Options): Promise<void> {
     }
   }
   if (isJson) print(removals);
-  if (problems.length > 0) throw new CliError('CommandFailed', problems.map(errorMessage).join('\n'), {}, problems[0]);
+  if (problems.length > 0) throw commandFailed(problems.map(errorMessage).join('\n'), problems[0]);
 }
 
 function report({ untagged, deleted, freedBytes }: Removal, always: boolean): void {
@@ -142,7 +137,7 @@ export async function importImage(agentSockets: readonly string[], file: string,
     return (await Promise.all(calls))[0] ?? [];
   } catch (error) {
     if (errorCode(error) !== 'CommandFailed') throw error;
-    throw new CliError('CommandFailed', `failed to import ${file}: ${errorMessage(error)}`, {}, error);
+    throw commandFailed(`failed to import ${file}: ${errorMessage(error)}`, error);
   } finally {
     // Stops the program that writes into the pipe.
     archive.destroy();
@@ -152,12 +147,12 @@ export async function importImage(agentSockets: readonly string[], file: string,
 /** Standard input is used directly, because a socket cannot be opened by its name. */
 async function openArchive(file: string): Promise<Readable> {
   if (['-', '/dev/stdin', '/dev/fd/0'].includes(file)) {
-    if (process.stdin.isTTY) throw new CliError('Usage', 'standard input is a terminal: pipe in an archive, or pass a file');
+    if (process.stdin.isTTY) throw usageError('standard input is a terminal: pipe in an archive, or pass a file');
     return process.stdin;
   }
   const archive = createReadStream(file);
   await once(archive, 'open').catch((error: unknown) => {
-    if (errorCode(error) === 'ENOENT') throw new CliError('Usage', `no such file: ${file}`);
+    if (errorCode(error) === 'ENOENT') throw usageError(`no such file: ${file}`);
     throw error;
   });
   return archive;

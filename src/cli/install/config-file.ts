@@ -1,8 +1,9 @@
 /** Writes the options of `kontiki install` into the configuration file, where the daemon and all other commands find them. Pure. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeKeys } from '../../config/config.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 
 /** The file's text with `keys` set. All other lines are kept. Throws CliError if the file cannot be edited line by line. */
 export function configText(existing: string, keys: NodeKeys, file: string): string {
@@ -17,7 +18,7 @@ export function configText(existing: string, keys: NodeKeys, file: string): stri
   }
   if (before && isDeepStrictEqual(contentOf(text), { ...before, ...keys })) return text;
   const lines = changed.map(([key, value]) => lineOf(key, value)).join('\n');
-  throw new CliError('Usage', `cannot edit ${file}; set these keys in it, and omit their options:\n${lines}`);
+  throw usageError(`cannot edit ${file}; set these keys in it, and omit their options:\n${lines}`);
 }
 
 /** Undefined if it is not YAML. */

@@ -1,6 +1,6 @@
 /** `kontiki install` and `kontiki uninstall`, for any supported service manager. */
 
-import { stdin, stdout } from 'node:process';
+import { stdout } from 'node:process';
 import type { Command } from 'commander';
 import { readGivenToken } from '../../cluster/membership/cli.ts';
 import type { NodeKeys } from '../../config/config.ts';
@@ -11,7 +11,7 @@ import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../nodes/node-opt
 import { answerOf } from '../nodes/reachability.ts';
 import { guardReplicas, reset } from '../nodes/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import {
   demandNode,
   type Installed,
@@ -57,8 +57,7 @@ export function addInstallCommands(program: Command): void {
     .option('--token-file <file>', 'file with the join token; - for standard input; or set KONTIKI_TOKEN')
     .action(async (options: InstallOptions) => {
       const joining = joiningOf(options, process.env);
-      if (options.witness && !joining)
-        throw new CliError('Usage', '--witness requires --join: a witness cannot bootstrap a cluster');
+      if (options.witness && !joining) throw usageError('--witness requires --join: a witness cannot bootstrap a cluster');
       const file = joining?.tokenFile;
       const token = joining?.token ?? (file === undefined ? undefined : await readGivenToken(file));
       const join = joining && { address: joining.address, witness: options.witness, ...(token ? { token } : {}) };
@@ -73,14 +72,11 @@ export function addInstallCommands(program: Command): void {
     .action(async ({ yes, abandonReplicas }: { yes?: boolean; abandonReplicas?: boolean }) => {
       // It would remove this host's service, but another daemon's data.
       if (process.env[configVariable])
-        throw new CliError(
-          'Usage',
-          `uninstall applies to the installed service, which has its own configuration: unset ${configVariable}`,
-        );
+        throw usageError(`uninstall applies to the installed service, which has its own configuration: unset ${configVariable}`);
       demandNode();
       await guardReplicas({ abandonReplicas });
       const question = 'This stops all containers on this node and erases its cluster membership. Continue?';
-      if (!(await confirmed(yes, question, stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
+      if (!(await confirmed(yes, question))) return void stdout.write('Nothing was changed.\n');
       removeService();
       await reset({ yes: true });
       await removeFiles();

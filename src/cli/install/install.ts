@@ -1,4 +1,5 @@
 /** Installs and removes the binary and its service on this host. */
+
 import { spawnSync } from 'node:child_process';
 import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -13,7 +14,7 @@ import { systemClock } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
 import { forgetFailure, recordedFailure, untilDaemonAnswers } from '../nodes/daemon-start.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { configText } from './config-file.ts';
 import { runitDirectory, runningInit } from './running-init.ts';
 import {
@@ -85,8 +86,7 @@ export async function install(join: Joined | undefined, keys: NodeKeys = {}, kee
   if (!init) {
     await writeAll(configured);
     const line = `${program} up${join ? ` ${optionsOf(join)}` : ''}`;
-    throw new CliError(
-      'CommandFailed',
+    throw commandFailed(
       `no supported init system is running (systemd, OpenRC or runit); configure this host to run this command as root at boot:\n${line}`,
     );
   }
@@ -120,7 +120,7 @@ export async function install(join: Joined | undefined, keys: NodeKeys = {}, kee
     }
   }
   forgetFailure();
-  throw new CliError('CommandFailed', `the daemon failed to start: ${failure}`);
+  throw commandFailed(`the daemon failed to start: ${failure}`);
 }
 
 /** `waitMs`: 0 if the commands wait for the daemon themselves. */
@@ -177,7 +177,7 @@ async function restore(files: readonly FormerFile[]): Promise<void> {
 /** Stops the daemon. Containers keep running until `kontiki reset`. */
 export function removeService(): void {
   demandNode();
-  if (isDebians) throw new CliError('Usage', 'Kontiki was installed from the Debian package; remove it with: apt purge kontiki');
+  if (isDebians) throw usageError('Kontiki was installed from the Debian package; remove it with: apt purge kontiki');
   const init = runningInit();
   if (!init || !existsSync(serviceFiles(init, '')[0]?.path ?? '')) return;
   for (const command of serviceCommands(init, runitDirectory()).stop) run(command);
@@ -197,15 +197,14 @@ export async function removeFiles(): Promise<void> {
 export function demandNode(): void {
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'managing the system service requires root: run this as root');
   if (process.env.KONTIKI_CONTAINER)
-    throw new CliError('Usage', 'cannot manage a system service inside the Kontiki container, which starts the daemon itself');
+    throw usageError('cannot manage a system service inside the Kontiki container, which starts the daemon itself');
 }
 
 /** Copies the single binary to a system-wide directory. Returns the path. */
 async function installBinary(file: string): Promise<string> {
   const dir = programDirs.find(canWrite);
   if (!dir)
-    throw new CliError(
-      'CommandFailed',
+    throw commandFailed(
       `none of ${programDirs.join(', ')} is writable: copy ${file} to a permanent location, and run it from there`,
     );
   const target = join(dir, 'kontiki');
@@ -219,7 +218,7 @@ async function installBinary(file: string): Promise<string> {
     // Earlier releases kept the owner of the file that was installed. A rollback runs `.old`.
     for (const program of [target, `${target}.old`]) await ensureRootOwns(program);
   } catch (error) {
-    throw new CliError('CommandFailed', `failed to write ${target}: ${errorMessage(error)}`);
+    throw commandFailed(`failed to write ${target}: ${errorMessage(error)}`);
   }
   return target;
 }
@@ -239,7 +238,7 @@ function readText(path: string): string | undefined {
   try {
     return readIfExists(path);
   } catch (error) {
-    throw new CliError('CommandFailed', `failed to read ${path}: ${errorMessage(error)}`);
+    throw commandFailed(`failed to read ${path}: ${errorMessage(error)}`);
   }
 }
 
@@ -249,16 +248,13 @@ async function write(path: string, text: string, mode: number): Promise<void> {
     await installFile(path, text, mode);
   } catch (error) {
     const why = errorCode(error) === 'EROFS' ? 'read-only file system' : errorMessage(error);
-    throw new CliError(
-      'CommandFailed',
-      `failed to write ${path} (${why}); if another tool manages /etc, configure it to write:\n${text}`,
-    );
+    throw commandFailed(`failed to write ${path} (${why}); if another tool manages /etc, configure it to write:\n${text}`);
   }
 }
 
 function run(command: string[]): void {
   const failure = failureOf(command);
-  if (failure !== undefined) throw new CliError('CommandFailed', failure);
+  if (failure !== undefined) throw commandFailed(failure);
 }
 
 /** Runs a command. Undefined if it succeeds. */

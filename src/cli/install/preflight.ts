@@ -12,7 +12,7 @@ import { ownAddresses } from '../../host/linux/network.ts';
 import { canonical } from '../../lib/addresses.ts';
 import { parseToken } from '../../records/cli.ts';
 import { answerOf } from '../nodes/reachability.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import type { Joined } from './service-files.ts';
 
 /**
@@ -28,9 +28,9 @@ export async function preflight(
   const config = loadDaemonConfig(undefined, keys);
   const paths = pathsOf(config.dataDir);
   const identity = readIdentity(linuxFiles, paths);
-  if (identity?.removed) throw new CliError('Usage', removedMessage(identity.nodeName));
+  if (identity?.removed) throw usageError(removedMessage(identity.nodeName));
   const endpoint = join && endpointOf(join.address);
-  if (join && !endpoint) throw new CliError('Usage', '--join expects an address such as 10.0.0.1:7420');
+  if (join && !endpoint) throw usageError('--join expects an address such as 10.0.0.1:7420');
   const member = remembered(linuxFiles, config.dataDir);
   if (member) {
     await checkMember(config, member, keys, join, serviceOptions);
@@ -46,17 +46,11 @@ export async function preflight(
   if (!endpoint || reachedAt === undefined || (await answerOf(endpoint.host, endpoint.port)) === 'open') return keys;
   if (ownAddresses().includes(endpoint.host)) {
     const cause = `the cluster's address ${endpoint.host} is also an address of this host, as with VirtualBox's NAT`;
-    throw new CliError(
-      'CommandFailed',
-      `${cause}: on that node, name the interface that leads here: kontiki install --interface NAME`,
-    );
+    throw commandFailed(`${cause}: on that node, name the interface that leads here: kontiki install --interface NAME`);
   }
   if (reachedAt === 'none') {
     const cause = `this host cannot connect to ${join?.address}, and the cluster cannot connect to its port ${config.peer.port}`;
-    throw new CliError(
-      'CommandFailed',
-      `${cause}: open that TCP port in one direction, in the firewalls of the hosts and between them`,
-    );
+    throw commandFailed(`${cause}: open that TCP port in one direction, in the firewalls of the hosts and between them`);
   }
   const isBehindNat = config.nodeExternalIp === undefined && !ownAddresses().includes(reachedAt);
   if (isBehindNat) return { ...keys, nodeExternalIp: reachedAt };
@@ -82,18 +76,14 @@ async function checkMember(
     if (!isKnown && !isOwnCluster) {
       const fix =
         'to erase its membership and its containers, run: kontiki uninstall (with the Debian package: systemctl stop kontiki; kontiki reset)';
-      throw new CliError(
-        'Usage',
-        `this host is node ${member.nodeName} of another cluster, which has no node at ${join.address}; ${fix}`,
-      );
+      throw usageError(`this host is node ${member.nodeName} of another cluster, which has no node at ${join.address}; ${fix}`);
     }
   }
   if (config.nodeName !== member.nodeName)
-    throw new CliError(
-      'Usage',
+    throw usageError(
       `this host has joined as ${member.nodeName}, and a node cannot be renamed: pass --node-name ${member.nodeName}`,
     );
   if (keys.nodeIp && !ownAddresses().includes(canonical(keys.nodeIp)))
-    throw new CliError('Usage', `--node-ip ${keys.nodeIp} is not a local IP address; this host has ${ownAddresses().join(', ')}`);
+    throw usageError(`--node-ip ${keys.nodeIp} is not a local IP address; this host has ${ownAddresses().join(', ')}`);
   if (keys.nodeInterface) await chooseNodeIp(config);
 }

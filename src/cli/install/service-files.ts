@@ -1,5 +1,5 @@
 /** The service files that start Kontiki at boot, for each supported service manager. Pure. */
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 
 export const inits = ['systemd', 'openrc', 'runit'] as const;
 export type Init = (typeof inits)[number];
@@ -175,8 +175,8 @@ const joinAssignment =
 export function environmentText(join: Joined | undefined, existing = ''): string {
   if (!join) return '';
   const special = /[\s"'`$\\;&|<>()]/;
-  if (special.test(join.address)) throw new CliError('Usage', '--join expects an address such as 10.0.0.1:7420');
-  if (special.test(join.token ?? '')) throw new CliError('Usage', 'invalid join token; create one with: kontiki token create');
+  if (special.test(join.address)) throw usageError('--join expects an address such as 10.0.0.1:7420');
+  if (special.test(join.token ?? '')) throw usageError('invalid join token; create one with: kontiki token create');
   const kept = (existing === '' || existing.endsWith('\n') ? existing : `${existing}\n`).replace(joinAssignment, '');
   return `${kept}KONTIKI_OPTIONS="${optionsOf(join)}"\n${join.token ? `KONTIKI_TOKEN=${join.token}\n` : ''}`;
 }

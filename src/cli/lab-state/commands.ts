@@ -1,6 +1,7 @@
 /** Runs host commands for the local cluster. The command line is short-lived and small, so it spawns them itself. */
+
 import { spawn } from 'node:child_process';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 
 const outputBytesMax = 1024 * 1024;
 
@@ -15,10 +16,10 @@ export function run(command: string, args: readonly string[], input?: string): P
     child.stderr.on('data', (chunk: Buffer) => {
       if (stderr.length < outputBytesMax) stderr += chunk;
     });
-    child.on('error', (error) => reject(new CliError('CommandFailed', `failed to start ${command}: ${error.message}`)));
+    child.on('error', (error) => reject(commandFailed(`failed to start ${command}: ${error.message}`)));
     child.on('close', (code, signal) => {
       if (code === 0) resolve(stdout);
-      else reject(new CliError('CommandFailed', `${command} ${args.join(' ')} failed (${signal ?? code}): ${stderr.trim()}`));
+      else reject(commandFailed(`${command} ${args.join(' ')} failed (${signal ?? code}): ${stderr.trim()}`));
     });
     child.stdin.on('error', () => undefined); // It may exit without reading; its exit code reports any failure.
     child.stdin.end(input);

@@ -56,9 +56,8 @@ const locked = (script: string) => run('flock', [lock, 'sh', '-ec', script]);
 
 /** Addresses in the range that this host uses: DNS servers and connected peers, possibly the user's own session. */
 async function neighbours(): Promise<string[]> {
-  const servers = [...(readIfExists('/etc/resolv.conf') ?? '').matchAll(/^\s*nameserver\s+(\S+)/gm)].map(
-    ([, address = '']) => address,
-  );
+  const resolvConf = readIfExists('/etc/resolv.conf') ?? '';
+  const servers = [...resolvConf.matchAll(/^\s*nameserver\s+(\S+)/gm)].map(([, address = '']) => address);
   const connected = await run('ss', ['-Htn', 'state', 'established', 'dst', clusterRange]);
   return [...servers.filter(isOfCluster), ...(connected.match(/\S+(?=:\d+\s*$)/m) ?? [])];
 }

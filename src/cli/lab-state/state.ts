@@ -1,7 +1,8 @@
 /** The description of a local cluster, stored in its directory. */
+
 import { resolve } from 'node:path';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, usageError } from '../terminal/errors.ts';
 
 export interface LabPeer {
   number: number;
@@ -68,8 +69,7 @@ export function saveLab(state: LabState): void {
 /** Throws CliError 'Usage' with the existing numbers. */
 export function peerOf(state: LabState, text: string): LabPeer {
   const peer = state.peers.find((candidate) => String(candidate.number) === text || candidate.name === text);
-  if (!peer)
-    throw new CliError('Usage', `there is no node ${text}; valid nodes: ${state.peers.map((one) => one.number).join(', ')}`);
+  if (!peer) throw usageError(`there is no node ${text}; valid nodes: ${state.peers.map((one) => one.number).join(', ')}`);
   return peer;
 }
 

@@ -1,9 +1,10 @@
 /** Fillable disks for the local cluster: a tmpfs per peer. Its content survives kill -9, like a real disk's, but not a host reboot. */
+
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
 import { run } from '../lab-state/commands.ts';
 import type { LabPeer } from '../lab-state/state.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 
 /** A smaller disk has hardly any space for a daemon with its agent. */
 export const diskMiBMin = 64;
@@ -47,8 +48,7 @@ export function freeDisk(peer: LabPeer): void {
 }
 
 function diskOf({ name, disk }: LabPeer): string {
-  if (disk === undefined)
-    throw new CliError('Usage', `${name} has no dedicated disk: start the cluster with kontiki dev up --disk 256`);
+  if (disk === undefined) throw usageError(`${name} has no dedicated disk: start the cluster with kontiki dev up --disk 256`);
   return disk;
 }
 

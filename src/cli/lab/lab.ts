@@ -17,7 +17,7 @@ import { callDaemon } from '../client/control-client.ts';
 import { blockLeakedTraffic, unblockLeakedTraffic } from '../lab-state/leak-guard.ts';
 import { refuseExisting } from '../lab-state/ownership.ts';
 import { isAlive, kubeconfigOf, type LabPeer, type LabState, labId, peerPort, saveLab } from '../lab-state/state.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 import { labClient } from './api.ts';
 import { endApiBalancer, isBalancing, startApiBalancer } from './balancer.ts';
 import { isMounted, mountDisk, unmountDisk } from './disk.ts';
@@ -92,9 +92,8 @@ async function joinPeers(state: LabState, peers: readonly LabPeer[], through: La
 
 async function writeKubeconfig(state: LabState, peer: LabPeer): Promise<void> {
   const server = `https://127.0.0.1:${state.port}`;
-  const { kubeconfig } = await callDaemon(pathsOf(peer.dataDir).controlSocket, 'POST /kubeconfig', {
-    server,
-  });
+  const { controlSocket } = pathsOf(peer.dataDir);
+  const { kubeconfig } = await callDaemon(controlSocket, 'POST /kubeconfig', { server });
   writeDurably(kubeconfigOf(state), kubeconfig);
 }
 
@@ -201,8 +200,7 @@ async function removeLab(state: LabState): Promise<void> {
   await attempt(() => new LabNetwork(state.id).down());
   await attempt(unblockLeakedTraffic);
   await attempt(() => removeEmptyCgroups(`kontiki-${state.id}`));
-  if (failures.length > 0)
-    throw new CliError('CommandFailed', `failed to remove parts of the local cluster: ${failures.join('; ')}`);
+  if (failures.length > 0) throw commandFailed(`failed to remove parts of the local cluster: ${failures.join('; ')}`);
   for (const peer of state.peers) removeScratchSync(`${state.dir}/peer-${peer.number}`);
   for (const file of ownFiles) rmSync(`${state.dir}/${file}`, { force: true });
 }

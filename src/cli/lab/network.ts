@@ -2,8 +2,9 @@
  * The network of a local cluster: one network namespace for each peer, connected by a bridge in another namespace. Nothing
  * here touches the root namespace. Peers are cut off by rules on the bridge, so their own network looks healthy to them.
  */
+
 import { run } from '../lab-state/commands.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { isMounted } from './disk.ts';
 
 export interface LabPeerNetwork {
@@ -57,7 +58,7 @@ export class LabNetwork {
       `address add ${bridgeAddress}/24 dev br0`,
       'link set br0 up',
     ]);
-    await run('ip', ['netns', 'exec', this.#bridge, 'nft', '-f', '-'], emptyCuts);
+    await this.#nft(emptyCuts);
     for (const peer of peers) await this.#addPeer(peer);
   }
 
@@ -79,7 +80,7 @@ export class LabNetwork {
 
   /** Gives a peer another address. Throws CliError when it is not in the cluster's network. */
   async readdress(number: number, address: string): Promise<void> {
-    if (!address.startsWith(`${prefix}.`)) throw new CliError('Usage', `the IP address must be in ${prefix}.0/24`);
+    if (!address.startsWith(`${prefix}.`)) throw usageError(`the IP address must be in ${prefix}.0/24`);
     await batch(this.#namespace(number), [
       'address flush dev eth0 scope global',
       `address add ${address}/24 dev eth0`,
@@ -92,10 +93,8 @@ export class LabNetwork {
   /** Partitions these peers from all others. With `oneWay`, only their outgoing packets are dropped. */
   async cut(peers: readonly number[], all: readonly number[], oneWay = false): Promise<void> {
     const others = all.filter((peer) => !peers.includes(peer));
-    await this.#drop(
-      peers.flatMap((peer) => others.map((other) => [peer, other] as const)),
-      oneWay,
-    );
+    const pairs = peers.flatMap((peer) => others.map((other) => [peer, other] as const));
+    await this.#drop(pairs, oneWay);
   }
 
   /** With `oneWay`, only packets from `left` to `right` are dropped. */
@@ -104,7 +103,7 @@ export class LabNetwork {
   }
 
   async heal(): Promise<void> {
-    await run('ip', ['netns', 'exec', this.#bridge, 'nft', '-f', '-'], emptyCuts);
+    await this.#nft(emptyCuts);
   }
 
   /**
@@ -126,19 +125,11 @@ export class LabNetwork {
   async #drop(pairs: (readonly [number, number])[], oneWay: boolean): Promise<void> {
     const directed = oneWay ? pairs : pairs.flatMap(([left, right]) => [[left, right] as const, [right, left] as const]);
     const rules = directed.map(([from, to]) => `"p${from}" . "p${to}"`);
-    if (rules.length === 0) return;
-    await run('ip', [
-      'netns',
-      'exec',
-      this.#bridge,
-      'nft',
-      'add',
-      'element',
-      'bridge',
-      'cuts',
-      'pairs',
-      `{ ${rules.join(', ')} }`,
-    ]);
+    if (rules.length > 0) await this.#nft(`add element bridge cuts pairs { ${rules.join(', ')} }\n`);
+  }
+
+  #nft(script: string): Promise<string> {
+    return run('ip', ['netns', 'exec', this.#bridge, 'nft', '-f', '-'], script);
   }
 
   #inBridge(commands: string[]): Promise<void> {

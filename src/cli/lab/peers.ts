@@ -14,7 +14,7 @@ import { tokenVariable } from '../../records/cli.ts';
 import type { DaemonStatus } from '../../rpc/messages/status.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { isAlive, type LabPeer, type LabState, peerApiPort, peerPort, pidOf } from '../lab-state/state.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { renewApiBalancer } from './balancer.ts';
 import { LabNetwork, podCidr, serviceCidr } from './network.ts';
 import { type Setting, withSettings } from './settings.ts';
@@ -32,7 +32,7 @@ export interface Joining {
 
 /** Changes the node's IP address. Throws CliError 'Usage' while its daemon runs. */
 export async function movePeer(state: LabState, peer: LabPeer, address: string): Promise<void> {
-  if (isAlive(peer)) throw new CliError('Usage', `${peer.name} is running; stop it first`);
+  if (isAlive(peer)) throw usageError(`${peer.name} is running; stop it first`);
   await new LabNetwork(state.id).readdress(peer.number, address);
   const config = readYaml(readFileSync(peer.configFile)).value as Record<string, object>;
   // The rest may have been changed by hand.
@@ -81,7 +81,7 @@ export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining>
   const child = spawn('nsenter', onPeer(state, peer, daemon), { detached: true, stdio: ['ignore', log, log], cwd: '/', env });
   closeSync(log);
   child.on('error', (error) => {
-    throw new CliError('CommandFailed', `failed to start nsenter: ${error.message}`);
+    throw commandFailed(`failed to start nsenter: ${error.message}`);
   });
   child.unref();
   // Each wrapper execs the next, so this becomes the daemon's pid.

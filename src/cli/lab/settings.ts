@@ -1,11 +1,12 @@
 /** User-supplied settings for all nodes of a local cluster. */
+
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import { loadConfig } from '../../config/linux/load.ts';
-import { keysOf, valueAt } from '../../config/reference.ts';
+import { keysOf, setValueAt, valueAt } from '../../config/reference.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 
 /** One key of the configuration that the file names. */
 export interface Setting {
@@ -29,24 +30,14 @@ export function readSettings(file: string): Setting[] {
     .map(({ path }) => ({ path, value: valueAt(config, path) }));
   const taken = settings.map(({ path }) => path.join('.')).filter((key) => controlledKeys.has(key));
   if (taken.length > 0)
-    throw new CliError(
-      'Usage',
-      `${file}: the local cluster manages these settings, so remove them from the file: ${taken.join(', ')}`,
-    );
+    throw usageError(`${file}: the local cluster manages these settings, so remove them from the file: ${taken.join(', ')}`);
   return settings;
 }
 
 /** A copy of the configuration with the settings applied. */
 export function withSettings(config: object, settings: readonly Setting[]): object {
   const changed = structuredClone(config);
-  for (const { path, value } of settings) {
-    let group = changed as Record<string, unknown>;
-    for (const name of path.slice(0, -1)) {
-      group[name] ??= {};
-      group = group[name] as Record<string, unknown>;
-    }
-    group[path.at(-1) as string] = value;
-  }
+  for (const { path, value } of settings) setValueAt(changed, path, value);
   return changed;
 }
 

@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { tolerating } from '../../lib/errors.ts';
 import { commandOf, type LabPeer, pidOf } from '../lab-state/state.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 
 /** The longest delay of one sync. More is refused. */
 export const slowDiskMsMax = 60_000;
@@ -26,9 +26,8 @@ const timeoutMs = 60_000;
  */
 export async function slowDisk(peer: LabPeer, ms: number, isAlone: boolean): Promise<void> {
   const pid = pidOf(peer);
-  if (pid === undefined) throw new CliError('Usage', `${peer.name} is not running`);
-  if (tracersOf(pid).size > 0)
-    throw new CliError('Usage', `the disk of ${peer.name} is already slow; to undo that: kontiki dev heal`);
+  if (pid === undefined) throw usageError(`${peer.name} is not running`);
+  if (tracersOf(pid).size > 0) throw usageError(`the disk of ${peer.name} is already slow; to undo that: kontiki dev heal`);
   await slowSyncs(pid, peer.name, ms, isAlone ? [poolThread, peerThread] : [poolThread]);
 }
 
@@ -38,16 +37,8 @@ export async function slowSyncs(pid: number, name: string, ms: number, names = [
   // pwrite64 is included because the log syncs with each write. Nothing else writes at a position.
   const calls = 'fsync,fdatasync,pwrite64';
   const inject = `inject=${calls}:delay_exit=${Math.round(ms * 1000)}`;
-  const args = [
-    '-qq',
-    '-o',
-    '/dev/null',
-    '-e',
-    `trace=${calls}`,
-    '-e',
-    inject,
-    ...pool.flatMap((thread) => ['-p', String(thread)]),
-  ];
+  const threads = pool.flatMap((thread) => ['-p', String(thread)]);
+  const args = ['-qq', '-o', '/dev/null', '-e', `trace=${calls}`, '-e', inject, ...threads];
   const child = spawn('strace', args, { detached: true, stdio: 'ignore' });
   let failure: string | undefined;
   child.on('error', ({ message }) => {
@@ -58,7 +49,7 @@ export async function slowSyncs(pid: number, name: string, ms: number, names = [
   });
   child.unref();
   await until(`strace did not attach to ${name}`, () => {
-    if (failure !== undefined) throw new CliError('CommandFailed', `strace ${failure}`);
+    if (failure !== undefined) throw commandFailed(`strace ${failure}`);
     return pool.every((thread) => tracerOf(pid, thread) === child.pid);
   });
 }

@@ -2,10 +2,12 @@
  * Stalls a daemon's main thread, while its peer thread runs on. Node.js opens its inspector on SIGUSR1, on the loopback device of
  * the peer's network namespace. Through it, the main thread is told to wait.
  */
+
 import { get } from 'node:http';
+import { json } from 'node:stream/consumers';
 import WebSocket from 'ws';
 import { delay, systemClock } from '../../lib/clock.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed } from '../terminal/errors.ts';
 
 const inspectorPort = 9229;
 const openTimeoutMs = 60_000;
@@ -25,9 +27,7 @@ export async function stallMainThread(pid: number, stallMs: number): Promise<voi
       socket.on('open', () => socket.send(JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: { expression } })));
       socket.on('message', () => resolve());
       socket.on('close', () => resolve());
-      socket.on('error', (error) =>
-        reject(new CliError('CommandFailed', `the inspector connection failed: ${error.message}`, {}, error)),
-      );
+      socket.on('error', (error) => reject(commandFailed(`the inspector connection failed: ${error.message}`, error)));
     });
   } finally {
     timeout.cancel();
@@ -52,12 +52,8 @@ async function inspectorUrl(timeout: AbortSignal): Promise<string> {
 function askInspector(): Promise<string | undefined> {
   return new Promise((resolve) => {
     const call = get({ host: '127.0.0.1', port: inspectorPort, path: '/json/list', timeout: 1_000 }, (response) => {
-      let text = '';
-      response.on('data', (chunk: Buffer) => {
-        text += chunk;
-      });
-      response.on('error', () => resolve(undefined));
-      response.on('end', () => resolve((JSON.parse(text) as { webSocketDebuggerUrl?: string }[])[0]?.webSocketDebuggerUrl));
+      const urlIn = (targets: unknown) => (targets as { webSocketDebuggerUrl?: string }[])[0]?.webSocketDebuggerUrl;
+      resolve(json(response).then(urlIn, () => undefined));
     });
     call.on('timeout', () => call.destroy());
     call.on('error', () => resolve(undefined));

@@ -1,4 +1,5 @@
 /** `kontiki manifests prune`: lists the dropped objects that wait for a confirmation, and has exactly these pruned. */
+
 import type { Command } from 'commander';
 import { confirmationTimeoutMs, reasonText, sourceName } from '../../cluster/gitops/cli.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
@@ -7,7 +8,7 @@ import type { PendingObject, PruneReport } from '../../rpc/messages/gitops.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 
 const pollIntervalMs = 1_000;
@@ -29,18 +30,15 @@ async function prune(options: PruneOptions): Promise<void> {
   const report = await settledReport(options);
   if (report.blockers.length > 0) {
     const errors = report.blockers.map((blocker) => `\n  ${blocker}`).join('');
-    throw new CliError('CommandFailed', `nothing is pruned until all sources are read and applied. Fix this first:${errors}`);
+    throw commandFailed(`nothing is pruned until all sources are read and applied. Fix this first:${errors}`);
   }
   for (const line of pruneListLines(report)) say(line);
   if (report.id === '') return say('no objects are waiting to be pruned');
   const count = report.pending.filter(({ action }) => action !== 'stay').length;
-  if (!(await confirmed(options.yes, `Prune ${counted(count, 'object')}?`, process.stdin.isTTY && process.stdout.isTTY))) {
-    return say('nothing was pruned');
-  }
+  if (!(await confirmed(options.yes, `Prune ${counted(count, 'object')}?`))) return say('nothing was pruned');
   const { pruned, failures } = await callCluster(options, 'POST /manifests/prune', { id: report.id }, 2 * confirmationTimeoutMs);
   say(`pruned ${counted(pruned, 'object')}`);
-  if (pruned < count)
-    throw new CliError('CommandFailed', `the API server rejected the rest:${failures.map((one) => `\n  ${one}`).join('')}`);
+  if (pruned < count) throw commandFailed(`the API server rejected the rest:${failures.map((one) => `\n  ${one}`).join('')}`);
 }
 
 async function settledReport(options: AccessOptions): Promise<PruneReport> {
@@ -48,9 +46,9 @@ async function settledReport(options: AccessOptions): Promise<PruneReport> {
     const report = await callCluster(options, 'GET /manifests/prune');
     if (!report.isSettling) return report;
     if (polls === 0) say('a source has just changed; waiting until all are read again', process.stderr);
-    await delay(systemClock, pollIntervalMs, new AbortController().signal);
+    await delay(systemClock, pollIntervalMs);
   }
-  throw new CliError('CommandFailed', 'nothing was pruned: the sources are still changing or being applied; see kontiki status');
+  throw commandFailed('nothing was pruned: the sources are still changing or being applied; see kontiki status');
 }
 
 const verbs = { delete: 'delete', release: "remove the manifest's fields from", stay: 'keep' };

@@ -1,5 +1,7 @@
 /** `kontiki logs`: finds and formats the log of this node's daemon. */
+
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Command } from 'commander';
@@ -8,7 +10,7 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { runningDaemon } from '../../data-dir/cli.ts';
 import { logText } from '../../lib/log-text.ts';
 import { stdoutClosed } from '../terminal/closed-pipe.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 
 interface LogOptions {
@@ -30,13 +32,10 @@ export function addLogCommands(program: Command): void {
 
 async function show({ config, follow = false, tail, ...output }: LogOptions): Promise<void> {
   const isJson = wantsJson(output);
-  if (!/^\d+$/.test(tail)) throw new CliError('Usage', `--tail must be a number of lines, not "${tail}"`);
+  if (!/^\d+$/.test(tail)) throw usageError(`--tail must be a number of lines, not "${tail}"`);
   const [program, ...args] = reader(runningDaemon(pathsOf(loadConfig(config).dataDir)), tail, follow);
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });
-  const ended = new Promise<void>((resolve, reject) => {
-    child.once('error', reject);
-    child.once('close', () => resolve());
-  });
+  const ended = once(child, 'close');
   stdoutClosed.addEventListener('abort', () => {
     // With --follow, nothing else would end this command.
     child.kill();
@@ -68,8 +67,5 @@ function reader(pid: number | undefined, tail: string, follow: boolean): [string
   }
   const unit = /\/([^/]+\.service)$/m.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8'))?.[1];
   if (target.startsWith('socket:') && unit) return journal(unit);
-  throw new CliError(
-    'CommandFailed',
-    `the daemon (process ${pid}) logs to ${target}, which this command cannot read: look there`,
-  );
+  throw commandFailed(`the daemon (process ${pid}) logs to ${target}, which this command cannot read: look there`);
 }

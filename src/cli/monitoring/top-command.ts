@@ -1,9 +1,10 @@
 /** `kontiki top`: usage history of nodes, pods and volumes. */
+
 import type { Command } from 'commander';
 import { type UsageKind, usageKinds } from '../../machinery/usage.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { queryCluster } from '../client/cluster-query.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { sinceOf } from '../terminal/moment.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
@@ -41,12 +42,8 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
   const kind = kindOf(type);
   const seconds = secondsOf(options.since, Date.now());
   const width = process.stdout.columns || usualWidth;
-  const query = {
-    of: kind,
-    sinceSeconds: String(seconds),
-    points: String(Math.min(pointsMax, width)),
-    ...(name ? { name } : {}),
-  };
+  const points = String(Math.min(pointsMax, width));
+  const query = { of: kind, sinceSeconds: String(seconds), points, ...(name ? { name } : {}) };
   const scope = options.allNamespaces && !name ? { ...options, namespace: '' } : options;
   const answer = await withProgress(`fetching the usage of ${name ?? kind}`, queryCluster('usage', query, scope));
   if (json) return print(answer);
@@ -59,12 +56,12 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
 function kindOf(word: string): UsageKind {
   const names: Record<string, UsageKind> = { no: 'nodes', po: 'pods', pvc: 'volumes', persistentvolumeclaims: 'volumes' };
   const kind = names[word] ?? usageKinds.find((kind) => kind === word || kind === `${word}s`);
-  if (!kind) throw new CliError('Usage', `unknown type "${word}": use nodes, pods or volumes`);
+  if (!kind) throw usageError(`unknown type "${word}": use nodes, pods or volumes`);
   return kind;
 }
 
 export function secondsOf(since: string, nowMs: number): number {
   const seconds = Math.ceil((nowMs - sinceOf(since, nowMs)) / 1_000);
   if (seconds >= 60 && seconds <= 31 * 86_400) return seconds;
-  throw new CliError('Usage', `--since ${since} must be between 1min and 31d ago, such as 30min, 6h or 1d`);
+  throw usageError(`--since ${since} must be between 1min and 31d ago, such as 30min, 6h or 1d`);
 }

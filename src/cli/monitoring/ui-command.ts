@@ -1,7 +1,10 @@
 /** `kontiki ui`: a one-time sign-in link to the dashboard. */
+
 import { execFile } from 'node:child_process';
 import type { Command } from 'commander';
+import { counted } from '../../machinery/words.ts';
 import { type AccessOptions, withAccess, withApi } from '../client/api-access.ts';
+import { say } from '../terminal/output.ts';
 
 interface UiOptions extends AccessOptions {
   signOut?: boolean;
@@ -24,8 +27,7 @@ async function ui(options: UiOptions): Promise<void> {
   await withApi(options, async ({ url, ask }) => {
     if (options.signOut) {
       const { ended } = await ask<{ ended: number }>('DELETE', '/ui/session?all');
-      process.stdout.write(`signed out of ${ended === 1 ? '1 session' : `${ended} sessions`}\n`);
-      return;
+      return say(`signed out of ${counted(ended, 'session')}`);
     }
     const { code } = await ask<{ code: string }>('POST', '/ui/codes');
     const link = new URL(`/ui/#code=${code}`, url).href;

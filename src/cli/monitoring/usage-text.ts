@@ -25,12 +25,8 @@ const nameOf = ({ namespace, name }: UsageColumns) => (namespace ? `${namespace}
 
 /** Curves shrink first; then the last columns are dropped. */
 function list(items: readonly UsageColumns[], view: View): string {
-  const names = [
-    'NAME',
-    ...items.map(
-      (item) => `${nameOf(item)}${item.at.at(-1)! < view.to - endedSeconds ? ` (until ${clock(item.at.at(-1)!)})` : ''}`,
-    ),
-  ];
+  const until = (last: number) => (last < view.to - endedSeconds ? ` (until ${clock(last)})` : '');
+  const names = ['NAME', ...items.map((item) => nameOf(item) + until(item.at.at(-1)!))];
   const nameWidth = Math.max(...names.map((name) => name.length));
   const columns = shownFields
     .filter(([field]) => items.some((item) => lastOf(item[field])))

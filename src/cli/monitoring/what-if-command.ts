@@ -6,7 +6,7 @@ import type { AppliedAnswer } from '../../why/what-if/what-if-applied.ts';
 import { type AccessOptions, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { queryCluster } from '../client/cluster-query.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { collected, print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -56,8 +56,7 @@ async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
   const applies = words.length === 1 && words[0] === 'apply' && (options.filename ?? options.kustomize) !== undefined;
   const question = questionOf(words);
   if (!applies && (!question || options.filename || options.kustomize))
-    throw new CliError(
-      'Usage',
+    throw usageError(
       'usage: kontiki what-if NODE fails, what-if drain NODE, what-if scale deploy/NAME COUNT, or what-if apply -f FILE',
     );
   const asked: Promise<WhatIfAnswer> = question ? queryCluster('what-if', question, options) : applied(options);
@@ -69,6 +68,6 @@ async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
 /** All input is read first, so that errors in a file are found without a cluster. */
 async function applied({ filename = [], kustomize, ...options }: WhatIfOptions): Promise<AppliedAnswer> {
   const manifests = [...manifestFiles(filename), ...(kustomize === undefined ? [] : kustomizationHere(kustomize))];
-  if (manifests.length === 0) throw new CliError('Usage', `${[...filename, kustomize ?? []].flat().join(', ')} has no manifests`);
+  if (manifests.length === 0) throw usageError(`${[...filename, kustomize ?? []].flat().join(', ')} has no manifests`);
   return withApi(options, (api) => api.ask('POST', '/kontiki/what-if', { namespace: api.namespace, manifests }));
 }

@@ -1,8 +1,9 @@
 /** `kontiki why`. */
+
 import type { Command } from 'commander';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { queryCluster } from '../client/cluster-query.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -36,7 +37,7 @@ const endpointType = /^(po|pods?|no|nodes?|svc|services?)$/;
 /** The query for the words after `why`. Throws CliError 'Usage'. */
 export function whyQuestion(object: string, args: readonly string[]): Record<string, string> {
   if (object !== 'connection') {
-    if (args.length > 1) throw new CliError('Usage', 'usage: kontiki why TYPE/NAME, or kontiki why TYPE NAME');
+    if (args.length > 1) throw usageError('usage: kontiki why TYPE/NAME, or kontiki why TYPE NAME');
     return { of: objectName(object, args[0]) };
   }
   const words = [...args];
@@ -46,7 +47,7 @@ export function whyQuestion(object: string, args: readonly string[]): Record<str
     if (words.length > 2 && endpointType.test(type)) words.splice(at, 2, objectName(type, name));
   }
   const [from = '', to] = words;
-  if (!to || words.length > 2) throw new CliError('Usage', 'usage: kontiki why connection FROM TO:PORT');
+  if (!to || words.length > 2) throw usageError('usage: kontiki why connection FROM TO:PORT');
   return { from, to };
 }
 

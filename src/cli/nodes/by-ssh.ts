@@ -6,7 +6,7 @@ import { Semaphore } from '../../lib/semaphore.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { type Expected, hostProblem, nameOf } from './host-checks.ts';
 import { nodeArguments } from './node-options.ts';
 import { connect } from './remote-install.ts';
@@ -36,8 +36,7 @@ export async function addBySsh(
 ): Promise<string[]> {
   const program = file ?? process.env.KONTIKI_FILE;
   if (!program)
-    throw new CliError(
-      'Usage',
+    throw usageError(
       'this kontiki is not a release binary, so it cannot be copied: pass one with --file (npm run package builds packages/ARCH/kontiki)',
     );
   const { witness, keys = {}, address, token, reachable } = joining;
@@ -52,7 +51,7 @@ export async function addBySsh(
     const problem = hostProblem(host.facts, { architecture: file ? undefined : ownArchitecture, keys, members });
     if (problem) {
       await host.close();
-      throw new CliError('CommandFailed', `${lastLines(problem)}\nNothing was changed on it.`);
+      throw commandFailed(`${lastLines(problem)}\nNothing was changed on it.`);
     }
     // Hosts from one image have the same name.
     members.push({ id: target, name: nameOf(host.facts, keys) });
@@ -69,7 +68,7 @@ export async function addBySsh(
     result.status === 'rejected' ? [`${targets[index]}: ${errorMessage(result.reason)}`] : [],
   );
   const names = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
-  if (failed.length > 0) throw new CliError('CommandFailed', [...failed, ...names.map((name) => `${name} is ready`)].join('\n'));
+  if (failed.length > 0) throw commandFailed([...failed, ...names.map((name) => `${name} is ready`)].join('\n'));
   return names;
 }
 

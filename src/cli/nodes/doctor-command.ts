@@ -147,11 +147,12 @@ async function examineCluster(config: NodeConfig): Promise<Finding[]> {
 async function examineProtection(config: NodeConfig, isWorker: boolean): Promise<Finding[]> {
   const signal = AbortSignal.timeout(accessMs);
   try {
-    return examineAccess(
-      await withApi({}, ({ client }) => readAccess(client, signal), sourceOfNode(pathsOf(config.dataDir).kubeconfig)),
-      config,
-      isWorker,
+    const access = await withApi(
+      {},
+      ({ client }) => readAccess(client, signal),
+      sourceOfNode(pathsOf(config.dataDir).kubeconfig),
     );
+    return examineAccess(access, config, isWorker);
   } catch (error) {
     if (error instanceof CliError) return [];
     throw error;

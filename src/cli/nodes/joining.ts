@@ -2,7 +2,7 @@
 
 import type { Joining } from '../../cluster/membership/cli.ts';
 import { tokenVariable } from '../../records/cli.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 
 export interface GivenToken {
   token?: string;
@@ -15,14 +15,13 @@ export function joiningOf(
   environment: NodeJS.ProcessEnv,
 ): Joining | undefined {
   const named = token === undefined ? '--token-file' : '--token';
-  if (token !== undefined && tokenFile !== undefined)
-    throw new CliError('Usage', '--token and --token-file are mutually exclusive');
+  if (token !== undefined && tokenFile !== undefined) throw usageError('--token and --token-file are mutually exclusive');
   if (!join) {
     // The variable alone is no request to join: a member's service may still have it.
     if (token === undefined && tokenFile === undefined) return undefined;
-    throw new CliError('Usage', `${named} requires --join with the address of a node of the cluster`);
+    throw usageError(`${named} requires --join with the address of a node of the cluster`);
   }
-  if (newCluster) throw new CliError('Usage', '--new-cluster and --join are mutually exclusive');
+  if (newCluster) throw usageError('--new-cluster and --join are mutually exclusive');
   if (tokenFile !== undefined) return { address: join, tokenFile };
   const given = token ?? environment[tokenVariable];
   return { address: join, ...(given ? { token: given } : {}) };

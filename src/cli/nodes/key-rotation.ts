@@ -4,8 +4,7 @@ import { delay, systemClock } from '../../lib/clock.ts';
 import type { StolenNodeReport } from '../../rpc/messages/pki.ts';
 import type { AccessOptions } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
-import { CliError } from '../terminal/errors.ts';
-import { momentOf } from '../terminal/moment.ts';
+import { sinceOf } from '../terminal/moment.ts';
 import { withProgress } from '../terminal/progress.ts';
 
 /** The daemon times out earlier and reports why. */
@@ -24,9 +23,7 @@ export async function replaceAllKeys(access: AccessOptions): Promise<void> {
 }
 
 export async function removeStolen(name: string, { since, ...access }: AccessOptions & { since?: string }): Promise<void> {
-  const moment = since === undefined ? undefined : momentOf(since, Date.now());
-  if (moment && !('atMs' in moment)) throw new CliError('Usage', '--since must be a time, not a revision');
-  const body = { name, stolen: true, ...(moment ? { sinceMs: moment.atMs } : {}) };
+  const body = { name, stolen: true, ...(since !== undefined && { sinceMs: sinceOf(since, Date.now()) }) };
   const asked = callCluster(access, 'POST /members/remove', body, timeoutMs);
   const removed = await withProgress(`removing ${name} and rotating the keys`, asked);
   process.stdout.write(takenBackText(removed as StolenNodeReport));

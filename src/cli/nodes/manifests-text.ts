@@ -30,16 +30,10 @@ export function manifestLines(sources: readonly ManifestStatus[]): string[] {
   ];
 }
 
-const isSettled = ({ isDone, objects, pause, differing, changed, problems, trouble, unread, pending }: ManifestStatus) =>
-  isDone &&
-  objects > 0 &&
-  !pause &&
-  !trouble &&
-  !differing &&
-  !unread &&
-  !pending &&
-  changed.length === 0 &&
-  problems.length === 0;
+function isSettled({ isDone, objects, pause, differing, changed, problems, trouble, unread, pending }: ManifestStatus): boolean {
+  const needsAttention = pause || trouble || differing || unread || pending || changed.length > 0 || problems.length > 0;
+  return isDone && objects > 0 && !needsAttention;
+}
 
 function stateText({ kind, pause, problems, isDone, isRemoved, objects, trouble }: ManifestStatus): string {
   if (kind === 'directory') return 'could not be read completely';
@@ -63,19 +57,15 @@ function pruneLines({ pending = [], pruneErrors = [] }: ManifestStatus): string[
 
 function problemLines(status: ManifestStatus): string[] {
   const { name, title, on, differing, problems, changed, trouble, unread = [] } = status;
+  const others = differing && `${listed(differing)} ${differing.length > 1 ? 'have' : 'has'} a different version`;
+  const how = (fields: string[] | 'deleted') => (fields === 'deleted' ? 'deleted' : `changed manually: ${listed(fields)}`);
   return [
     `manifests: ${name}${title ? ` at ${title}` : ''} ${stateText(status)}`,
     ...(trouble ? [`  cannot read the repository: ${trouble}`] : []),
     ...unread.map((entry) => `  not read, so nothing is pruned: ${entry}`),
     ...problems.map((problem) => `  ${problem}`),
-    ...(differing
-      ? [
-          `  using the newest file, from ${listed(on ?? [])}; ${listed(differing)} ${differing.length > 1 ? 'have' : 'has'} a different version`,
-        ]
-      : []),
-    ...changed.map(
-      ({ object, fields }) => `  ${object} was ${fields === 'deleted' ? 'deleted' : `changed manually: ${listed(fields)}`}`,
-    ),
+    ...(others ? [`  using the newest file, from ${listed(on ?? [])}; ${others}`] : []),
+    ...changed.map(({ object, fields }) => `  ${object} was ${how(fields)}`),
     ...pruneLines(status),
   ];
 }

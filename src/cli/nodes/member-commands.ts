@@ -1,4 +1,5 @@
 /** Commands for cluster members and join tokens. They work on every node, and elsewhere with a kubeconfig. */
+
 import type { Command } from 'commander';
 import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
@@ -7,7 +8,7 @@ import type { JoinOffer, MemberView, TokenRequest, TokenView } from '../../rpc/m
 import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, usageError } from '../terminal/errors.ts';
 import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { removeStolen } from './key-rotation.ts';
@@ -45,38 +46,9 @@ const workerHelp = "join as worker nodes, which never vote or store the cluster'
 
 export function addMemberCommands(program: Command): void {
   const member = program.command('member').description('list, add, remove, promote and demote nodes');
-  withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(
-    async (options: ShowOptions) => {
-      const members = await callCluster(options, 'GET /members');
-      show(
-        options,
-        members,
-        ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID', ...pathColumns],
-        (member) => [
-          member.name,
-          memberRole(member),
-          member.verdict,
-          String(member.lag ?? '-'),
-          String(member.incarnation ?? '-'),
-          roleText(member.wanted),
-          member.addresses.join(','),
-          member.id,
-          ...pathCells(member),
-        ],
-      );
-      if (!wantsJson(options)) process.stderr.write(pathProblems(members));
-    },
-  );
-
+  withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(listMembers);
   withOutput(withAccess(program.command('version').description('show the version of this binary and of each node'))).action(
-    async (options: ShowOptions) => {
-      const isJson = wantsJson(options);
-      const members = await membersIfRunning(options);
-      if (isJson)
-        return print({ command: version, machines: members.map(({ name, version: runs }) => ({ name, version: runs })) });
-      const rows = members.map((one) => [one.name, one.version ?? 'unknown']);
-      process.stdout.write(textTable([['NODE', 'VERSION'], ['(this command)', version], ...rows]));
-    },
+    showVersions,
   );
 
   const adding =
@@ -92,17 +64,14 @@ export function addMemberCommands(program: Command): void {
     .option('--file <file>', 'release binary to install, for hosts of another architecture; default: this binary')
     .action(async (targets: string[], { nodes, file, witness, worker, dial, ...options }: AddOptions) => {
       const isJson = wantsJson(options);
-      if (witness && worker) throw new CliError('Usage', '--witness and --worker are mutually exclusive');
+      if (witness && worker) throw usageError('--witness and --worker are mutually exclusive');
       const keys = nodeKeysOf(options);
       const hosts = targets.length || nodesOf(nodes);
       if (hosts > 1 && (keys.nodeName ?? keys.nodeIp ?? keys.nodeExternalIp))
-        throw new CliError(
-          'Usage',
-          '--node-name, --node-ip and --node-external-ip apply to one node: add the nodes one at a time',
-        );
+        throw usageError('--node-name, --node-ip and --node-external-ip apply to one node: add the nodes one at a time');
       const body = { machines: hosts, ...(worker && { forWorkers: true }) };
       if (targets.length > 0) {
-        if (dial !== undefined) throw new CliError('Usage', '--dial is for the printed command; SSH hosts are dialed without it');
+        if (dial !== undefined) throw usageError('--dial is for the printed command; SSH hosts are dialed without it');
         const names = await addHosts(targets, body, { ...options, file, witness }, keys);
         if (isJson) print(names);
         else process.stdout.write(names.map((name) => `${name} is ready\n`).join(''));
@@ -121,20 +90,17 @@ export function addMemberCommands(program: Command): void {
     .option('--stolen', 'the node or its disk is compromised: also rotate all keys that it had')
     .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: its last heartbeat')
     .action((name: string, options: ChangeOptions & { stolen?: boolean; since?: string }) => {
-      if (options.since !== undefined && !options.stolen) throw new CliError('Usage', '--since requires --stolen');
+      if (options.since !== undefined && !options.stolen) throw usageError('--since requires --stolen');
       return options.stolen ? removeStolen(name, options) : change('remove', name, options);
     });
-  withAccess(member.command('promote <name>').description('promote a node to the control plane')).action(
-    (name: string, options: AccessOptions) => change('promote', name, options),
+  const roleCommand = (verb: 'promote' | 'demote' | 'auto', description: string) =>
+    withAccess(member.command(`${verb} <name>`).description(description)).action((name, options) => change(verb, name, options));
+  roleCommand('promote', 'promote a node to the control plane');
+  roleCommand('demote', 'demote a node to a worker. It loses its vote and its copy of the cluster state').option(
+    '--force',
+    force,
   );
-  withAccess(
-    member.command('demote <name>').description('demote a node to a worker. It loses its vote and its copy of the cluster state'),
-  )
-    .option('--force', force)
-    .action((name: string, options: AccessOptions & { force?: boolean }) => change('demote', name, options));
-  withAccess(
-    member.command('auto <name>').description("let the leader choose a node's role again. Undoes promote or demote"),
-  ).action((name: string, options: AccessOptions) => change('auto', name, options));
+  roleCommand('auto', "let the leader choose a node's role again. Undoes promote or demote");
 
   const token = program.command('token').description('create, list and revoke join tokens');
   withOutput(withAccess(token.command('create').description('create a join token and print it')))
@@ -144,7 +110,7 @@ export function addMemberCommands(program: Command): void {
     .action(async ({ ttl, nodes, worker, ...options }: TokenOptions) => {
       const isJson = wantsJson(options);
       const minutes = Number(ttl);
-      if (!(minutes > 0 && minutes <= 525_600)) throw new CliError('Usage', '--ttl must be a number of minutes from 1 to 525600');
+      if (!(minutes > 0 && minutes <= 525_600)) throw usageError('--ttl must be a number of minutes from 1 to 525600');
       const body = {
         ttlMs: minutes * 60_000,
         ...(nodes !== undefined && { machines: nodesOf(nodes) }),
@@ -166,6 +132,25 @@ export function addMemberCommands(program: Command): void {
       process.stdout.write(`revoked ${id}\n`);
     },
   );
+}
+
+async function listMembers(options: ShowOptions): Promise<void> {
+  const members = await callCluster(options, 'GET /members');
+  const header = ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID', ...pathColumns];
+  show(options, members, header, (member) => {
+    const { name, verdict, lag, incarnation, wanted, addresses, id } = member;
+    const counts = [lag, incarnation].map((count) => String(count ?? '-'));
+    return [name, memberRole(member), verdict, ...counts, roleText(wanted), addresses.join(','), id, ...pathCells(member)];
+  });
+  if (!wantsJson(options)) process.stderr.write(pathProblems(members));
+}
+
+async function showVersions(options: ShowOptions): Promise<void> {
+  const isJson = wantsJson(options);
+  const members = await membersIfRunning(options);
+  if (isJson) return print({ command: version, machines: members.map(({ name, version: runs }) => ({ name, version: runs })) });
+  const rows = members.map((one) => [one.name, one.version ?? 'unknown']);
+  process.stdout.write(textTable([['NODE', 'VERSION'], ['(this command)', version], ...rows]));
 }
 
 async function addHosts(
@@ -207,7 +192,7 @@ const nodesMax = 1_024;
 export function nodesOf(text: string): number {
   const nodes = Number(text);
   if (Number.isInteger(nodes) && nodes >= 1 && nodes <= nodesMax) return nodes;
-  throw new CliError('Usage', `--nodes must be a number from 1 to ${nodesMax}, not "${text}"`);
+  throw usageError(`--nodes must be a number from 1 to ${nodesMax}, not "${text}"`);
 }
 
 export function tokenRow({ id, expiresMs, expired, machinesLeft }: TokenView): string[] {

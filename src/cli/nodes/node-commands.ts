@@ -18,7 +18,7 @@ import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { textAtRevision } from '../client/kubeconfig/point-in-time.ts';
 import { peerWith } from '../client/local-cluster.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, usageError } from '../terminal/errors.ts';
 import { print, serverOption, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { recordingFailure, untilDaemonAnswers } from './daemon-start.ts';
@@ -61,7 +61,7 @@ export function addNodeCommands(program: Command): void {
   withConfig(program.command('status').description('show the status of this node and its cluster'))
     .option('-o, --output <format>', 'text or json; default: text on a terminal, else json')
     .action(async ({ config, output = process.stdout.isTTY ? 'text' : 'json' }) => {
-      if (output !== 'text' && output !== 'json') throw new CliError('Usage', '-o must be text or json');
+      if (output !== 'text' && output !== 'json') throw usageError('-o must be text or json');
       const answer = await status(pathsOf(loadConfig(config).dataDir));
       if (output === 'json') print(answer);
       else process.stdout.write(statusText(answer));
@@ -72,7 +72,7 @@ export function addNodeCommands(program: Command): void {
     .option('--kubeconfig <file>', 'with --at: derive it from this kubeconfig, keeping its user')
     .action(async ({ config, server: named, at, kubeconfig, ...output }) => {
       const isJson = wantsJson(output);
-      if (kubeconfig !== undefined && at === undefined) throw new CliError('Usage', '--kubeconfig requires --at');
+      if (kubeconfig !== undefined && at === undefined) throw usageError('--kubeconfig requires --at');
       const revision = at === undefined ? undefined : await revisionAt({ config, kubeconfig }, at);
       const show = (text: string, dir?: string) => {
         const shown = revision === undefined ? text : textAtRevision(text, revision, dir);
@@ -96,7 +96,7 @@ export function addNodeCommands(program: Command): void {
     .option('--secrets', 'instead, re-encrypt all Secrets with a new key and delete the old keys')
     .option('--ca', 'instead, rotate all keys of the cluster, including the CA and cluster.key')
     .action(async ({ secrets, ca, ...access }) => {
-      if (secrets && ca) throw new CliError('Usage', '--ca includes --secrets: pass only one of them');
+      if (secrets && ca) throw usageError('--ca includes --secrets: pass only one of them');
       if (ca) return replaceAllKeys(access);
       const rotated = callCluster(access, secrets ? 'POST /sealing-keys' : 'POST /service-account-keys');
       print(await withProgress('rotating the key', rotated));
@@ -126,7 +126,7 @@ async function up(options: UpOptions): Promise<void> {
   if (config.log.format !== 'auto') process.env[formatVariable] = config.log.format;
   if (options.witness || config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness) {
     if (options.newCluster)
-      throw new CliError('Usage', '--witness and --new-cluster are mutually exclusive: a witness cannot bootstrap a cluster');
+      throw usageError('--witness and --new-cluster are mutually exclusive: a witness cannot bootstrap a cluster');
     return (await import('../../daemon/witness/linux/enter.ts')).startWitness({ ...config, witness: true }, joining);
   }
   const manager = takeNotifySocket();
@@ -142,8 +142,8 @@ async function up(options: UpOptions): Promise<void> {
   const starting = startDaemon({
     config,
     peerThread,
-    ...(joining ? { join: joining } : {}),
-    ...(options.newCluster ? { newCluster: true } : {}),
+    join: joining,
+    newCluster: options.newCluster,
     onFatal(message) {
       logger.error({ reason: message }, 'fatal error: the daemon is exiting; containers keep running');
       process.exit(70);
@@ -164,11 +164,9 @@ async function up(options: UpOptions): Promise<void> {
   const end = async () => {
     const graceMs = config.agent.shutdownGracePeriodSeconds * 1_000;
     if (graceMs > 0 && (await isHostShuttingDown())) {
-      await manager
-        .extendStopTimeout(graceMs + stopMs)
-        .catch((error: unknown) =>
-          logger.warn({ error }, "failed to extend systemd's stop timeout; it may not wait for all pods"),
-        );
+      await manager.extendStopTimeout(graceMs + stopMs).catch((error: unknown) => {
+        logger.warn({ error }, "failed to extend systemd's stop timeout; it may not wait for all pods");
+      });
       await daemon.endPods();
     }
     await daemon.stop();

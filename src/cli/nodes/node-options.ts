@@ -1,9 +1,10 @@
 /** The options of `up`, `install` and `member add` that set a node's name and addresses. Each stands for a configuration key. */
+
 import type { Command } from 'commander';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import type { NodeKeys } from '../../config/config.ts';
 import { checkSchema, problemText } from '../../machinery/settings/schema-check.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 
 export interface NodeOptions {
   nodeName?: string | undefined;
@@ -37,7 +38,7 @@ export function nodeKeysOf(options: NodeOptions): NodeKeys {
     const value = given[key];
     if (value === undefined) continue;
     const [problem] = checkSchema(value, schema.properties[key], flags[key]).problems;
-    if (problem) throw new CliError('Usage', problemText(problem));
+    if (problem) throw usageError(problemText(problem));
     keys[key] = value;
   }
   return keys;

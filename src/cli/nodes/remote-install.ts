@@ -1,9 +1,10 @@
 /** Checks another host and installs Kontiki on it, in one SSH session. */
+
 import { stat } from 'node:fs/promises';
 import { systemClock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import type { HostFacts } from './host-checks.ts';
 import { type AskPassword, openRootSession } from './root-session.ts';
 import { lastLines, type SshSession } from './ssh-session.ts';
@@ -69,11 +70,8 @@ export async function connect(
     await session.close(cleanupMs);
     if (kind === 'status') return nodeNameIn(text);
     if (kind === 'failed')
-      throw new CliError(
-        'CommandFailed',
-        lastLines(text).replace(/^kontiki: /m, '') || 'kontiki install failed without a message',
-      );
-    throw new CliError('CommandFailed', `the installation did not complete: ${text}`);
+      throw commandFailed(lastLines(text).replace(/^kontiki: /m, '') || 'kontiki install failed without a message');
+    throw commandFailed(`the installation did not complete: ${text}`);
   };
   try {
     return { facts: await factsOf(session), install, close: () => session.close() };
@@ -86,7 +84,7 @@ export async function connect(
 async function factsOf(session: SshSession): Promise<HostFacts> {
   const read = async (wanted: string) => {
     const { kind, text } = await session.next(factsMs);
-    if (kind !== wanted) throw new CliError('CommandFailed', `cannot inspect the host: ${lastLines(text)}`);
+    if (kind !== wanted) throw commandFailed(`cannot inspect the host: ${lastLines(text)}`);
     return text;
   };
   const [architecture = '', seconds, hostname = ''] = lastLines(await read('host')).split(' ');
@@ -112,8 +110,8 @@ function nodeNameIn(status: string): string {
   try {
     ({ nodeName } = JSON.parse(status) as { nodeName?: unknown });
   } catch (error) {
-    throw new CliError('CommandFailed', `Kontiki is installed, but its status cannot be read: ${lastLines(errorMessage(error))}`);
+    throw commandFailed(`Kontiki is installed, but its status cannot be read: ${lastLines(errorMessage(error))}`);
   }
   if (typeof nodeName === 'string' && /^\w[\w.-]*$/.test(nodeName)) return nodeName;
-  throw new CliError('CommandFailed', 'Kontiki is installed, but its status has no valid node name; see: kontiki member list');
+  throw commandFailed('Kontiki is installed, but its status has no valid node name; see: kontiki member list');
 }

@@ -1,6 +1,7 @@
 /** `kontiki reset`: takes this node out of service, after reporting what happens to its volumes. */
+
 import { existsSync } from 'node:fs';
-import { stdin, stdout } from 'node:process';
+import { stdout } from 'node:process';
 import type { Command } from 'commander';
 import { loadReset } from '../../cluster/membership/cli.ts';
 import { pathsOf } from '../../config/config.ts';
@@ -13,7 +14,7 @@ import { createLogger } from '../../lib/logger.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { peerWith } from '../client/local-cluster.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { textTable, withConfig } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { askCluster, judgeReset } from './reset-guard.ts';
@@ -41,12 +42,8 @@ export function addResetCommand(program: Command): void {
 }
 
 /** This comes before the check that the daemon has stopped, because the replicas can only move while it runs. */
-export async function guardReplicas({
-  config: file,
-  keepData,
-  deleteVolumes = false,
-  abandonReplicas,
-}: ResetOptions): Promise<void> {
+export async function guardReplicas(options: ResetOptions): Promise<void> {
+  const { config: file, keepData, deleteVolumes = false, abandonReplicas } = options;
   if (keepData || abandonReplicas) return;
   const config = loadConfig(file);
   const replicas = (await loadReset()).replicasOf(config);
@@ -56,7 +53,7 @@ export async function guardReplicas({
 }
 
 export async function reset({ config: file, yes, keepData, deleteVolumes }: ResetOptions): Promise<void> {
-  if (keepData && deleteVolumes) throw new CliError('Usage', '--keep-data and --delete-volumes are mutually exclusive');
+  if (keepData && deleteVolumes) throw usageError('--keep-data and --delete-volumes are mutually exclusive');
   const config = loadConfig(file);
   requireUnlocked(pathsOf(config.dataDir));
   const { clearNode, resetNode, volumesOf } = await loadReset();
@@ -66,7 +63,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
       `${config.backupTargetFile} is kept: it records the backup target for kontiki backup restore latest; --delete-volumes deletes it.\n`,
     );
   }
-  if (!(await confirmed(yes, 'Continue?', stdin.isTTY && stdout.isTTY))) return void stdout.write('Nothing was changed.\n');
+  if (!(await confirmed(yes, 'Continue?'))) return void stdout.write('Nothing was changed.\n');
   for (const error of await withProgress('stopping the containers', clearNode(config))) {
     process.stderr.write(
       `kontiki: the container runtime still has a record of a terminated pod: ${errorMessage(error)}\nto remove it from containerd: ctr -n k8s.io containers list, then … containers rm ID\n`,

@@ -18,7 +18,7 @@ import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { listed } from '../../machinery/words.ts';
 import { openApi, type Source, sourceOfNode, sourceOfUser } from '../client/api-access.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 
 const timeoutMs = 5_000;
 const namedMax = 4;
@@ -39,7 +39,7 @@ export function judgeReset(
 ): string {
   const refuse = (why: string, fix: string): never => {
     const override = deletes ? 'To delete them anyway' : 'To reset it anyway';
-    throw new CliError('CommandFailed', `${why}. ${fix}. ${override}, add --abandon-replicas`);
+    throw commandFailed(`${why}. ${fix}. ${override}, add --abandon-replicas`);
   };
   if (typeof cluster === 'string') {
     const why = `cannot tell whether ${node} has the last in-sync replica of ${namesOf(replicas)}: ${cluster}`;
@@ -67,12 +67,10 @@ export function judgeReset(
   return refuse(why, 'kontiki volume import creates a PVC from such a file');
 }
 
-const namesOf = (replicas: readonly StoredVolume[]): string =>
-  listed(
-    replicas.map(({ claim, handle }) => claim ?? handle),
-    'and',
-    namedMax,
-  );
+function namesOf(replicas: readonly StoredVolume[]): string {
+  const names = replicas.map(({ claim, handle }) => claim ?? handle);
+  return listed(names, 'and', namedMax);
+}
 
 /** Asks with the node's own credentials, and then with the user's: a worker or a removed node has none. Returns the reason if both fail. */
 export async function askCluster(config: NodeConfig): Promise<ClusterView | string> {

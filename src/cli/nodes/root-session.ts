@@ -1,6 +1,7 @@
 /** Starts a script as root on another host: directly, with sudo or with doas, with or without a password. */
+
 import { createInterface } from 'node:readline';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';
 import { SshSession } from './ssh-session.ts';
 
@@ -40,14 +41,11 @@ export function passwordSource(): AskPassword {
   let piped: Promise<string> | undefined;
   return async (target, tool, isRetry) => {
     const { isTTY } = process.stdin;
-    if (isRetry && !isTTY) throw new CliError('CommandFailed', `${tool} rejected the password from standard input`);
+    if (isRetry && !isTTY) throw commandFailed(`${tool} rejected the password from standard input`);
     if (!isTTY) piped ??= firstLine();
     const password = await (piped ?? askHidden(`${isRetry ? 'Wrong password. ' : ''}[${tool}] password for ${target}: `));
     if (password) return password;
-    throw new CliError(
-      'Usage',
-      `${tool} asks for a password: type it in a terminal, pass it on standard input, or log in as root`,
-    );
+    throw usageError(`${tool} asks for a password: type it in a terminal, pass it on standard input, or log in as root`);
   };
 }
 
@@ -69,11 +67,8 @@ export async function openRootSession(
   hasTerminal = false,
 ): Promise<SshSession> {
   const asRoot = oneLine(`say root ""; ${script}`);
-  const session = new SshSession(
-    target,
-    (id) => ['sh', '-c', becomeRoot, 'sh', id, 'sh', '-c', asRoot, 'sh', id, ...words],
-    hasTerminal,
-  );
+  const command = (id: string) => ['sh', '-c', becomeRoot, 'sh', id, 'sh', '-c', asRoot, 'sh', id, ...words];
+  const session = new SshSession(target, command, hasTerminal);
   try {
     if (await logIn(session, (tool, isRetry) => askPassword(target, tool, isRetry))) return session;
   } catch (error) {
@@ -81,8 +76,7 @@ export async function openRootSession(
     throw error;
   }
   await session.close();
-  if (hasTerminal)
-    throw new CliError('CommandFailed', 'sudo or doas needs a terminal, but sshd refuses one (PermitTTY): log in as root');
+  if (hasTerminal) throw commandFailed('sudo or doas needs a terminal, but sshd refuses one (PermitTTY): log in as root');
   return openRootSession(target, script, words, askPassword, true);
 }
 
@@ -109,14 +103,11 @@ async function logIn(session: SshSession, askPassword: (tool: string, isRetry: b
       case 'terminal':
         return kind === 'root';
       case 'consumed':
-        throw new CliError(
-          'CommandFailed',
-          'a startup file of the login shell reads standard input: run that part only in interactive shells',
-        );
+        throw commandFailed('a startup file of the login shell reads standard input: run that part only in interactive shells');
       case 'unprivileged':
-        throw new CliError('CommandFailed', 'the SSH user is not root, and can use neither sudo nor doas: log in as root');
+        throw commandFailed('the SSH user is not root, and can use neither sudo nor doas: log in as root');
       default:
-        throw new CliError('CommandFailed', `${tool ? 'cannot become root' : 'cannot run a command over SSH'}: ${text}`);
+        throw commandFailed(`${tool ? 'cannot become root' : 'cannot run a command over SSH'}: ${text}`);
     }
   }
 }

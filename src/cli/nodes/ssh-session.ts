@@ -2,6 +2,7 @@
  * One SSH session with a Kontiki script. The login shell may be any shell and may print anything, so its output never becomes
  * part of a command, and only text between markers counts as a message: `<ID KIND>TEXT</ID>`.
  */
+
 import { type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -10,7 +11,7 @@ import { promisify } from 'node:util';
 import { systemClock } from '../../lib/clock.ts';
 import { deferred } from '../../lib/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 
 /** Only the end of a longer output is kept. */
 const outputMax = 2 ** 20;
@@ -28,7 +29,7 @@ export function sshDestination(target: string): string[] {
   const [, user = '', ipv6, host = ipv6, port] = /^(?!ssh:\/\/)(.*@)?(?:\[([^\]]+)\]|([^:@]+))(?::([^:]*))?$/.exec(target) ?? [];
   if (host === undefined) return ['--', target];
   if (port !== undefined && !(/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535))
-    throw new CliError('Usage', `${target}: the SSH port must be a number from 1 to 65535`);
+    throw usageError(`${target}: the SSH port must be a number from 1 to 65535`);
   return [...(port === undefined ? [] : ['-p', port]), '--', `${user}${host}`];
 }
 
@@ -43,7 +44,7 @@ export async function sshHostname(target: string): Promise<string | undefined> {
 
 /** One word for sh, fish and csh alike. Inside single quotes fish still interprets backslashes, and csh exclamation marks. */
 function quoted(word: string): string {
-  if (/\p{Cc}/u.test(word)) throw new CliError('Usage', `${JSON.stringify(word)} contains a control character`);
+  if (/\p{Cc}/u.test(word)) throw usageError(`${JSON.stringify(word)} contains a control character`);
   return `'${word.replaceAll(/['\\!]/g, "'\\$&'")}'`;
 }
 

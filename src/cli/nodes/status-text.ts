@@ -110,19 +110,14 @@ const stepTexts = {
 
 function newKeyLines({ step, certificates, pods }: RotationProgress): string[] {
   const named = ({ count, names }: RotationProgress['pods']) => `${names.join(', ')}${count > names.length ? ' and others' : ''}`;
-  return [
-    ...(step ? [`key rotation in progress: ${stepTexts[step]}`] : []),
-    ...(certificates.count > 0
-      ? [
-          `${certificates.count} ${certificates.count === 1 ? 'user has' : 'users have'} a certificate from the old CA: ${named(certificates)}`,
-          '  to renew: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig',
-        ]
-      : []),
-    ...(pods.count > 0
-      ? [
-          `${pods.count} ${pods.count === 1 ? 'pod trusts' : 'pods trust'} only the old CA: ${named(pods)}`,
-          '  restart them to load the new CA: kubectl rollout restart',
-        ]
-      : []),
-  ];
+  const lines = step ? [`key rotation in progress: ${stepTexts[step]}`] : [];
+  if (certificates.count > 0) {
+    lines.push(`${counted(certificates.count, 'user has', 'users have')} a certificate from the old CA: ${named(certificates)}`);
+    lines.push('  to renew: kontiki access renew NAME; for kubernetes-admin: kontiki kubeconfig');
+  }
+  if (pods.count > 0) {
+    lines.push(`${counted(pods.count, 'pod trusts', 'pods trust')} only the old CA: ${named(pods)}`);
+    lines.push('  restart them to load the new CA: kubectl rollout restart');
+  }
+  return lines;
 }

@@ -1,11 +1,12 @@
 /** `kontiki upgrade`: a rolling upgrade of all nodes. */
+
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { digestOf } from '../../lib/file-digest.ts';
 import { upgradeLines } from '../../machinery/upgrade-report.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { type ClusterCall, callCluster, withCluster } from '../client/cluster-call.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { upgradeRequestedText, upgradeState, upgradeText } from './upgrade-text.ts';
@@ -57,28 +58,21 @@ async function status(access: AccessOptions & { output?: string }): Promise<void
 
 /** Resolves with the uploaded file's name: its checksum. */
 async function send(path: string, call: ClusterCall): Promise<string> {
-  const file = await open(path).catch((error: unknown) => {
-    throw new CliError('Usage', `cannot read the release binary ${path}; usage: kontiki upgrade start FILE...`, {}, error);
+  await using file = await open(path).catch((error: unknown) => {
+    throw usageError(`cannot read the release binary ${path}; usage: kontiki upgrade start FILE...`, error);
   });
-  try {
-    const [sha256, { size }] = [await digestOf(path), await file.stat()];
-    const buffer = Buffer.alloc(partBytes);
-    for (let from = 0, rewinds = 0; from < size; ) {
-      const { bytesRead } = await file.read(buffer, 0, partBytes, from);
-      const data = buffer.toString('base64', 0, bytesRead);
-      const { has } = await call('POST /upgrade/part', { sha256, from, data });
-      // Part of it may exist from an earlier attempt. If chunks go to different nodes, none gets the whole file.
-      if (has === from || (has < from && ++rewinds > rewindsMax)) {
-        const fix = 'select one node with --server, or run this on a control-plane node';
-        throw new CliError(
-          'CommandFailed',
-          `the upload of ${path} makes no progress; its chunks may be reaching different nodes: ${fix}`,
-        );
-      }
-      from = has;
+  const [sha256, { size }] = [await digestOf(path), await file.stat()];
+  const buffer = Buffer.alloc(partBytes);
+  for (let from = 0, rewinds = 0; from < size; ) {
+    const { bytesRead } = await file.read(buffer, 0, partBytes, from);
+    const data = buffer.toString('base64', 0, bytesRead);
+    const { has } = await call('POST /upgrade/part', { sha256, from, data });
+    // Part of it may exist from an earlier attempt. If chunks go to different nodes, none gets the whole file.
+    if (has === from || (has < from && ++rewinds > rewindsMax)) {
+      const fix = 'select one node with --server, or run this on a control-plane node';
+      throw commandFailed(`the upload of ${path} makes no progress; its chunks may be reaching different nodes: ${fix}`);
     }
-    return sha256;
-  } finally {
-    await file.close();
+    from = has;
   }
+  return sha256;
 }

@@ -7,21 +7,15 @@ import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
 
 export function upgradeRequestedText({ version, machines, apt, others }: StartedUpgrade): string {
   const get = machines.length === 1 ? `will be upgraded to ${version}` : `will be upgraded to ${version}, one at a time`;
-  return [
-    machines.length > 0
-      ? `${listed(machines)} ${get}; to watch the progress: kontiki upgrade status`
-      : `no node to upgrade to ${version} with this command`,
-    ...(apt.length > 0
-      ? [
-          `skipping ${listed(apt)}, installed from the .deb; upgrade one node at a time: apt install ./kontiki_${version}_$(dpkg --print-architecture).deb`,
-        ]
-      : []),
-    ...(others.length > 0
-      ? [`skipping ${listed(others)}, not running the release binary as a service: upgrade them the way you installed them`]
-      : []),
-  ]
-    .map((line) => `${line}\n`)
-    .join('');
+  const started = `${listed(machines)} ${get}; to watch the progress: kontiki upgrade status`;
+  const lines = [machines.length > 0 ? started : `no node to upgrade to ${version} with this command`];
+  const install = `apt install ./kontiki_${version}_$(dpkg --print-architecture).deb`;
+  if (apt.length > 0) lines.push(`skipping ${listed(apt)}, installed from the .deb; upgrade one node at a time: ${install}`);
+  if (others.length > 0)
+    lines.push(
+      `skipping ${listed(others)}, not running the release binary as a service: upgrade them the way you installed them`,
+    );
+  return `${lines.join('\n')}\n`;
 }
 
 interface Versions {
@@ -32,10 +26,8 @@ interface Versions {
 
 /** The state of an upgrade, for `kontiki upgrade status`. */
 export function upgradeState(members: readonly Pick<MemberView, 'name' | 'version'>[]): Versions {
-  const byVersion = new Map<string | null, string[]>();
-  for (const { name, version: runs } of members) byVersion.set(runs ?? null, [...(byVersion.get(runs ?? null) ?? []), name]);
-  const versions = [...byVersion]
-    .map(([runs, nodes]) => ({ version: runs, machines: nodes }))
+  const versions = [...Map.groupBy(members, ({ version }) => version ?? null)]
+    .map(([version, nodes]) => ({ version, machines: nodes.map(({ name }) => name) }))
     .sort((a, b) => (b.version ?? '').localeCompare(a.version ?? '', 'en', { numeric: true }));
   return { newest: versions[0]?.version ?? null, versions };
 }

@@ -1,14 +1,16 @@
 /** `kontiki backup key`: manages backup encryption keys. The key is generated here; the cluster gets only the public key. */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { stderr, stdin, stdout } from 'node:process';
 import type { Command } from 'commander';
+import { oneChunk } from '../../backup/chunks.ts';
 import { newRecoveryKey } from '../../backup/encryption.ts';
 import { replaceFile } from '../../lib/output.ts';
 import { type BackupKey, backupKeyPath } from '../../machinery/volumes/backups.ts';
 import { type AccessOptions, type Api, withAccess, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 
 interface MakeOptions extends AccessOptions {
@@ -50,7 +52,7 @@ async function put(api: Api, recipient: string, { revision }: Current): Promise<
 }
 
 async function show({ output, ...options }: AccessOptions & { output?: string }): Promise<void> {
-  const isJson = wantsJson(output === undefined ? {} : { output });
+  const isJson = wantsJson({ output });
   const { recipient = null, sinceMs = null } = await withApi(options, current);
   const since = sinceMs === null ? null : new Date(sinceMs).toISOString();
   if (isJson) return print({ recipient, since });
@@ -65,11 +67,8 @@ async function make(file: string | undefined, options: MakeOptions, replaces: bo
   await withApi(options, async (api) => {
     const known = await current(api);
     if (known.recipient && !replaces)
-      throw new CliError(
-        'Usage',
-        `a recovery key already exists (${known.recipient}); to replace it: kontiki backup key replace`,
-      );
-    if (!known.recipient && replaces) throw new CliError('Usage', 'there is no recovery key yet: kontiki backup key create');
+      throw usageError(`a recovery key already exists (${known.recipient}); to replace it: kontiki backup key replace`);
+    if (!known.recipient && replaces) throw usageError('there is no recovery key yet: kontiki backup key create');
     const recipient = options.public ?? (await handedOut(file, options.yes));
     if (recipient === undefined) return say('Nothing was changed.');
     await put(api, recipient, known).catch((error: unknown) => {
@@ -88,11 +87,10 @@ async function handedOut(file: string | undefined, yes: boolean | undefined): Pr
   const created = new Date().toISOString();
   const text = `# recovery key of kontiki's backups\n# created: ${created}\n# public key: ${recipient}\n${secret}\n`;
   if (file !== undefined && file !== '-') {
-    if (existsSync(file))
-      throw new CliError('Usage', `${file} already exists and may hold an older key: choose another file name`);
-    await replaceFile(file, one(Buffer.from(text)), async (written) => {
+    if (existsSync(file)) throw usageError(`${file} already exists and may hold an older key: choose another file name`);
+    await replaceFile(file, oneChunk(Buffer.from(text)), async (written) => {
       if ((await readFile(written, 'utf8')) !== text)
-        throw new CliError('CommandFailed', `failed to verify ${file}: its content differs from what was written`);
+        throw commandFailed(`failed to verify ${file}: its content differs from what was written`);
     });
     say(`The recovery key is in ${file}. Move it off this host, and store it apart from the backups.`);
     return recipient;
@@ -105,15 +103,11 @@ async function handedOut(file: string | undefined, yes: boolean | undefined): Pr
   return (await confirmed(yes, 'Have you stored it?', stdin.isTTY)) ? recipient : undefined;
 }
 
-async function* one(content: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield content;
-}
-
 async function turnOff({ yes, ...options }: MakeOptions): Promise<void> {
   await withApi(options, async (api) => {
     const known = await current(api);
     say('New backups will not be encrypted: anyone who obtains one can read volume data and all objects except Secrets.');
-    if (!(await confirmed(yes, 'Turn encryption off?', stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
+    if (!(await confirmed(yes, 'Turn encryption off?'))) return say('Nothing was changed.');
     await put(api, '', known);
     say('New backups are not encrypted.');
   });

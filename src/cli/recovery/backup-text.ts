@@ -33,9 +33,7 @@ function stateLines({ makers, last, key, nextMs, isOverdue }: BackupStatus): str
     problem && problem.atMs > (last?.savedMs ?? 0) ? [`  ${nodeName}: ${problem.message}`] : [],
   );
   const next = isOverdue ? `OVERDUE since ${timeOf(nextMs)}` : `next due ${timeOf(nextMs)}`;
-  const open = isKeyMissing({ makers, ...(key && { key }) })
-    ? ['  NOT ENCRYPTED: to encrypt them, run kontiki backup key create']
-    : [];
+  const open = isKeyMissing({ makers, key }) ? ['  NOT ENCRYPTED: to encrypt them, run kontiki backup key create'] : [];
   return [`backups: ${next}; ${latest}`, ...open, ...problems];
 }
 

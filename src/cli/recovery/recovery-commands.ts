@@ -1,7 +1,7 @@
 /** `kontiki backup` and `kontiki quorum`: backups and disaster recovery. */
 
 import { existsSync } from 'node:fs';
-import { stderr, stdin, stdout } from 'node:process';
+import { stderr, stdout } from 'node:process';
 import type { Writable } from 'node:stream';
 import type { Command } from 'commander';
 import { readable } from '../../backup/encryption.ts';
@@ -19,7 +19,7 @@ import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-a
 import { streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { otherRestores } from '../tree/restores.ts';
@@ -120,10 +120,7 @@ const keyToKeep = (where: string) =>
 async function saveBackup(options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
   if (selectsIdentity(options))
-    throw new CliError(
-      'Usage',
-      'only a node of the cluster can write to the backup target (backup.to): pass a file, or run this on a node',
-    );
+    throw usageError('only a node of the cluster can write to the backup target (backup.to): pass a file, or run this on a node');
   const { controlSocket } = pathsOf(loadConfig(options.config).dataDir);
   const asked = callDaemon(controlSocket, 'POST /backup', undefined, 0);
   const { name, to, bytes, nodeName, savedMs, encrypted = false } = await withProgress('saving a backup', asked);
@@ -159,7 +156,7 @@ async function verify(named: string, options: SnapshotOptions): Promise<void> {
     show(await withProgress(`reading ${file}`, verified), 'valid', isJson);
   } catch (error) {
     if (!isJson) throw error;
-    say(JSON.stringify({ file, valid: false, problem: errorCode(error) ?? 'Unknown', message: errorMessage(error) }, null, 2));
+    print({ file, valid: false, problem: errorCode(error) ?? 'Unknown', message: errorMessage(error) });
     process.exitCode = 1;
   }
 }
@@ -191,10 +188,8 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
       report(
         'Nodes of the old cluster must be reset before they can join. Make sure that they are powered off: their pods may still be running.',
       );
-      const alive = await withProgress(
-        'checking whether the old nodes are still reachable',
-        reachableMembers(linuxHost().network, snapshot.header.members),
-      );
+      const probing = reachableMembers(linuxHost().network, snapshot.header.members);
+      const alive = await withProgress('checking whether the old nodes are still reachable', probing);
       found.alive = alive;
       for (const line of aliveLines(alive)) report(line);
       if (!(await confirm('Restore it?'))) return undefined;
@@ -207,9 +202,9 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
 async function recoverHere(options: RecoverCommandOptions): Promise<void> {
   await showOutcome(options, async (found, report, confirm) => {
     const from = options.from ?? [];
-    if (from.length > fromMax) throw new CliError('Usage', `--from takes at most ${fromMax} directories`);
+    if (from.length > fromMax) throw usageError(`--from takes at most ${fromMax} directories`);
     const backup = from.find((each) => isBucket(each) || each.endsWith('.snapshot'));
-    if (backup) throw new CliError('Usage', `--from takes data directories; for a backup: kontiki backup restore ${backup}`);
+    if (backup) throw usageError(`--from takes data directories; for a backup: kontiki backup restore ${backup}`);
     const config = loadConfig(options.config);
     const { recover } = await loadRecover();
     return recover({
@@ -248,16 +243,13 @@ async function showOutcome(
   ) => Promise<SingleMember | undefined>,
 ): Promise<void> {
   if (!wantsJson(options)) {
-    const outcome = await work({}, say, (question) => confirmed(options.yes, question, stdin.isTTY && stdout.isTTY));
+    const outcome = await work({}, say, (question) => confirmed(options.yes, question));
     return say(outcome ? lonePeerText(outcome, options.config) : 'Nothing was changed.');
   }
   const found: Record<string, unknown> = {};
   try {
-    const outcome = await work(
-      found,
-      () => undefined,
-      (question) => confirmed(options.yes, question, false),
-    );
+    const confirm = (question: string) => confirmed(options.yes, question, false);
+    const outcome = await work(found, () => undefined, confirm);
     print({ done: true, ...found, outcome });
   } catch (error) {
     print({ done: false, ...found, problem: errorCode(error) ?? 'Unknown', message: errorMessage(error) });

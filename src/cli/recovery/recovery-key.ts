@@ -1,10 +1,11 @@
 /** Reads the recovery key for commands that read backups: from a file, the environment or the terminal. */
+
 import { readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { beginsEncrypted, type Secrets, secretsIn } from '../../backup/encryption.ts';
 import { loadSnapshotFiles } from '../../cluster/backup/cli.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, usageError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';
 import type { SnapshotSource } from './snapshot-source.ts';
 
@@ -44,23 +45,19 @@ async function find(file: string | undefined): Promise<readonly string[]> {
 function keysIn(text: string, where: string): readonly string[] {
   const keys = secretsIn(text);
   if (keys.length > 0) return keys;
-  throw new CliError('Usage', `no recovery key found in ${where}: a key starts with AGE-SECRET-KEY-1 and has 74 characters`);
+  throw usageError(`no recovery key found in ${where}: a key starts with AGE-SECRET-KEY-1 and has 74 characters`);
 }
 
 function textOf(file: string): string {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    throw new CliError('Usage', `cannot read the recovery key: ${errorMessage(error)}`, {}, error);
+    throw usageError(`cannot read the recovery key: ${errorMessage(error)}`, error);
   }
 }
 
 /** Gets the key before any slow work. A pipe can be read only once, so its key is requested later. */
-export async function unlock(
-  { name, read }: SnapshotSource,
-  secrets: Secrets,
-  { recoveryKey }: RecoveryKeyOptions,
-): Promise<void> {
+export async function unlock({ name, read }: SnapshotSource, secrets: Secrets, { recoveryKey }: RecoveryKeyOptions) {
   if (!read && !statSync(name, { throwIfNoEntry: false })?.isFile()) return;
   if (await beginsEncrypted(read ? read() : (await loadSnapshotFiles()).bytesOf(name))) await secrets();
   else if (recoveryKey !== undefined || process.env[variable])

@@ -13,6 +13,8 @@ import { textTable } from '../terminal/output.ts';
 /** Longer lists are cut, but their length is always shown. */
 const entriesShown = 20;
 
+const sortedList = (names: readonly string[]) => names.toSorted().join(', ');
+
 export function snapshotText({ file, bytes, sha256, header, records, objects }: VerifiedSnapshot, what: string): string {
   const kinds = Object.entries(objects);
   const total = kinds.reduce((sum, [, count]) => sum + count, 0);
@@ -23,10 +25,7 @@ export function snapshotText({ file, bytes, sha256, header, records, objects }: 
     `  cluster   ${header.clusterId}`,
     `  saved     ${header.savedAt} by ${header.nodeName}`,
     `  state     revision ${header.revision}, entry ${header.index} of term ${header.term}`,
-    `  members   ${header.members
-      .map(({ nodeName }) => nodeName)
-      .sort()
-      .join(', ')}`,
+    `  members   ${sortedList(header.members.map(({ nodeName }) => nodeName))}`,
     `  records   ${records}, including ${total} Kubernetes objects`,
     ...kinds.map(([kind, count]) => `    ${kind.padEnd(width)}  ${count}`),
   ].join('\n');
@@ -45,12 +44,8 @@ export function inspectionText(inspected: readonly Inspected[]): string {
     const name = [folder, nodeName ?? '-'];
     if (!found) return [...name, '-', '-', '-', '-', peer ?? '-'];
     const { last, committed } = found.log;
-    return [
-      ...name,
-      `${last.index} of term ${last.term}`,
-      ...[committed, found.applied.index, found.revision].map(String),
-      peer ?? '-',
-    ];
+    const numbers = [committed, found.applied.index, found.revision].map(String);
+    return [...name, `${last.index} of term ${last.term}`, ...numbers, peer ?? '-'];
   });
   const problems = inspected.filter(({ problem }) => problem !== undefined).map((one) => `${one.folder}: ${one.problem}`);
   return [
@@ -139,13 +134,8 @@ export function lonePeerText(outcome: SingleMember, config: string | undefined):
     `Done. This node is the only member (peer ${peer}) of cluster ${clusterId}.`,
     `  former cluster   ${formerClusterId}`,
     `  revision         ${revision}`,
-    `  fenced           ${
-      fenced
-        .map(({ nodeName, id }) => `${nodeName} (${id})`)
-        .sort()
-        .join(', ') || 'none'
-    }`,
-    `  nodes removed    ${[...nodes].sort().join(', ') || 'none'}`,
+    `  fenced           ${sortedList(fenced.map(({ nodeName, id }) => `${nodeName} (${id})`)) || 'none'}`,
+    `  nodes removed    ${sortedList(nodes) || 'none'}`,
     ...(replaced === undefined ? [] : [`  replaced files   ${replaced}`]),
     ...(unverifiedVolumes.length === 0
       ? []

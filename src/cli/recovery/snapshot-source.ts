@@ -1,4 +1,5 @@
 /** Resolves a snapshot argument: a file, a backup directory or bucket, one backup in it, or `latest`. */
+
 import { statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { type BackupTarget, isBucket, openTarget } from '../../backup/targets/index.ts';
@@ -8,7 +9,7 @@ import type { NodeConfig } from '../../config/config.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { trustSystemCas } from '../../lib/system-trust.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 
 export interface SnapshotSource {
   /** A file path, `-`, or an object URL. */
@@ -26,7 +27,7 @@ export async function openBackupTarget(
   const to = (named ?? backup.to)?.replace(/(?<=.)\/+$/, '');
   if (to === undefined) {
     const fix = 'pass a directory with backups, or s3://BUCKET/PREFIX';
-    throw new CliError('Usage', `no backup target is configured on this node (backup.to): ${fix}`);
+    throw usageError(`no backup target is configured on this node (backup.to): ${fix}`);
   }
   if (isBucket(to)) trustSystemCas();
   return { to, target: await openTarget(targetAt(to, backup), systemClock) };
@@ -58,7 +59,7 @@ async function latestAt(asked: string | undefined, config: NodeConfig): Promise<
   if (latest) return one(to, latest.name, config);
   const others =
     stored.length > 0 ? `; pass one of its files: ${stored.map(({ name }) => name).join(', ')}` : '; is its disk mounted?';
-  throw new CliError('CommandFailed', `no backups in ${to}${isBucket(to) && stored.length === 0 ? '' : others}`);
+  throw commandFailed(`no backups in ${to}${isBucket(to) && stored.length === 0 ? '' : others}`);
 }
 
 async function one(named: string, name: string, config: NodeConfig): Promise<SnapshotSource> {

@@ -1,9 +1,10 @@
 /** Writes a support bundle as a tar.gz file. It needs no `tar`, which may be what is broken on the host. */
+
 import { accessSync, closeSync, constants, fsyncSync, lstatSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, usageError } from '../terminal/errors.ts';
 
 const blockBytes = 512;
 
@@ -30,13 +31,13 @@ function headerOf(path: string, bytes: number, time: Date): Buffer {
   return header;
 }
 
-const exists = (file: string) => new CliError('Usage', `${file} already exists; choose another file name`);
+const exists = (file: string) => usageError(`${file} already exists; choose another file name`);
 const unwritable = (file: string, error: unknown) =>
   new CliError('CommandFailed', `cannot write ${file}: ${errorMessage(error)}`, { file }, error);
 
 /** Reports a bad target before anything is collected. */
 export function checkTarget(file: string): void {
-  if (file === '' || file === '-') throw new CliError('Usage', '--bundle takes a file name, such as support.tar.gz');
+  if (file === '' || file === '-') throw usageError('--bundle takes a file name, such as support.tar.gz');
   if (lstatSync(file, { throwIfNoEntry: false })) throw exists(file);
   try {
     accessSync(dirname(file), constants.W_OK);

@@ -1,4 +1,5 @@
 /** The parts of a support bundle that need no daemon: versions, the OS, the network and the log. */
+
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { open, readFile, statfs } from 'node:fs/promises';
@@ -6,7 +7,7 @@ import * as os from 'node:os';
 import { promisify } from 'node:util';
 import { ignoring } from '../../lib/errors.ts';
 import { kubernetesVersion, version } from '../../lib/version.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import type { Part } from './bundle.ts';
 
 /** Older lines of the log are left out. */
@@ -90,7 +91,7 @@ async function readLog({ pid, file }: LogHints, signal: AbortSignal): Promise<st
   } else if (unitFiles.some(isFile)) return journal(unit);
   const serviceLog = serviceLogs.find(isFile);
   if (serviceLog) return tailOf(serviceLog);
-  throw new CliError('CommandFailed', "no log file or journal found; look where the daemon's output goes, such as syslog");
+  throw commandFailed("no log file or journal found; look where the daemon's output goes, such as syslog");
 }
 
 export async function tailOf(file: string): Promise<string> {

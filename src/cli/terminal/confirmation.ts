@@ -1,14 +1,19 @@
 /** Confirmation prompts for destructive actions. */
+
 import { stdin, stdout } from 'node:process';
 import { createInterface } from 'node:readline/promises';
 import { stdoutClosed } from './closed-pipe.ts';
-import { CliError } from './errors.ts';
+import { usageError } from './errors.ts';
 
 /** Throws CliError 'Usage' when no prompt is possible. */
-export async function confirmed(yes: boolean | undefined, question: string, canAsk: boolean): Promise<boolean> {
+export async function confirmed(
+  yes: boolean | undefined,
+  question: string,
+  canAsk = stdin.isTTY && stdout.isTTY,
+): Promise<boolean> {
   if (yes) return true;
   if (!canAsk) {
-    throw new CliError('Usage', 'nothing was changed: there is no terminal to confirm on; review the output above and add --yes');
+    throw usageError('nothing was changed: there is no terminal to confirm on; review the output above and add --yes');
   }
   const terminal = createInterface({ input: stdin, output: stdout });
   try {

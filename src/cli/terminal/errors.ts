@@ -17,3 +17,6 @@ export type CliErrorCode =
   | 'CommandFailed';
 
 export class CliError extends KontikiError<CliErrorCode> {}
+
+export const usageError = (message: string, cause?: unknown) => new CliError('Usage', message, {}, cause);
+export const commandFailed = (message: string, cause?: unknown) => new CliError('CommandFailed', message, {}, cause);

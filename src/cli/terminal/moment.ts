@@ -1,5 +1,5 @@
 /** Parses points in time: `1h`, `yesterday 14:00`, `2026-03-01 09:30`, or a revision. Pure. */
-import { CliError } from './errors.ts';
+import { usageError } from './errors.ts';
 
 export type Asked = { atMs: number } | { revision: number };
 
@@ -12,8 +12,8 @@ export function momentOf(text: string, nowMs: number): Asked {
   if (/^(revision |r)?\d{1,15}$/.test(words)) return { revision: Number(words.replace(/^\D+/, '')) };
   const span = spanOf(words);
   const atMs = span === undefined ? (dayTimeOf(words, nowMs) ?? dateOf(text.trim())) : nowMs - span;
-  if (Number.isNaN(atMs)) throw new CliError('Usage', `invalid time ${JSON.stringify(text)}; use a value such as ${examples}`);
-  if (atMs > nowMs) throw new CliError('Usage', `${JSON.stringify(text)} is in the future`);
+  if (Number.isNaN(atMs)) throw usageError(`invalid time ${JSON.stringify(text)}; use a value such as ${examples}`);
+  if (atMs > nowMs) throw usageError(`${JSON.stringify(text)} is in the future`);
   return { atMs };
 }
 
@@ -50,7 +50,7 @@ function dateOf(text: string): number {
 export function sinceOf(text: string, nowMs: number): number {
   const asked = momentOf(text, nowMs);
   if ('atMs' in asked) return asked.atMs;
-  throw new CliError('Usage', '--since must be a time, not a revision');
+  throw usageError('--since must be a time, not a revision');
 }
 
 /** The moment as part of a query. */

@@ -1,8 +1,9 @@
 /** Shared command options and output formatting. */
+
 import { type Command, Option } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { configHelp, loadConfig } from '../../config/linux/load.ts';
-import { CliError } from './errors.ts';
+import { usageError } from './errors.ts';
 
 export function withConfig(command: Command): Command {
   return command.option('--config <file>', configHelp);
@@ -22,7 +23,7 @@ export function withOutput(command: Command): Command {
 
 /** Throws when `-o` asks for anything but JSON. */
 export function wantsJson({ output }: { output?: string }): boolean {
-  if (output !== undefined && output !== 'json') throw new CliError('Usage', '-o must be json');
+  if (output !== undefined && output !== 'json') throw usageError('-o must be json');
   return output === 'json';
 }
 
@@ -33,15 +34,8 @@ export function print(value: unknown): void {
 /** Lines with aligned columns; the first row is the header. */
 export function textTable(rows: readonly string[][]): string {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  return rows
-    .map(
-      (row) =>
-        `${row
-          .map((cell, column) => cell.padEnd((widths[column] ?? 0) + 3))
-          .join('')
-          .trimEnd()}\n`,
-    )
-    .join('');
+  const lineOf = (row: string[]) => row.map((cell, column) => cell.padEnd((widths[column] ?? 0) + 3)).join('');
+  return rows.map((row) => `${lineOf(row).trimEnd()}\n`).join('');
 }
 
 export function say(line: string, to: NodeJS.WritableStream = process.stdout): void {

@@ -1,10 +1,11 @@
 /** `kontiki volume evacuate NODE`: asks the volume-copies controller to move all replicas off a node, and waits for it. */
+
 import type { Command } from 'commander';
 import { type Clock, delay, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { unless } from '../../machinery/status.ts';
 import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { progressOf } from '../../machinery/volumes/mirrored.ts';
@@ -12,7 +13,7 @@ import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machi
 import { evacuatedNodesOf, evacuateFrom, evacuationBlocked } from '../../machinery/volumes/replica-requests.ts';
 import { counted, listed } from '../../machinery/words.ts';
 import { type AccessOptions, withAccess, withApi } from '../client/api-access.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { found } from './volume-access.ts';
 
@@ -31,7 +32,7 @@ export function addEvacuateCommand(volume: Command): void {
     .addHelpText('after', help)
     .action(async (node: string, { timeout, ...options }: AccessOptions & { timeout: string }) => {
       const timeoutMs = Number(timeout) * 1_000;
-      if (!(timeoutMs > 0)) throw new CliError('Usage', `--timeout must be a number of seconds, not "${timeout}"`);
+      if (!(timeoutMs > 0)) throw usageError(`--timeout must be a number of seconds, not "${timeout}"`);
       await withApi(options, ({ client }) => evacuate(node, { client, clock: systemClock, timeoutMs, say }));
     });
 }
@@ -65,7 +66,7 @@ async function waitForReplicas(node: string, { client, clock, timeoutMs, say }: 
   let last = { state: '', sinceMs: clock.monotonicMs() };
   for (; ; await delay(clock, pollMs)) {
     if (!(await client.get(nodes, node)).spec?.unschedulable)
-      throw new CliError('CommandFailed', `${node} was uncordoned, which cancelled the evacuation`);
+      throw commandFailed(`${node} was uncordoned, which cancelled the evacuation`);
     const { items } = await client.list(persistentVolumes);
     const left = items.filter((volume) => hasReplicaOn(node, volume));
     if (left.length === 0) return left;
@@ -93,9 +94,8 @@ function hasReplicaOn(node: string, volume: PersistentVolume): boolean {
 async function request(client: Client, node: string, volume: PersistentVolume): Promise<void> {
   const { name, resourceVersion } = volume.metadata;
   const annotations = { [evacuateFrom]: [...evacuatedNodesOf(volume), node].join(',') };
-  await client.patch(persistentVolumes, name, 'merge', { metadata: { resourceVersion, annotations } }).catch((error: unknown) => {
-    if (!isReason(error, 'Conflict') && !isReason(error, 'NotFound')) throw error;
-  });
+  const patch = { metadata: { resourceVersion, annotations } };
+  await unless(['Conflict', 'NotFound'], client.patch(persistentVolumes, name, 'merge', patch));
 }
 
 const blockOf = ({ metadata }: PersistentVolume): string | undefined => metadata.annotations?.[evacuationBlocked];

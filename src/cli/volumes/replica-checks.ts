@@ -1,17 +1,12 @@
 /** `kontiki volume verify` and `resolve`: compares a volume's replicas, and selects the authoritative one if they differ. */
+
 import { randomUUID } from 'node:crypto';
-import { stdin, stdout } from 'node:process';
+import { stdout } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
-import {
-  changedReplicaRecord,
-  isOnHold,
-  type ReplicaRecord,
-  replicaNodesOf,
-  replicaRecordOf,
-} from '../../machinery/volumes/replica-record.ts';
+import { isOnHold, type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import {
   differingReplicas,
   lastScrub,
@@ -23,10 +18,10 @@ import {
 import { listed } from '../../machinery/words.ts';
 import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { pollIntervalMs, type VolumeOptions, volumeOf } from './volume-access.ts';
-import { readyNodes, writeConfirmed } from './volume-replicas.ts';
+import { readyNodes, recordOf, writeConfirmed } from './volume-replicas.ts';
 
 /** A slice takes less than a minute. A node of release 0.2.0 never begins one. */
 const progressTimeoutMs = 5 * 60_000;
@@ -39,7 +34,7 @@ export async function verify(claim: string, options: VolumeOptions): Promise<voi
     const { name } = volume.metadata;
     const request = randomUUID();
     await api.client.patch(persistentVolumes, name, 'merge', { metadata: { annotations: { [scrubRequest]: request } } });
-    const { writer, differing, at } = await result(api, { name, claim }, isJson ? () => {} : say);
+    const { writer, differing, at } = await result(api, name, claim, isJson ? () => {} : say);
     const others = Object.keys(differing).filter((node) => differing[node]! > 0);
     if (others.length > 0) process.exitCode = 1;
     if (isJson) return print({ claim: `${api.namespace}/${claim}`, comparedWith: writer, differing, verifiedAt: at });
@@ -51,11 +46,7 @@ export async function verify(claim: string, options: VolumeOptions): Promise<voi
 }
 
 /** Waits for the scrub that was requested last, by this command or a later one. */
-async function result(
-  api: Api,
-  { name, claim }: { name: string; claim: string },
-  report: (text: string) => void,
-): Promise<Scrub> {
+async function result(api: Api, name: string, claim: string, report: (text: string) => void): Promise<Scrub> {
   let [offset, sinceMs] = [0, performance.now()];
   report('comparing the replicas …');
   for (; performance.now() - sinceMs < progressTimeoutMs; await delay(pollIntervalMs)) {
@@ -69,19 +60,13 @@ async function result(
     report(`compared ${formatBytes(offset)} of ${volume.spec?.capacity?.storage} …`);
   }
   const why = `its node may be down, or run an earlier release: kontiki why pvc/${claim}`;
-  throw new CliError('CommandFailed', `the comparison has made no progress for five minutes, and remains queued; ${why}`);
-}
-
-function recordOf(volume: PersistentVolume, claim: string): ReplicaRecord {
-  const record = replicaRecordOf(volume);
-  if (record) return record;
-  throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
+  throw commandFailed(`the comparison has made no progress for five minutes, and remains queued; ${why}`);
 }
 
 function checkComparable(volume: PersistentVolume, claim: string): void {
   const record = recordOf(volume, claim);
   if (record.current.length > 1 && !isOnHold(record)) return;
-  throw new CliError('CommandFailed', `the volume of ${claim} has fewer than two in-sync replicas: see kontiki why pvc/${claim}`);
+  throw commandFailed(`the volume of ${claim} has fewer than two in-sync replicas: see kontiki why pvc/${claim}`);
 }
 
 export async function resolve(
@@ -93,26 +78,18 @@ export async function resolve(
     const record = recordOf(volume, claim);
     const choices = choicesOf(volume, record);
     if (choices.length === 0) {
-      throw new CliError(
-        'CommandFailed',
-        `no replicas of ${claim} are known to differ: kontiki volume verify ${claim} compares them`,
-      );
+      throw commandFailed(`no replicas of ${claim} are known to differ: kontiki volume verify ${claim} compares them`);
     }
-    if (!choices.includes(keep)) throw new CliError('Usage', `--keep must be ${listed(choices, 'or')}, not ${keep}`);
+    if (!choices.includes(keep)) throw usageError(`--keep must be ${listed(choices, 'or')}, not ${keep}`);
     if (!readyNodes((await api.client.list(nodes)).items).includes(keep)) {
-      throw new CliError('CommandFailed', `${keep} is not Ready: bring it back, or keep another replica`);
+      throw commandFailed(`${keep} is not Ready: bring it back, or keep another replica`);
     }
     const others = replicaNodesOf(record).filter((node) => node !== keep);
     stdout.write(`The volume of ${claim} will continue from the replica on ${keep}. Pods that use it are replaced.
 It will lack data that only ${listed(others, 'or')} has. Those replicas are kept as orphans until you purge them, and are rebuilt in full.
 `);
-    if (!(await confirmed(yes, `Keep the replica on ${keep}?`, stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
-    await writeConfirmed(
-      api,
-      claim,
-      record,
-      changedReplicaRecord(record, { type: 'choose', machine: keep, at: new Date().toISOString() }),
-    );
+    if (!(await confirmed(yes, `Keep the replica on ${keep}?`))) return say('Nothing was changed.');
+    await writeConfirmed(api, claim, record, { type: 'choose', machine: keep, at: new Date().toISOString() });
     say(`the volume of ${claim} continues from the replica on ${keep}`);
   });
 }

@@ -1,10 +1,11 @@
 /** Shared by the volume commands. */
+
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { persistentVolumeClaims, persistentVolumes, podDisruptionBudgets, pods } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import type { AccessOptions, Api } from '../client/api-access.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import { holderOf } from './volume-holders.ts';
 
 export interface VolumeOptions extends AccessOptions {
@@ -20,7 +21,7 @@ export async function found<T>(call: Promise<T>, otherwise: string): Promise<T> 
     return await call;
   } catch (error) {
     if (!isReason(error, 'NotFound')) throw error;
-    throw new CliError('CommandFailed', otherwise, {}, error);
+    throw commandFailed(otherwise, error);
   }
 }
 
@@ -30,10 +31,7 @@ export async function volumeOf({ client, namespace }: Api, name: string): Promis
   const claim = await found(client.get(persistentVolumeClaims, name, { namespace }), absent);
   const volume = claim.spec?.volumeName ? await client.get(persistentVolumes, claim.spec.volumeName) : undefined;
   if (volume && claim.status?.phase === 'Bound' && localVolumeOf(volume)) return volume;
-  throw new CliError(
-    'CommandFailed',
-    `PVC ${name} is not bound to a local or replicated volume: kontiki volume list shows those that are`,
-  );
+  throw commandFailed(`PVC ${name} is not bound to a local or replicated volume: kontiki volume list shows those that are`);
 }
 
 /** Why the PVC's pods cannot be stopped now; undefined when they can. */

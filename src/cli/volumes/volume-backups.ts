@@ -1,4 +1,5 @@
 /** Lists and reads scheduled volume backups. */
+
 import { existsSync } from 'node:fs';
 import { pipeline, Readable } from 'node:stream';
 import { constants, createZstdCompress } from 'node:zlib';
@@ -9,7 +10,7 @@ import { readTimedName } from '../../backup/timed-name.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { backupsDir, claimDir } from '../../machinery/volumes/backups.ts';
 import { openBackupTarget } from '../recovery/snapshot-source.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import { volumeFile } from './volume-file.ts';
 
 export interface VolumeBackup {
@@ -69,7 +70,7 @@ export async function volumeContent(
   const found = named === 'latest' ? known.at(-1) : known.find(({ name }) => name === named);
   if (!found) {
     const fix = 'see kontiki volume backup list; select the backed-up PVC with --of';
-    throw new CliError('CommandFailed', `${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${fix}`);
+    throw commandFailed(`${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${fix}`);
   }
   const name = `${claimDir(of.namespace, of.claim)}/${found.name}`;
   return archived(target, name, `${to}/${name}`, secrets);

@@ -1,10 +1,10 @@
 /** `kontiki volume`: volumes of the StorageClass `local`, on the nodes' own disks. */
 
-import { stat } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { loadConfig } from '../../config/linux/load.ts';
 import { leftMeaning } from '../../doctor/left-volumes.ts';
-import { isStandardOutput, outputAt, replaceFile, writtenTo } from '../../lib/output.ts';
+import { isStandardOutput } from '../../lib/output.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { backedUp } from '../../machinery/volumes/backups.ts';
 import { localClassName, localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
@@ -14,7 +14,8 @@ import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
 import { type Api, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { withRecoveryKey } from '../recovery/recovery-key.ts';
-import { CliError } from '../terminal/errors.ts';
+import { download } from '../terminal/download.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { addEvacuateCommand } from './evacuate.ts';
@@ -165,14 +166,14 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
     resting: 'copying the last changes',
     verified: 'switching to the copy',
   };
-  for (let lastReported = ''; ; await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))) {
+  for (let lastReported = ''; ; await delay(pollIntervalMs)) {
     const volume = await api.client.get(persistentVolumes, name);
     const replicasMove = replicaMoveOf(volume);
     if (localVolumeOf(volume)?.node === to && !replicasMove) return say(`the volume of ${claim} is on ${to}`);
     const step = replicasMove ? (replicasMove.isSwitching ? 'copied' : 'copying') : moveOf(volume)?.step;
     if (!step) {
       const why = `see kubectl describe pvc ${claim} -n ${api.namespace}`;
-      throw new CliError('CommandFailed', `the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);
+      throw commandFailed(`the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);
     }
     const text = (step === 'copied' && (await waitText(api, claim))) || `${texts[step]} …`;
     if (text !== lastReported) say(text);
@@ -183,13 +184,9 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
 async function backup(claim: string, target: string, options: Options): Promise<void> {
   const size = await withApi(options, async (api) => {
     const volume = await volumeOf(api, claim);
-    const output = await outputAt(target);
-    const content = await api.stream('GET', `${contentPath(localVolumeOf(volume)?.node, volume.metadata.name)}?encrypted=true`);
-    if ('file' in output) return replaceFile(output.file, content, async (written) => (await stat(written)).size);
-    let size = 0;
-    for await (const piece of writtenTo(output.stream, content)) size += piece.length;
-    return size;
+    const path = contentPath(localVolumeOf(volume)?.node, volume.metadata.name);
+    return download(target, () => api.stream('GET', `${path}?encrypted=true`));
   });
-  const lastReported = `saved the volume of ${claim} to ${target} (${readableBytes(size)})\n`;
-  (isStandardOutput(target) ? process.stderr : process.stdout).write(lastReported);
+  const message = `saved the volume of ${claim} to ${target} (${readableBytes(size)})`;
+  say(message, isStandardOutput(target) ? process.stderr : process.stdout);
 }

@@ -1,11 +1,12 @@
 /** Volume files: a zstd-compressed, optionally encrypted backup, or the volume's image from a node's disk. */
+
 import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { constants, createZstdCompress, createZstdDecompress } from 'node:zlib';
 import { isEncrypted, readable, type Secrets } from '../../backup/encryption.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { CliError } from '../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 
 export interface VolumeFile {
   /** The size of the volume. */
@@ -29,7 +30,7 @@ export async function volumeFile(file: string, isRaw: boolean, secrets: Secrets)
   }
   const { size } = await stat(file);
   const bytes = isRaw ? size : fileSystemSize(head, file);
-  if (bytes === 0 || size < bytes) throw new CliError('CommandFailed', `${file} is truncated: it has ${size} of ${bytes} bytes`);
+  if (bytes === 0 || size < bytes) throw commandFailed(`${file} is truncated: it has ${size} of ${bytes} bytes`);
   // Most of a volume is zeros.
   const fast = { params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 } };
   return {
@@ -44,8 +45,8 @@ async function firstBytes(file: string): Promise<Buffer> {
     const { buffer, bytesRead } = await handle.read(Buffer.alloc(superblock.end), 0, superblock.end, 0);
     return buffer.subarray(0, bytesRead);
   } catch (error) {
-    if (errorCode(error) === 'ENOENT') throw new CliError('Usage', `no such file: ${file}`);
-    throw new CliError('CommandFailed', `cannot read ${file}: ${errorMessage(error)}`, {}, error);
+    if (errorCode(error) === 'ENOENT') throw usageError(`no such file: ${file}`);
+    throw commandFailed(`cannot read ${file}: ${errorMessage(error)}`, error);
   }
 }
 
@@ -64,7 +65,7 @@ async function backupSize(content: Readable, file: string, isRaw: boolean): Prom
     }
   } catch (error) {
     if (error instanceof CliError || errorCode(error) === 'WrongKey') throw error;
-    throw new CliError('CommandFailed', `${file} is not a volume backup, or is corrupt: ${errorMessage(error)}`, {}, error);
+    throw commandFailed(`${file} is not a volume backup, or is corrupt: ${errorMessage(error)}`, error);
   } finally {
     content.destroy();
   }
@@ -74,7 +75,7 @@ async function backupSize(content: Readable, file: string, isRaw: boolean): Prom
 function fileSystemSize(head: Buffer, file: string): number {
   const block = head.subarray(superblock.start, superblock.end);
   if (block.length < 1024 || block.readUInt16LE(0x38) !== superblock.magic) {
-    throw new CliError('CommandFailed', `${file} contains no file system; for a raw block volume, add --block`);
+    throw commandFailed(`${file} contains no file system; for a raw block volume, add --block`);
   }
   return block.readUInt32LE(0x4) * 2 ** (10 + block.readUInt32LE(0x18));
 }

@@ -5,12 +5,7 @@ import type { Pod } from '../../machinery/types.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 
 /** A pod that uses the PVC, and the budget that currently blocks its eviction. Both lists are from the PVC's namespace. */
-export interface Holder {
-  pod: string;
-  budget: string;
-}
-
-export function holderOf(claim: string, pods: readonly Pod[], budgets: readonly PodDisruptionBudget[]): Holder | undefined {
+export function holderOf(claim: string, pods: readonly Pod[], budgets: readonly PodDisruptionBudget[]) {
   for (const pod of pods) {
     const { name, labels, deletionTimestamp } = pod.metadata;
     // A pod without a node is the replacement, which waits for the volume.

@@ -1,17 +1,19 @@
 /** `kontiki volume mirror` and `accept-loss`: sets a volume's replica count, and which replica continues after others are lost. */
 
 import { stdin, stdout } from 'node:process';
+import { setTimeout as delay } from 'node:timers/promises';
 import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { evictPod } from '../../machinery/pods/evictions.ts';
 import { nodes, persistentVolumes, pods } from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { unless } from '../../machinery/status.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { isProvisioned, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../machinery/volumes/lost.ts';
 import { parseReplicaCount, replicasMax } from '../../machinery/volumes/mirrored.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import type { ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import {
   changedReplicaRecord,
   initialReplicaRecord,
@@ -22,7 +24,7 @@ import {
 } from '../../machinery/volumes/replica-record.ts';
 import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { pollIntervalMs, type VolumeOptions, volumeOf, waitText } from './volume-access.ts';
 import { lossOffer, lossText } from './volume-replicas-text.ts';
@@ -33,7 +35,7 @@ type MirrorOptions = VolumeOptions & { replicas: string; restart?: true };
 
 export async function mirror(claim: string, { replicas: text, restart, ...options }: MirrorOptions): Promise<void> {
   const wanted = parseReplicaCount(text);
-  if (wanted === undefined) throw new CliError('Usage', `--replicas must be a number from 1 to ${replicasMax}, not ${text}`);
+  if (wanted === undefined) throw usageError(`--replicas must be a number from 1 to ${replicasMax}, not ${text}`);
   await withApi(options, async (api) => {
     for (let attempt = 1; ; attempt += 1) {
       const volume = await volumeOf(api, claim);
@@ -70,27 +72,19 @@ async function restartPods(api: Api, claim: string, users: readonly Pod[]): Prom
   const lonely = users.find(({ metadata }) => !metadata.ownerReferences?.some(({ controller }) => controller));
   if (lonely) {
     const { name } = lonely.metadata;
-    throw new CliError('CommandFailed', `pod ${name} has no controller to recreate it: delete and recreate it yourself`);
+    throw commandFailed(`pod ${name} has no controller to recreate it: delete and recreate it yourself`);
   }
   const ids = new Set(users.map(({ metadata }) => metadata.uid));
   say('restarting its pods …');
-  for (
-    let lastReported: string | undefined;
-    !(await isBegun(api, claim));
-    await new Promise((resolve) => setTimeout(resolve, pollIntervalMs))
-  ) {
+  for (let lastReported: string | undefined; !(await isBegun(api, claim)); await delay(pollIntervalMs)) {
     const left = (await podsOf(api, claim)).filter(({ metadata }) => ids.has(metadata.uid) && !metadata.deletionTimestamp);
-    for (const pod of left) await evictPod(api.client, pod).catch(unlessLater);
+    // A disruption budget may deny it for now, and the pod may be gone.
+    for (const pod of left) await unless(['TooManyRequests', 'NotFound', 'Conflict'], evictPod(api.client, pod));
     const text = left.length > 0 ? await waitText(api, claim) : undefined;
     if (text && text !== lastReported) say(text);
     lastReported = text;
   }
   say('its pods are running again; the replicas sync in the background');
-}
-
-/** A disruption budget may deny it for now, and the pod may be gone. */
-function unlessLater(error: unknown): void {
-  if (!isReason(error, 'TooManyRequests') && !isReason(error, 'NotFound') && !isReason(error, 'Conflict')) throw error;
 }
 
 /** Undefined if nothing changes. CliError when the volume cannot be replicated now. */
@@ -100,67 +94,49 @@ export function withWanted(volume: PersistentVolume, wanted: number): ReplicaRec
   if (wanted === 1) return undefined;
   const { node = '' } = localVolumeOf(volume) ?? {};
   const move = moveOf(volume);
-  if (move) throw new CliError('CommandFailed', `the volume is moving to ${move.to}; wait until the move is complete`);
-  if (!isProvisioned(volume))
-    throw new CliError('CommandFailed', `${node} has not provisioned the volume yet; try again in a moment`);
+  if (move) throw commandFailed(`the volume is moving to ${move.to}; wait until the move is complete`);
+  if (!isProvisioned(volume)) throw commandFailed(`${node} has not provisioned the volume yet; try again in a moment`);
   return initialReplicaRecord(node, wanted);
 }
 
 export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptions & { yes?: boolean }): Promise<void> {
   await withApi(options, async (api) => {
     const volume = await volumeOf(api, claim);
-    const record = replicaRecordOf(volume);
-    if (!record) throw new CliError('CommandFailed', `the volume of ${claim} is not replicated: it has no other replica`);
+    const record = recordOf(volume, claim);
     const ready = readyNodes((await api.client.list(nodes)).items);
     const wiped = isMissing(volume) ? localVolumeOf(volume)?.node : undefined;
     const offer = lossOffer(record, (name) => name !== wiped && ready.includes(name));
-    if (typeof offer === 'string') throw new CliError('CommandFailed', offer);
+    if (typeof offer === 'string') throw commandFailed(offer);
     stdout.write(lossText(claim, offer, Date.now()));
-    if (!(await confirmed(yes, 'Lose these writes?', stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
+    if (!(await confirmed(yes, 'Lose these writes?'))) return say('Nothing was changed.');
     const type = record.current.includes(offer.machine) ? 'choose' : 'accept-loss';
-    await writeConfirmed(
-      api,
-      claim,
-      record,
-      changedReplicaRecord(record, { type, machine: offer.machine, at: new Date().toISOString() }),
-    );
+    await writeConfirmed(api, claim, record, { type, machine: offer.machine, at: new Date().toISOString() });
     say(`the volume of ${claim} continues from the replica on ${offer.machine}`);
   });
+}
+
+export function recordOf(volume: PersistentVolume, claim: string): ReplicaRecord {
+  const record = replicaRecordOf(volume);
+  if (record) return record;
+  throw commandFailed(`the volume of ${claim} is not replicated: it has no other replica`);
 }
 
 export const readyNodes = (all: readonly Node[]): string[] => all.filter(isReady).map(({ metadata }) => metadata.name);
 
 /** Writes the user's decision about the record `seen`. CliError if the record has changed since. */
-export async function writeConfirmed(
-  api: Api,
-  claim: string,
-  seen: ReplicaRecord,
-  next: ReplicaRecord | undefined,
-): Promise<void> {
+export async function writeConfirmed(api: Api, claim: string, seen: ReplicaRecord, change: ReplicaRecordChange): Promise<void> {
+  const next = changedReplicaRecord(seen, change);
   const now = await volumeOf(api, claim);
   if (!next || replicaRecordOf(now)?.step !== seen.step || !(await write(api, now, next, { [missingFile]: null })))
     throw changing(claim);
 }
 
-const changing = (claim: string) =>
-  new CliError('CommandFailed', `the replicas of ${claim} changed in the meantime: run the command again`);
+const changing = (claim: string) => commandFailed(`the replicas of ${claim} changed in the meantime: run the command again`);
 
 /** False on a conflict with a concurrent update. */
-async function write(
-  { client }: Api,
-  { metadata }: PersistentVolume,
-  record: ReplicaRecord,
-  more: object = {},
-): Promise<boolean> {
+async function write({ client }: Api, { metadata }: PersistentVolume, record: ReplicaRecord, more = {}): Promise<boolean> {
   const { name, uid, resourceVersion } = metadata;
-  const patch = {
-    metadata: { uid, resourceVersion, annotations: { [replicaRecordAnnotation]: replicaRecordText(record), ...more } },
-  };
-  try {
-    await client.patch(persistentVolumes, name, 'merge', patch);
-    return true;
-  } catch (error) {
-    if (!isReason(error, 'Conflict')) throw error;
-    return false;
-  }
+  const annotations = { [replicaRecordAnnotation]: replicaRecordText(record), ...more };
+  const patch = { metadata: { uid, resourceVersion, annotations } };
+  return (await unless('Conflict', client.patch(persistentVolumes, name, 'merge', patch))) !== undefined;
 }

@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Readable } from 'node:stream';
+import { setTimeout as delay } from 'node:timers/promises';
 import { loadConfig } from '../../config/linux/load.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
@@ -27,7 +28,7 @@ import {
 } from '../../machinery/volumes/replica-record.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { contentPath, found, pollIntervalMs, type VolumeOptions } from './volume-access.ts';
 import { volumeContent } from './volume-backups.ts';
@@ -37,25 +38,23 @@ type RestoreOptions = VolumeOptions & RecoveryKeyOptions & { to?: string; block?
 
 const sendsMax = 40;
 
-export async function restore(
-  claim: string,
-  file: string,
-  { to, block, of, class: className, ...options }: RestoreOptions,
-): Promise<void> {
+export async function restore(claim: string, file: string, options: RestoreOptions): Promise<void> {
+  const { to, block, of, class: className } = options;
   const config = loadConfig(options.config);
   const node = to ?? config.nodeName;
   const namespace = namespaceOf(options);
+  const backedUp = { namespace, claim: of ?? claim };
   const {
     bytes,
     content,
     isRaw,
     name: source,
-  } = await volumeContent(file, block === true, { namespace, claim: of ?? claim }, config, recoveryKeys(options));
+  } = await volumeContent(file, block === true, backedUp, config, recoveryKeys(options));
   const storage = formatBytes(bytes);
   await withApi(options, async ({ client, stream }) => {
     const { items: claims } = await client.list(persistentVolumeClaims, { namespace });
     if (claims.some(({ metadata }) => metadata.name === claim)) {
-      throw new CliError('CommandFailed', `PVC ${claim} already exists: delete it first, or choose another name`);
+      throw commandFailed(`PVC ${claim} already exists: delete it first, or choose another name`);
     }
     await found(client.get(nodes, node), `node ${node} not found: choose one from kubectl get nodes with --to`);
     const wanted = className === localClassName ? 1 : await replicaCountOf(client, className);
@@ -99,10 +98,7 @@ async function replicaCountOf(client: Api['client'], className: string): Promise
   const missing = `StorageClass ${className} not found: kubectl get storageclass lists them`;
   const storageClass = await found(client.get(storageClasses, className), missing);
   if (storageClass.provisioner === localProvisioner) return desiredReplicaCount(storageClass);
-  throw new CliError(
-    'CommandFailed',
-    `StorageClass ${className} does not provision local or replicated volumes: choose another one`,
-  );
+  throw commandFailed(`StorageClass ${className} does not provision local or replicated volumes: choose another one`);
 }
 
 /** Imports a file into a PVC that has lost its volume, or creates the PVC. */
@@ -117,14 +113,14 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const isNode = (node: string) => hosts.some(({ metadata }) => metadata.name === node);
     if (!volume || !lossOf(volume, isNode)) {
       const why = name ? 'still has its volume' : 'has no volume yet';
-      throw new CliError('CommandFailed', `PVC ${claim} ${why}: import the file under another PVC name`);
+      throw commandFailed(`PVC ${claim} ${why}: import the file under another PVC name`);
     }
     const config = loadConfig(options.config);
     const isRaw = volume.spec?.volumeMode === 'Block' || block === true;
     const { content } = await volumeContent(file, isRaw, { namespace, claim: of ?? claim }, config, recoveryKeys(options));
     const before = localVolumeOf(volume)?.node ?? '';
     const node = to ?? (isNode(before) ? before : config.nodeName);
-    if (!isNode(node)) throw new CliError('CommandFailed', `node ${node} not found: choose one from kubectl get nodes with --to`);
+    if (!isNode(node)) throw commandFailed(`node ${node} not found: choose one from kubectl get nodes with --to`);
     const record = replicaRecordOf(volume);
     const annotations = record
       ? { [replicaRecordAnnotation]: replicaRecordText(importedReplica(record, node, new Date().toISOString())) }
@@ -151,7 +147,7 @@ async function sent(send: () => Promise<Readable>): Promise<void> {
       // The agent does not yet know the volume, or that it is lost.
       const isBehind = isReason(cause, 'NotFound') || isReason(cause, 'Conflict');
       if (left === 0 || !isBehind) throw error;
-      await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
+      await delay(pollIntervalMs);
     }
   }
 }

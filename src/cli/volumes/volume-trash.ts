@@ -1,5 +1,6 @@
 /** `kontiki volume list --deleted` and `purge`: the trash, and volumes that are left behind. */
-import { stdin, stdout } from 'node:process';
+
+import { stdout } from 'node:process';
 import { errorMessage } from '../../lib/errors.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -8,7 +9,7 @@ import { type Api, withApi } from '../client/api-access.ts';
 import { timeText } from '../history/history-text.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { CliError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson } from '../terminal/output.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
 import type { VolumeOptions } from './volume-access.ts';
@@ -23,7 +24,7 @@ export interface PurgeTarget extends Pick<ListedVolume, 'claim' | 'volume' | 'ma
 function readTrash(api: Api): Promise<DeletedVolumes> {
   return api.ask<DeletedVolumes>('GET', deletedVolumesPath).catch((error: Error) => {
     if (!isReason(error.cause, 'NotFound')) throw error;
-    throw new CliError('CommandFailed', 'the node that responded runs an earlier release without a volume trash', {}, error);
+    throw commandFailed('the node that responded runs an earlier release without a volume trash', error);
   });
 }
 
@@ -57,7 +58,7 @@ export function purgeTargets(all: readonly PurgeTarget[], name: string | undefin
 
 export async function purge(name: string | undefined, options: VolumeOptions & { all?: true; yes?: true }): Promise<void> {
   if ((name === undefined) === !options.all)
-    throw new CliError('Usage', 'pass a deleted PVC or a volume, or --all to empty the whole trash');
+    throw usageError('pass a deleted PVC or a volume, or --all to empty the whole trash');
   await withApi(options, async (api) => {
     const [trash, left] = await Promise.all([readTrash(api), name === undefined ? [] : leftVolumes(api)]);
     const targets = purgeTargets([...rowsOf(trash), ...left.map((one) => ({ ...one, handle: one.volume }))], name, api.namespace);
@@ -73,7 +74,7 @@ export async function purge(name: string | undefined, options: VolumeOptions & {
       stdout.write(
         `This data will be erased permanently:\n${textTable([['PVC', 'NODE', 'SIZE', 'STATUS', 'VOLUME'], ...cells])}`,
       );
-      if (!(await confirmed(options.yes, 'Erase it?', stdin.isTTY && stdout.isTTY))) return say('Nothing was changed.');
+      if (!(await confirmed(options.yes, 'Erase it?'))) return say('Nothing was changed.');
     }
     for (const { machine, handle, volume } of targets) {
       await api.ask('POST', `/api/v1/nodes/${machine}/proxy/volumes/${encodeURIComponent(handle)}/purge`).then(
@@ -81,6 +82,6 @@ export async function purge(name: string | undefined, options: VolumeOptions & {
         (error: unknown) => failures.push(`failed to erase ${volume} on ${machine}: ${errorMessage(error)}`),
       );
     }
-    if (failures.length > 0) throw new CliError('CommandFailed', failures.join('\n'));
+    if (failures.length > 0) throw commandFailed(failures.join('\n'));
   });
 }

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { tryParse } from '../../../lib/json.ts';
 import type { Credentials } from '../../../machinery/client/http-client.ts';
-import { CliError } from '../../terminal/errors.ts';
+import { commandFailed } from '../../terminal/errors.ts';
 import type { Cluster, ExecPlugin } from './file.ts';
 
 /** The user may have to sign in through a browser. */
@@ -33,7 +33,7 @@ export function credentialsBy(plugin: ExecPlugin, cluster: Cluster): () => Promi
 
 async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
   const failed = (why: string, cause?: unknown) =>
-    new CliError('CommandFailed', `the kubeconfig's credential plugin ${plugin.command} ${why}`, {}, cause);
+    commandFailed(`the kubeconfig's credential plugin ${plugin.command} ${why}`, cause);
   const { apiVersion = '', interactiveMode = 'IfAvailable' } = plugin;
   const interactive = process.stdin.isTTY === true && interactiveMode !== 'Never';
   if (interactiveMode === 'Always' && !interactive) throw failed('needs a terminal');
@@ -47,7 +47,8 @@ async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
     const hint = plugin.installHint ? `\n${plugin.installHint}` : '';
     throw failed(errorCode(error) === 'ENOENT' ? `is not installed${hint}` : `failed: ${errorMessage(error)}`, error);
   }
-  const { status } = answerIn(text);
+  // Output that is not JSON counts as having no credentials.
+  const { status } = (tryParse(text) ?? {}) as Answer;
   const { token, clientCertificateData: cert, clientKeyData: key, expirationTimestamp } = status ?? {};
   if (!token && !(cert && key)) throw failed('returned neither a token nor a certificate and key');
   return {
@@ -58,11 +59,6 @@ async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
 
 interface Answer {
   status?: { token?: string; clientCertificateData?: string; clientKeyData?: string; expirationTimestamp?: string };
-}
-
-/** Output that is not JSON counts as having no credentials. */
-function answerIn(text: string): Answer {
-  return (tryParse(text) ?? {}) as Answer;
 }
 
 function shown({ extensions, ...cluster }: Cluster): object {

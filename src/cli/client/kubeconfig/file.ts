@@ -1,10 +1,11 @@
 /** Reads kubeconfigs as kubectl does. Source: Kubernetes documentation, "Organizing Cluster Access Using kubeconfig Files". */
+
 import { accessSync, existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { readYaml } from '../../../machinery/bodies/yaml-text.ts';
-import { CliError } from '../../terminal/errors.ts';
+import { usageError } from '../../terminal/errors.ts';
 
 export interface Cluster {
   server?: string;
@@ -94,7 +95,7 @@ export function readKubeconfig(file: string): Kubeconfig {
   } catch (error) {
     const isAbsent = ['ENOENT', 'EACCES'].includes(errorCode(error) ?? '');
     const why = isAbsent ? 'run this as root on a control-plane node, or pass --kubeconfig' : errorMessage(error);
-    throw new CliError('Usage', `cannot read the kubeconfig ${file}: ${why}`, {}, error);
+    throw usageError(`cannot read the kubeconfig ${file}: ${why}`, error);
   }
 }
 
@@ -103,7 +104,6 @@ export function kubeconfigIn(text: Uint8Array | string, dir = ''): Kubeconfig {
   const content = readYaml(text).value ?? {};
   if (typeof content !== 'object' || Array.isArray(content)) throw new Error('it is not a YAML mapping');
   const value = content as Record<string, unknown>;
-  const at = (path: string | undefined) => (path ? resolve(dir, path) : path);
   const listed = <T>(key: string, part: string) =>
     (Array.isArray(value[key]) ? value[key] : []).map((one: Record<string, unknown>) => ({
       ...one,
@@ -111,21 +111,17 @@ export function kubeconfigIn(text: Uint8Array | string, dir = ''): Kubeconfig {
     })) as T[];
   const clusters = listed<Kubeconfig['clusters'][0]>('clusters', 'cluster');
   const users = listed<Kubeconfig['users'][0]>('users', 'user');
-  for (const { cluster } of clusters) withPaths(cluster, ['certificate-authority'], at);
+  for (const { cluster } of clusters) withPaths(cluster, ['certificate-authority'], dir);
   for (const { user } of users) {
-    withPaths(user, ['client-certificate', 'client-key', 'tokenFile'], at);
+    withPaths(user, ['client-certificate', 'client-key', 'tokenFile'], dir);
     // Without a slash it is on the PATH.
-    if (user.exec?.command?.includes('/')) withPaths(user.exec, ['command'], at);
+    if (user.exec?.command?.includes('/')) withPaths(user.exec, ['command'], dir);
   }
   return { ...value, contexts: listed('contexts', 'context'), clusters, users };
 }
 
-function withPaths<Key extends string>(
-  holder: { [key in Key]?: string | undefined },
-  keys: readonly Key[],
-  at: (path: string | undefined) => string | undefined,
-): void {
-  for (const key of keys) if (holder[key]) holder[key] = at(holder[key]);
+function withPaths<Key extends string>(holder: { [key in Key]?: string }, keys: readonly Key[], dir: string): void {
+  for (const key of keys) if (holder[key]) holder[key] = resolve(dir, holder[key]);
 }
 
 const accountDir = '/var/run/secrets/kubernetes.io/serviceaccount';

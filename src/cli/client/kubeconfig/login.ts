@@ -1,10 +1,11 @@
 /** Resolves a kubeconfig's cluster and user: its current context, or the options' overrides. */
+
 import { readFileSync } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
 import { proxyFor } from '../../../lib/proxy.ts';
 import { trustSystemCas } from '../../../lib/system-trust.ts';
 import type { Credentials, RemoteServer } from '../../../machinery/client/http-client.ts';
-import { CliError } from '../../terminal/errors.ts';
+import { CliError, commandFailed, usageError } from '../../terminal/errors.ts';
 import { credentialsBy } from './exec-plugin.ts';
 import type { Cluster, Context, Kubeconfig, User } from './file.ts';
 import { agentThrough } from './proxy-agent.ts';
@@ -31,7 +32,7 @@ export function partsOf(
   if (wanted.server) Object.assign(cluster, { server: wanted.server, 'tls-server-name': undefined });
   if (!cluster.server && !name && contexts.length > 0) {
     const names = contexts.map((one) => one.name).join(', ');
-    throw new CliError('Usage', `the kubeconfig has no current context: choose one with --context; it has ${names}`);
+    throw usageError(`the kubeconfig has no current context: choose one with --context; it has ${names}`);
   }
   if (!cluster.server) {
     const fix = 'run this as root on a control-plane node, or pass --kubeconfig';
@@ -46,7 +47,7 @@ function named<T extends { name: string }>(what: string, all: readonly T[], name
   const found = all.find((one) => one.name === name);
   if (found) return found;
   const others = all.length > 0 ? `it has ${all.map((one) => one.name).join(', ')}` : 'it has none';
-  throw new CliError('Usage', `the kubeconfig has no ${what} ${name}: ${others}`);
+  throw usageError(`the kubeconfig has no ${what} ${name}: ${others}`);
 }
 
 /** `environment` has the proxy variables. Throws CliError. */
@@ -55,7 +56,7 @@ export function serverOf(cluster: Cluster, user: User, environment: NodeJS.Proce
   const url = urlOf(server.includes('://') ? server : `https://${server}`, 'server');
   const ca = contentOf(cluster['certificate-authority-data'], cluster['certificate-authority']);
   if (ca && unchecked) {
-    throw new CliError('Usage', `the kubeconfig sets both a CA and insecure-skip-tls-verify for ${url.href}: remove one`);
+    throw usageError(`the kubeconfig sets both a CA and insecure-skip-tls-verify for ${url.href}: remove one`);
   }
   if (!ca && !unchecked) trustSystemCas();
   const proxy = cluster['proxy-url'] ? urlOf(cluster['proxy-url'], 'proxy-url') : proxyFor(url, environment);
@@ -74,7 +75,7 @@ export function serverOf(cluster: Cluster, user: User, environment: NodeJS.Proce
 function urlOf(text: string, key: string): URL {
   const url = URL.parse(text);
   // It may contain a password.
-  if (!url) throw new CliError('Usage', `the kubeconfig's ${key} is not a URL`);
+  if (!url) throw usageError(`the kubeconfig's ${key} is not a URL`);
   return url;
 }
 
@@ -107,7 +108,7 @@ function tokenIn(file: string, otherwise: string | undefined): string | undefine
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
     if (otherwise) return otherwise;
-    throw new CliError('Usage', `cannot read the kubeconfig's tokenFile: ${errorMessage(error)}`, {}, error);
+    throw usageError(`cannot read the kubeconfig's tokenFile: ${errorMessage(error)}`, error);
   }
 }
 
@@ -119,7 +120,7 @@ function tokenOf({ name, config }: NonNullable<User['auth-provider']>): string {
     : {};
   if (token && exp * 1_000 > Date.now()) return token;
   const fix = name === 'oidc' ? 'run kubectl version to refresh it' : 'kubectl no longer supports it either; use an exec plugin';
-  throw new CliError('CommandFailed', `the kubeconfig has no valid token for its auth-provider ${name}: ${fix}`);
+  throw commandFailed(`the kubeconfig has no valid token for its auth-provider ${name}: ${fix}`);
 }
 
 /** Impersonation settings must be honored, or the request would run with the caller's own permissions. */

@@ -34,14 +34,11 @@ async function socksConnection(proxy: URL, host: string, port: number): Promise<
   const socket = connect(at);
   socket.setTimeout(answerMsMax, () => socket.destroy(new Error('the proxy did not respond')));
   try {
-    const [user, password] = [proxy.username, proxy.password].map((text) => counted(decodeURIComponent(text))) as [
-      Buffer,
-      Buffer,
-    ];
+    const login = [proxy.username, proxy.password].map((text) => counted(decodeURIComponent(text)));
     socket.write(Buffer.from([5, 1, proxy.username ? 2 : 0]));
     const [, method] = await bytes(socket, 2);
     if (method === 2) {
-      socket.write(Buffer.concat([Buffer.from([1]), user, password]));
+      socket.write(Buffer.concat([Buffer.from([1]), ...login]));
       const [, refused] = await bytes(socket, 2);
       if (refused) throw new Error('the proxy rejected the username and password');
     } else if (method !== 0) throw new Error('the proxy requires an unsupported authentication method');
