@@ -349,7 +349,8 @@ function settingsOf(model: Json, service: string, { objects }: Converted): Setti
       ],
     ],
   ];
-  for (const key of ['scale', 'cpus', 'mem_limit', 'mem_reservation', 'restart']) read.add(key);
+  // On the host network nothing above reads `ports`, and Docker discards them.
+  for (const key of ['scale', 'cpus', 'mem_limit', 'mem_reservation', 'restart', 'ports']) read.add(key);
   const unknown = Object.keys(docker).filter((key) => !read.has(key) && !key.startsWith('x-'));
   return [...settings, ...unknown.map((key): Setting => [key, docker[key], undefined])];
 }
