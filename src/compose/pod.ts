@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto';
 import { anonymousVolumesAnnotation, noCopyAnnotation } from '../machinery/pods/anonymous-volumes.ts';
 import { type ComposeOptions, composeOptionsAnnotation, dnsAliasesAnnotation } from '../machinery/pods/compose-options.ts';
 import type { ConfigMap, Container, KubeObject, Service } from '../machinery/types.ts';
-import { projectLabel, serviceLabel } from './names.ts';
 import { anonymousMountsOf, anonymousVolumesOf } from './sections/anonymous-volumes.ts';
 import { commandOf, stopSignalOf } from './sections/command.ts';
 import { startOrderOf, withDependencies } from './sections/dependencies.ts';
@@ -16,7 +15,7 @@ import { nameOptions, nodeSelectorOf, placementAndNetworkOf } from './sections/p
 import { forwardedPorts, type Published, publishedPorts, publishing } from './sections/ports.ts';
 import { resourcesOf } from './sections/resources.ts';
 import { isGlobal, replicasOf, restartsMaxOf } from './sections/restart.ts';
-import { isEarlier, type Scope } from './sections/scope.ts';
+import { isEarlier, type Scope, selectorOf } from './sections/scope.ts';
 import { containerSecurity, identityOptions, podSecurity } from './sections/security.ts';
 import { reportUnread } from './sections/unread.ts';
 import { volumesOf } from './sections/volumes.ts';
@@ -150,8 +149,6 @@ function contentHash(objects: readonly KubeObject[]): string | undefined {
   for (const { data, binaryData } of maps) hash.update(JSON.stringify([data, binaryData]));
   return hash.digest('hex').slice(0, 16);
 }
-
-const selectorOf = ({ project, pod }: Scope) => ({ [projectLabel]: project.name, [serviceLabel]: pod });
 
 function servicesOf(scope: Scope, ports: readonly Published[], { services, names }: Aliases, ignoresHealth: boolean): Service[] {
   const service = (metadata: Service['metadata'], spec: Service['spec']): Service => {

@@ -1,5 +1,14 @@
 /** External inputs of the conversion. */
-import type { SourceLocation } from './source-location.ts';
+import { ComposeError } from './errors.ts';
+
+/** A position in a Compose file. */
+export interface SourceLocation {
+  /** The path shown in messages. */
+  file: string;
+  line: number;
+  /** Base directory for relative paths. */
+  dir: string;
+}
 
 /** Read limit per file: a ConfigMap or Secret holds at most 1 MiB. */
 export const fileBytesMax = 1 << 20;
@@ -18,6 +27,13 @@ export interface Sources {
   find(path: string): FoundFile | undefined;
   /** The caller's environment. */
   environment: Readonly<Record<string, string | undefined>>;
+}
+
+/** The content of a file that the project needs. `from` is where the file is named. */
+export function requiredFile(sources: Sources, path: string, from: { file: string; line?: number }): Buffer {
+  const found = sources.find(path);
+  if (found?.bytes) return found.bytes;
+  throw new ComposeError(from, `the file ${path} ${found ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`);
 }
 
 /** A deviation of the cluster's behavior from the file. */

@@ -1,6 +1,6 @@
 /** Compose values with their source locations. All scalars are kept as text; the consumer decides their type. */
 import { ComposeError } from './errors.ts';
-import type { SourceLocation } from './source-location.ts';
+import type { SourceLocation } from './sources.ts';
 
 interface Written {
   location: SourceLocation;
@@ -79,6 +79,10 @@ export function fieldsOf(value: Value | undefined): ReadonlyMap<string, Value> {
   if (!isFields(value)) throw new ComposeError(value.location, 'expected a mapping');
   return value.fields;
 }
+
+/** An entry with a short and a long form. The short form is the value of `key`. */
+export const longFormOf = (value: Value, key: string): ReadonlyMap<string, Value> =>
+  isFields(value) ? value.fields : new Map([[key, value]]);
 
 /** Accepts a map or a list of `KEY=VALUE`. A bare key has no text. */
 export function pairsOf(value: Value | undefined): ReadonlyMap<string, Value> {

@@ -1,10 +1,9 @@
 /** `kontiki compose down`. */
-import * as r from '../../machinery/resources.ts';
 import { counted } from '../../machinery/words.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { deployedProject, type Request } from './compose-files.ts';
-import { keysOf, type Made, madeBefore, removeAll, removeVolumes } from './project-objects.ts';
+import { isVolume, keysOf, madeBefore, removeAll, removeVolumes } from './project-objects.ts';
 import { ofServices, removedByDown } from './removal-plan.ts';
 
 export async function down(request: Request, { volumes = false, ...options }: AccessOptions & { volumes?: boolean }) {
@@ -13,7 +12,6 @@ export async function down(request: Request, { volumes = false, ...options }: Ac
     const all = await madeBefore(api, project);
     const made = services.length > 0 ? ofServices(all, services) : all;
     const removed = removedByDown(made, { files, isNamed: request.projectName !== undefined, volumes });
-    const isVolume = ({ resource }: Made) => resource === r.persistentVolumeClaims;
     const others = removed.filter((one) => !isVolume(one));
     await withProgress(`removing ${project}`, removeAll(api, others));
     await removeVolumes(api, removed.filter(isVolume));

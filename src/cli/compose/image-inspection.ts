@@ -34,12 +34,9 @@ export async function inspectImages(api: Api, specs: readonly PodSpec[], limitMs
   const results = specs.map((spec) => {
     const pod = inspectionPod(spec, limitMs);
     const key = JSON.stringify(pod);
-    if (!started.has(key))
-      started.set(
-        key,
-        slots.run(never, () => inspect(api, pod, end)),
-      );
-    return started.get(key)!;
+    const result = started.get(key) ?? slots.run(never, () => inspect(api, pod, end));
+    started.set(key, result);
+    return result;
   });
   return Promise.all(results);
 }

@@ -1,7 +1,7 @@
 /** Writes, finds and removes a project's objects. */
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Converted } from '../../compose/convert.ts';
-import { anonymousLabel, directoryAnnotation, projectLabel } from '../../compose/names.ts';
+import { anonymousLabel, directoryAnnotation, projectLabel, serviceLabel } from '../../compose/names.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { destroy, type Removal } from '../../lib/removal.ts';
 import type { WriteOptions } from '../../machinery/client/client.ts';
@@ -16,24 +16,17 @@ import { CliError } from '../terminal/errors.ts';
 
 const fieldManager = 'kontiki-compose';
 
+export const workloadKinds: r.Resource[] = [r.deployments, r.statefulSets, r.daemonSets, r.jobs];
 /** Workloads come first, so that their dependencies are not removed before them. */
-const kinds: readonly r.Resource[] = [
-  r.deployments,
-  r.statefulSets,
-  r.daemonSets,
-  r.jobs,
-  r.services,
-  r.networkPolicies,
-  r.configMaps,
-  r.secrets,
-  r.persistentVolumeClaims,
-];
+const kinds = [...workloadKinds, r.services, r.networkPolicies, r.configMaps, r.secrets, r.persistentVolumeClaims];
 
 export interface Made {
   resource: r.Resource;
   object: KubeObject;
 }
 
+export const isVolume = ({ object }: Made): boolean => object.kind === 'PersistentVolumeClaim';
+export const serviceOf = ({ metadata }: KubeObject): string | undefined => metadata.labels?.[serviceLabel];
 export const keyOf = ({ kind, metadata: { name } }: KubeObject): string => `${kind}/${name}`;
 
 export const keysOf = (made: readonly Made[]): string => made.map(({ object }) => keyOf(object)).join(', ');
@@ -49,8 +42,8 @@ function resourceOf({ kind }: KubeObject): r.Resource {
 }
 
 /** All objects with the project's label, including those not labelled by `kontiki compose`. */
-export async function labelled({ client, namespace }: Api, project: string): Promise<Made[]> {
-  const found = kinds.map(async (resource) => {
+export async function labelled({ client, namespace }: Api, project: string, resources = kinds): Promise<Made[]> {
+  const found = resources.map(async (resource) => {
     const { items } = await client.list(resource, { namespace, labelSelector: `${projectLabel}=${project}` });
     return items.map((object) => ({ resource, object: { ...object, kind: resource.kind } }));
   });
@@ -91,11 +84,8 @@ export async function applyAll(api: Api, converted: Converted, { stale, force, i
   const foreign = present.filter((object) => object && object.metadata.labels?.[projectLabel] !== project);
   if (foreign.length > 0) {
     const names = foreign.map((object) => keyOf(object!)).join(', ');
-    const fix = 'choose another namespace with -n';
-    throw new CliError(
-      'CommandFailed',
-      `nothing was changed: namespace ${api.namespace} already has ${names}, not managed by this project; ${fix}`,
-    );
+    const why = `namespace ${api.namespace} already has ${names}, not managed by this project`;
+    throw new CliError('CommandFailed', `nothing was changed: ${why}; choose another namespace with -n`);
   }
   const changed: KubeObject[] = [];
   const refused: string[] = [];
@@ -168,10 +158,8 @@ async function findSettled({ client, namespace }: Api, object: KubeObject): Prom
 /** Volumes never shrink, so one that was expanded is left as it is. */
 function isLargeEnough(wanted: KubeObject, present: KubeObject | undefined): boolean {
   if (wanted.kind !== 'PersistentVolumeClaim' || !present) return false;
-  const [size, now] = [wanted, present].map(
-    (claim) => (claim as PersistentVolumeClaim).spec?.resources?.requests?.storage ?? '0',
-  );
-  return compareQuantities(size!, now!) <= 0;
+  const sizeOf = (claim: KubeObject) => (claim as PersistentVolumeClaim).spec?.resources?.requests?.storage ?? '0';
+  return compareQuantities(sizeOf(wanted), sizeOf(present)) <= 0;
 }
 
 export async function removeAll({ client, namespace }: Api, made: readonly Made[]): Promise<void> {

@@ -20,19 +20,16 @@ export async function refuseTakenPorts({ client, namespace }: Api, project: stri
   });
   if (!lists) return;
   const [services, nodes] = lists;
-  const ofNodes = new Set<string | undefined>(
-    nodes.items.flatMap(({ status }) => status?.addresses ?? []).map((one) => one.address),
-  );
+  const ofNodes = new Set(nodes.items.flatMap(({ status }) => status?.addresses ?? []).map(({ address }) => address));
   const lines = publishedIn(services.items).flatMap((other) => {
     const { metadata, spec } = other;
     const isOwn = metadata.namespace === namespace && metadata.labels?.[projectLabel] === project;
-    if (isOwn || metadata.deletionTimestamp || !addressesOf(other).some((ip) => ofNodes.has(ip))) return [];
-    return wanted
-      .filter(({ port, protocol }) => spec?.ports?.some((one) => one.port === port && one.protocol === protocol))
-      .map(
-        ({ port, protocol }) =>
-          `port ${port}/${protocol} is already allocated to the Service ${metadata.namespace}/${metadata.name}`,
-      );
+    if (isOwn || metadata.deletionTimestamp || !addressesOf(other).some((ip = '') => ofNodes.has(ip))) return [];
+    const taken = wanted.filter(({ port, protocol }) =>
+      spec?.ports?.some((one) => one.port === port && one.protocol === protocol),
+    );
+    const holder = `the Service ${metadata.namespace}/${metadata.name}`;
+    return taken.map(({ port, protocol }) => `port ${port}/${protocol} is already allocated to ${holder}`);
   });
   if (lines.length > 0) throw new CliError('CommandFailed', `nothing was changed:\n${lines.join('\n')}`);
 }

@@ -3,18 +3,15 @@
  * deleted just because the file omits it. Pure.
  */
 import type { Converted } from '../../compose/convert.ts';
-import { anonymousLabel, directoryAnnotation, serviceLabel } from '../../compose/names.ts';
+import { anonymousLabel, directoryAnnotation } from '../../compose/names.ts';
 import type { Job } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
-import type { KubeObject, Pod } from '../../machinery/types.ts';
+import type { Pod } from '../../machinery/types.ts';
 import { CliError } from '../terminal/errors.ts';
 import { containersIn } from './containers.ts';
-import { keyOf, type Made, templateOf } from './project-objects.ts';
+import { isVolume, keyOf, type Made, serviceOf, templateOf } from './project-objects.ts';
 
 type Files = Pick<Converted, 'objects' | 'directory' | 'inactiveServices'>;
-
-const isVolume = ({ object }: Made) => object.kind === 'PersistentVolumeClaim';
-const serviceOf = ({ metadata }: KubeObject) => metadata.labels?.[serviceLabel];
 
 /** The directory that the object was deployed from, if that is known and is not the one of `files`. */
 export function otherDirectory({ object }: Made, files: Pick<Files, 'directory'>): string | undefined {

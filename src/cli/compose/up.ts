@@ -1,9 +1,7 @@
 /** `kontiki compose up`. */
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Converted } from '../../compose/convert.ts';
-import { projectLabel, serviceLabel } from '../../compose/names.ts';
 import { durationMs } from '../../machinery/duration.ts';
-import * as r from '../../machinery/resources.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { queryCluster } from '../client/cluster-query.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -12,7 +10,7 @@ import { withProgress } from '../terminal/progress.ts';
 import { converted, type Request } from './compose-files.ts';
 import { notesText } from './compose-text.ts';
 import { podsOf } from './containers.ts';
-import { applyAll, keysOf, madeBefore, removeAll, templateOf } from './project-objects.ts';
+import { applyAll, keysOf, labelled, madeBefore, removeAll, serviceOf, templateOf, workloadKinds } from './project-objects.ts';
 import { refuseTakenPorts, type Unpublished, unpublished } from './published-ports.ts';
 import { failuresOf, type Goal, isReady, isStuck, type Progress, progressOf } from './readiness.ts';
 import { leftOver, otherDirectory, startedAgain } from './removal-plan.ts';
@@ -52,13 +50,11 @@ async function deploy(api: Api, offline: Converted, request: Request, options: U
   const before = await madeBefore(api, project);
   const inContainer = converted(request, { imageFactsOf: () => 'in-container' });
   const limitMs = Math.max(durationMs(options.timeout), inspectionMsMin);
-  const plan = await withProgress('pulling images', planVolumes(api, { offline, inContainer, limitMs })).catch(
-    (error: unknown) => {
-      // An unset variable may be the cause.
-      process.stderr.write(notesText(offline));
-      throw error;
-    },
-  );
+  const plan = await withProgress('pulling images', planVolumes(api, offline, inContainer, limitMs)).catch((error: unknown) => {
+    // An unset variable may be the cause.
+    process.stderr.write(notesText(offline));
+    throw error;
+  });
   const imageFactsOf = (name: string) => {
     const facts = plan.imageFacts.get(name);
     if (facts) return facts;
@@ -80,7 +76,7 @@ async function deploy(api: Api, offline: Converted, request: Request, options: U
   else if (orphans.length > 0)
     process.stderr.write(`no longer in the file: ${keysOf(orphans)}; to remove them: --remove-orphans\n`);
   const replaced = new Set(removed.filter(({ object }) => templateOf(object)).map(({ object }) => object.metadata.name));
-  const former = pods.filter(({ metadata }) => replaced.has(metadata.labels?.[serviceLabel] ?? ''));
+  const former = pods.filter((pod) => replaced.has(serviceOf(pod) ?? ''));
   return { found, formerPods: new Set(former.map(({ metadata }) => metadata.uid)) };
 }
 
@@ -100,24 +96,19 @@ async function waitReady(
   { goal, limitMs, formerPods }: { goal: Goal; limitMs: number; formerPods: ReadonlySet<string | undefined> },
   onState: (state: State) => void,
 ): Promise<void> {
-  const of = { namespace: api.namespace, labelSelector: `${projectLabel}=${project}` };
   const names = new Set(objects.map(({ kind, metadata }) => `${kind.toLowerCase()}/${metadata.name}`));
   const end = performance.now() + limitMs;
   let stuckSince = new Map<string, number>();
   while (true) {
-    const workloads = await Promise.all(
-      [r.deployments, r.statefulSets, r.daemonSets, r.jobs].map(async (resource: r.Resource) =>
-        (await api.client.list(resource, of)).items.map((object) => ({ ...object, kind: resource.kind })),
-      ),
-    );
+    const workloads = await labelled(api, project, workloadKinds);
     const pods = (await podsOf(api, project)).filter(({ metadata }) => !formerPods.has(metadata.uid));
-    const all = workloads.flat().map((workload) => progressOf(workload, pods, goal));
+    const all = workloads.map(({ object }) => progressOf(object, pods, goal));
     const progress = all.filter(({ object }) => names.has(object));
     const ports = await unpublished(api, objects);
     onState({ progress, ports });
     const now = performance.now();
     if ((progress.every(isReady) && ports.length === 0) || progress.flatMap(failuresOf).length > 0 || now >= end) return;
-    const own = pods.filter(({ metadata }) => progress.some(({ name }) => name === metadata.labels?.[serviceLabel]));
+    const own = pods.filter((pod) => progress.some(({ name }) => name === serviceOf(pod)));
     const stuck = [
       ...own.filter(isStuck).map(({ metadata }) => metadata.uid ?? ''),
       ...ports.filter(({ problem }) => problem).map(({ name }) => name),
@@ -146,12 +137,10 @@ async function report(api: Api, { progress, ports }: State, options: AccessOptio
   const problems = [
     ...new Set(failures),
     ...(late.length > 0 ? [`${late.map(({ name }) => name).join(', ')} not ready; the other services are running`] : []),
-    ...ports
-      .filter(({ problem }) => problem || failures.length === 0)
-      .map(
-        ({ name, problem = 'it has no external address yet' }) =>
-          `the ports of the Service ${name} are not published: ${problem}`,
-      ),
   ];
+  for (const { name, problem } of ports) {
+    if (problem || failures.length === 0)
+      problems.push(`the ports of the Service ${name} are not published: ${problem ?? 'it has no external address yet'}`);
+  }
   if (problems.length > 0) throw new CliError('NotReady', problems.join('\n'));
 }

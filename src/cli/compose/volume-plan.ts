@@ -11,7 +11,7 @@ import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/types.
 import type { Api } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 import { type Inspection, inspectImages, removeExpiredInspections } from './image-inspection.ts';
-import { dryRun, keyOf, labelled, type Made, templateOf } from './project-objects.ts';
+import { dryRun, keyOf, labelled, serviceOf, templateOf } from './project-objects.ts';
 
 export interface ServiceFacts {
   /** The workload that the files give without knowledge of the image, with only this service's container. */
@@ -31,7 +31,8 @@ export interface VolumePlan {
   warnings: string[];
 }
 
-const imageOf = (workload: KubeObject) => templateOf(workload)?.spec?.containers[0]?.image;
+const containerOf = (workload: KubeObject) => templateOf(workload)?.spec?.containers[0];
+const imageOf = (workload: KubeObject) => containerOf(workload)?.image;
 
 /** Undefined: it has no storage for anonymous volumes. */
 function anonymousPaths(workload: KubeObject): string[] | undefined {
@@ -63,10 +64,8 @@ const unreadText = (workload: KubeObject, failure: string) => `cannot inspect th
 
 /** A mount that has left the file may have covered a `VOLUME`. */
 function mountsMatch(present: KubeObject, wanted: KubeObject): boolean {
-  const [before, now] = [present, wanted].map((workload) =>
-    templateOf(workload)?.spec?.containers[0]?.volumeMounts?.map(({ mountPath }) => mountPath),
-  );
-  return isDeepStrictEqual(before, now);
+  const pathsOf = (workload: KubeObject) => containerOf(workload)?.volumeMounts?.map(({ mountPath }) => mountPath);
+  return isDeepStrictEqual(pathsOf(present), pathsOf(wanted));
 }
 
 /** Undefined: replacing its pods destroys nothing that Docker would keep. */
@@ -137,20 +136,14 @@ function viewsOf(workload: KubeObject): [string, KubeObject][] {
   });
 }
 
-export interface PlanInput {
-  /** The conversion without knowledge of images. */
-  offline: Converted;
-  /** The conversion as earlier releases did it. */
-  inContainer: Converted;
-  limitMs: number;
-}
-
-/** CliError when a service must not be changed. Changes nothing of the project. */
-export async function planVolumes(api: Api, { offline, inContainer, limitMs }: PlanInput): Promise<VolumePlan> {
+/**
+ * `offline` is the conversion without knowledge of images, `inContainer` the one of earlier releases. CliError when a service must not be
+ * changed. Changes nothing of the project.
+ */
+export async function planVolumes(api: Api, offline: Converted, inContainer: Converted, limitMs: number): Promise<VolumePlan> {
   await removeExpiredInspections(api);
-  const before = await labelled(api, offline.project);
+  const deployed = (await labelled(api, offline.project)).map(({ object }) => object);
   const services = offline.objects.flatMap(viewsOf);
-  const deployed = before.map(({ object }) => object);
   const specs = services.map(([, workload]) => templateOf(workload)!.spec!);
   const inspections = await inspectImages(api, specs, limitMs);
   const plan: VolumePlan = { imageFacts: new Map(), warnings: [] };
@@ -161,13 +154,11 @@ export async function planVolumes(api: Api, { offline, inContainer, limitMs }: P
     const isEarlier = workload && workload.metadata.annotations?.[directoryAnnotation] === undefined;
     const earlier = isEarlier
       ? {
-          isUnchanged: await isUnchanged(api, workload, inContainer, before),
-          isRunning: await isRunning(api, offline, workload.metadata.name),
+          isUnchanged: await isUnchanged(api, workload, inContainer, deployed),
+          isRunning: await isRunning(api, offline, workload),
         }
       : undefined;
-    const hasClaim = before.some(
-      ({ object: { metadata } }) => metadata.labels?.[anonymousLabel] && metadata.labels[serviceLabel] === name,
-    );
+    const hasClaim = deployed.some((object) => object.metadata.labels?.[anonymousLabel] && serviceOf(object) === name);
     const decision = decide({ wanted, inspection: inspections[index]!, present, hasClaim, earlier });
     if ('refusal' in decision) refusals.push(`${name}: ${decision.refusal}`);
     else {
@@ -180,7 +171,7 @@ export async function planVolumes(api: Api, { offline, inContainer, limitMs }: P
 }
 
 /** Whether applying `objects` leaves the workload's pods alone. */
-async function isUnchanged(api: Api, present: KubeObject, { objects }: Converted, before: readonly Made[]): Promise<boolean> {
+async function isUnchanged(api: Api, present: KubeObject, { objects }: Converted, former: KubeObject[]): Promise<boolean> {
   const wanted = objects.find((object) => keyOf(object) === keyOf(present));
   if (!wanted) return false;
   let applied: PodTemplateSpec | undefined;
@@ -191,7 +182,6 @@ async function isUnchanged(api: Api, present: KubeObject, { objects }: Converted
     throw error;
   }
   // A changed Secret replaces the pods, too.
-  const former = before.map(({ object }) => object);
   const hasSameSecrets = (applied?.spec?.volumes ?? []).every(({ secret }) => {
     const dataIn = (all: readonly KubeObject[]) =>
       all.find((object): object is Secret => keyOf(object) === `Secret/${secret?.secretName}`)?.data;
@@ -200,10 +190,8 @@ async function isUnchanged(api: Api, present: KubeObject, { objects }: Converted
   return hasSameSecrets && isDeepStrictEqual(applied, templateOf(present));
 }
 
-async function isRunning({ client, namespace }: Api, { project }: Converted, service: string): Promise<boolean> {
-  const { items } = await client.list(r.pods, {
-    namespace,
-    labelSelector: `${projectLabel}=${project},${serviceLabel}=${service}`,
-  });
+async function isRunning({ client, namespace }: Api, { project }: Converted, { metadata }: KubeObject): Promise<boolean> {
+  const labelSelector = `${projectLabel}=${project},${serviceLabel}=${metadata.name}`;
+  const { items } = await client.list(r.pods, { namespace, labelSelector });
   return items.some(({ status }) => status?.containerStatuses?.some(({ state }) => state?.running));
 }

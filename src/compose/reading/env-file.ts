@@ -95,11 +95,7 @@ function textOf({ bytes, file, dir, report }: EnvFile): string {
   const lone = text.search(/\r(?![\r\n]|$)/);
   if (lone < 0) return text;
   const location = { file, dir, line: text.slice(0, lone).split('\n').length };
-  report({
-    location,
-    of: 'CR',
-    text: 'counts as a line ending here, but not in Docker Compose; save the file with LF or CRLF',
-  });
+  report({ location, of: 'CR', text: 'counts as a line ending here, but not in Docker Compose; save the file with LF or CRLF' });
   return text.replace(/\r(?!\n)/g, '\n');
 }
 

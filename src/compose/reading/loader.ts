@@ -1,9 +1,8 @@
 /** Loads and merges Compose files, resolving `include`, `extends` and the variables of `.env`. */
 import { dirname, relative, resolve } from 'node:path';
 import { ComposeError } from '../errors.ts';
-import type { SourceLocation } from '../source-location.ts';
-import type { ReportNote, Sources } from '../sources.ts';
-import { type Fields, fieldsOf, isFields, isList, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { type ReportNote, requiredFile, type SourceLocation, type Sources } from '../sources.ts';
+import { type Fields, fieldsOf, isFields, isList, itemsOf, longFormOf, stringOf, type Value, wordOf } from '../value.ts';
 import { composeFile } from './compose-file.ts';
 import { readEnvFile } from './env-file.ts';
 import type { Variables } from './interpolation.ts';
@@ -36,7 +35,8 @@ export class Loader {
     const usual = [resolve(dir, '.env')].filter((path) => this.#sources.find(path)?.kind === 'file');
     for (const path of paths ?? usual) {
       if (path === '/dev/null') continue;
-      readEnvFile({ file: this.shown(path), dir, bytes: this.#bytes(path), variables, report: this.#report }, found);
+      const file = this.shown(path);
+      readEnvFile({ file, dir, bytes: requiredFile(this.#sources, path, { file }), variables, report: this.#report }, found);
     }
     return variables;
   }
@@ -67,20 +67,14 @@ export class Loader {
     );
   }
 
-  #bytes(path: string, from?: SourceLocation): Buffer {
-    const found = this.#sources.find(path);
-    if (found?.bytes) return found.bytes;
-    const why = found === undefined ? 'does not exist' : 'is not a readable file of at most 1 MiB';
-    throw new ComposeError(from ?? { file: this.shown(path) }, `${path} ${why}`);
-  }
-
   #documents(path: string, dir: string, variables: Variables, only?: string, from?: SourceLocation): Fields[] {
-    return composeFile(this.#bytes(path, from), { file: this.shown(path), dir, variables, report: this.#report }, only);
+    const file = this.shown(path);
+    return composeFile(requiredFile(this.#sources, path, from ?? { file }), { file, dir, variables, report: this.#report }, only);
   }
 
   #included(item: Value, outer: Variables, depth: number): Value {
     const { location } = item;
-    const of = isText(item) ? new Map([['path', item]]) : fieldsOf(item);
+    const of = longFormOf(item, 'path');
     const pathsOf = (key: string) => itemsOf(of.get(key)).map((path) => resolve(location.dir, stringOf(path)));
     const [paths, envFiles] = [pathsOf('path'), pathsOf('env_file')];
     if (paths.length === 0) throw new ComposeError(location, 'include requires a path');
@@ -104,14 +98,15 @@ export class Loader {
     const extending = value.fields.get('extends');
     if (!extending) return value;
     if (depth > depthMax) throw new ComposeError(extending.location, `${name} extends itself`);
-    const of = isText(extending) ? new Map([['service', extending]]) : fieldsOf(extending);
+    const of = longFormOf(extending, 'service');
     const [base, file] = [wordOf(of.get('service')), wordOf(of.get('file'))];
     if (base === undefined) throw new ComposeError(extending.location, 'extends requires a service');
-    const path = file === undefined ? undefined : resolve(extending.location.dir, file);
-    const documents: Value[] | undefined = path
-      ? this.#documents(path, dirname(path), variables, 'services', extending.location)
-      : undefined;
-    const others = documents ? fieldsOf(fieldsOf(documents.reduce(mergedFiles)).get('services')) : services;
+    let others = services;
+    if (file !== undefined) {
+      const path = resolve(extending.location.dir, file);
+      const documents: Value[] = this.#documents(path, dirname(path), variables, 'services', extending.location);
+      others = fieldsOf(fieldsOf(documents.reduce(mergedFiles)).get('services'));
+    }
     const own = { ...value, fields: new Map([...value.fields].filter(([key]) => key !== 'extends')) };
     const inherited = withoutResets(this.#extended(base, others, variables, extending.location, depth + 1)) as Fields;
     return { ...value, ...mergedServices(withoutMarks(inherited), own) };

@@ -65,10 +65,8 @@ function merged(path: readonly string[], before: Value, after: Value): Value {
   if (pairs.has(key)) return { location, fields: new Map([...pairsOf(before), ...pairsOf(after)]) };
   if (sequences.has(key)) return { location, items: [...itemsOf(before), ...itemsOf(after)] };
   if (key === 'extra_hosts') return { location, items: [...hostEntries(before), ...hostEntries(after)] };
-  if (key === 'networks' || key === 'depends_on') {
-    const [one, other] = [before, after].map((value) => (key === 'networks' ? named(value) : dependencies(value)));
-    return mergedFields(path, one!, other!);
-  }
+  if (key === 'networks') return mergedFields(path, named(before), named(after));
+  if (key === 'depends_on') return mergedFields(path, dependencies(before), dependencies(after));
   if (isFields(before) && isFields(after)) return mergedFields(path, before, after);
   return isList(before) && isList(after) ? { location, items: [...before.items, ...after.items] } : after;
 }

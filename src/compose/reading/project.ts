@@ -1,5 +1,6 @@
 /** A project: its files, name and active services. */
 import { basename, dirname, resolve } from 'node:path';
+import { ownProperty } from '../../lib/own-property.ts';
 import { ComposeError } from '../errors.ts';
 import type { ReportNote, Sources } from '../sources.ts';
 import { type Fields, fieldsOf, isFields, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
@@ -46,15 +47,13 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   const { files, profiles = [], envFiles, services: named = [] } = options;
   const root = dirname(files[0] ?? '/');
   const loader = new Loader(root, sources, report);
-  const given = loader.variables(root, envFiles, (name) => environmentOf(sources)(name) ?? options.variables?.(name));
+  const given = loader.variables(root, envFiles, (name) => ownProperty(sources.environment, name) ?? options.variables?.(name));
   const [written, fromVariable] = [loader.name(files, given), given('COMPOSE_PROJECT_NAME')];
   const prefix = normalized(options.name || fromVariable || wordOf(written) || basename(root));
-  if (written && fromVariable && !options.name && normalized(stringOf(written)) !== prefix)
-    report({
-      location: written.location,
-      of: 'name',
-      text: `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}`,
-    });
+  if (written && fromVariable && !options.name && normalized(stringOf(written)) !== prefix) {
+    const text = `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}`;
+    report({ location: written.location, of: 'name', text });
+  }
   const variables: Variables = (name) => (name === 'COMPOSE_PROJECT_NAME' ? prefix : given(name));
   const whole = loader.load(files, root, variables);
   for (const [key, value] of whole) {
@@ -91,11 +90,6 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
     variables,
   };
 }
-
-const environmentOf =
-  ({ environment }: Sources): Variables =>
-  (name) =>
-    Object.hasOwn(environment, name) ? environment[name] : undefined;
 
 const profilesOf = ({ fields }: Fields) => itemsOf(fields.get('profiles')).map(stringOf);
 
@@ -155,7 +149,8 @@ export function projectFiles(
   const envFiles = listed.length > 0 ? listed : undefined;
   if (named.files.length > 0) return { files: paths(named.files), envFiles };
   // The conversion repeats these notes.
-  const variables = new Loader(directory, sources, () => {}).variables(directory, envFiles, environmentOf(sources));
+  const loader = new Loader(directory, sources, () => {});
+  const variables = loader.variables(directory, envFiles, (name) => ownProperty(sources.environment, name));
   const files = paths((variables('COMPOSE_FILE') ?? '').split(variables('COMPOSE_PATH_SEPARATOR') || ':'));
   if (files.length > 0) return { files, envFiles, ...(dirname(files[0]!) !== directory && { variables }) };
   const [first, other] = [usual, overriding].map((names) => paths(names).find((path) => sources.find(path)?.kind === 'file'));

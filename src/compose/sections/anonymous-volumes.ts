@@ -1,11 +1,10 @@
 /** Anonymous volumes: unnamed ones in the file, and the image's `VOLUME`s. Each replica has one PVC for all of them. */
 import { createHash } from 'node:crypto';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
-import { anonymousMount, uncoveredPaths } from '../../machinery/pods/anonymous-volumes.ts';
+import { anonymousMount, uncoveredPaths, type VolumeMount } from '../../machinery/pods/anonymous-volumes.ts';
 import type { Volume } from '../../machinery/types.ts';
 import { anonymousLabel, objectName } from '../names.ts';
 import type { Value } from '../value.ts';
-import type { Mount } from './content.ts';
 import { reportKey, type Scope } from './scope.ts';
 import type { Shape } from './workload.ts';
 
@@ -29,16 +28,16 @@ export interface AnonymousVolumes {
 }
 
 interface Others {
-  mounts: readonly Mount[];
+  mounts: readonly VolumeMount[];
   volumes: readonly Volume[];
 }
 
 /** The mounts of a service's anonymous volumes; undefined if none needs storage. `others`: its other mounts. */
-export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], others: Others): Mount[] | undefined {
+export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], others: Others): VolumeMount[] | undefined {
   if (scope.imageFacts === 'in-container') return undefined;
   const { paths, isComplete } = scope.imageFacts;
   const name = holderName(scope);
-  const mounts: Mount[] = [];
+  const mounts: VolumeMount[] = [];
   for (const { target, readOnly } of unnamed) {
     // Unlike an image's VOLUME, it may lie inside another mount: `.:/app` with `/app/node_modules` is common.
     const taken = [...others.mounts, ...mounts].map((mount) => ({ ...mount, name }));
@@ -50,7 +49,12 @@ export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], oth
   return mounts.length > 0 || !isComplete ? mounts : undefined;
 }
 
-export function anonymousVolumesOf(scope: Scope, unnamed: readonly Unnamed[], mounts: Mount[], shape: Shape): AnonymousVolumes {
+export function anonymousVolumesOf(
+  scope: Scope,
+  unnamed: readonly Unnamed[],
+  mounts: VolumeMount[],
+  shape: Shape,
+): AnonymousVolumes {
   const { location, volumeSize } = scope;
   const name = holderName(scope);
   const noCopy = unnamed.filter((one) => one.noCopy).map(({ target }) => anonymousMount(name, target).subPath!);

@@ -4,19 +4,14 @@ import type { Container } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import { literal } from './environment.ts';
-import { reportKey, type Scope } from './scope.ts';
+import { reportField, reportKey, type Scope } from './scope.ts';
 
 export function commandOf(scope: Scope): Pick<Container, 'command' | 'args'> {
   const [command, args] = [wordsOf(scope, 'entrypoint'), wordsOf(scope, 'command')];
   // An empty entrypoint clears the image's, so the command names the executable.
   if (command && command.length <= 1 && !command[0]) {
     if (args?.length) return { command: args };
-    reportKey(
-      scope,
-      scope.fields.get('entrypoint')!,
-      'entrypoint',
-      "is ignored: to remove the image's entrypoint, also set command",
-    );
+    reportField(scope, 'entrypoint', "is ignored: to remove the image's entrypoint, also set command");
     return {};
   }
   return { ...(command && { command }), ...(args?.length && { args }) };

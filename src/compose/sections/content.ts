@@ -1,17 +1,17 @@
 /** Files embedded in the manifests: `configs`, `secrets`, and mounted project files. */
+import type { VolumeMount } from '../../machinery/pods/anonymous-volumes.ts';
 import { type FileOwner, contentKey as key } from '../../machinery/pods/compose-options.ts';
-import type { ConfigMap, Container, Secret, Volume } from '../../machinery/types.ts';
+import type { ConfigMap, Secret, Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
-import { externalOf, fieldsOf, isFields, isText, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { requiredFile } from '../sources.ts';
+import { externalOf, fieldsOf, isFields, isText, itemsOf, longFormOf, stringOf, type Value, wordOf } from '../value.ts';
 import { hostPathOf } from './environment.ts';
-import { reportKey, reportUnknownKeys, type Scope } from './scope.ts';
-
-export type Mount = NonNullable<Container['volumeMounts']>[number];
+import { reportKey, reportOtherKeys, reportUnknownKeys, type Scope } from './scope.ts';
 
 /** A mount and its dependencies. */
 export interface Mounted {
-  mount: Mount;
+  mount: VolumeMount;
   volume: Volume;
   object?: ConfigMap | Secret | undefined;
   /** Default: root. */
@@ -29,15 +29,12 @@ export function contentsOf(scope: Scope): Mounted[] {
 }
 
 function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mounted[]): Mounted {
-  const of = isFields(item) ? fieldsOf(item) : new Map([['source', item]]);
+  const of = longFormOf(item, 'source');
   if (isFields(item)) reportUnknownKeys(scope, item, kind, ['source', 'target', 'uid', 'gid', 'mode']);
   const source = stringOf(of.get('source') ?? item);
   const declared = scope.project[kind].get(source);
   if (!declared) throw new ComposeError(item.location, `${source} is not declared in ${kind}`);
-  for (const [name, { location }] of fieldsOf(declared)) {
-    if (!['name', 'external', 'file', 'content', 'environment'].includes(name) && !name.startsWith('x-'))
-      scope.report({ location, of: `${kind}.${source}.${name}`, text: 'is ignored' });
-  }
+  reportOtherKeys(scope.report, fieldsOf(declared), `${kind}.${source}`, ['name', 'external', 'file', 'content', 'environment']);
   const target = wordOf(of.get('target')) ?? source;
   const mountPath = target.startsWith('/') ? target : `${kind === 'secrets' ? '/run/secrets/' : '/'}${target}`;
   const external = externalOf(declared);
@@ -77,10 +74,7 @@ function contentOf(scope: Scope, declared: Value, name: string): Buffer {
     return Buffer.from(value);
   }
   if (file === undefined) throw new ComposeError(declared.location, `${name} requires file, content or environment`);
-  const path = hostPathOf(scope, file, stringOf(file));
-  const found = scope.sources.find(path);
-  if (found?.bytes) return found.bytes;
-  throw new ComposeError(file.location, `${path} ${found ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`);
+  return requiredFile(scope.sources, hostPathOf(scope, file, stringOf(file)), file.location);
 }
 
 interface Copy extends Omit<FileOwner, 'volume'> {

@@ -1,10 +1,11 @@
 /** `depends_on`: a service starts when its dependencies meet their conditions. */
-import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
+import { ownProperty } from '../../lib/own-property.ts';
+import type { Predecessor } from '../../machinery/pods/compose-options.ts';
 import { type Awaited, type AwaitedState, awaitedText, startAfter } from '../../machinery/pods/start-after.ts';
 import type { PodTemplateSpec } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import type { Project } from '../reading/project.ts';
-import { fieldsOf, isFalse, isFields, isTrue, pairsOf, type Value, wordOf } from '../value.ts';
+import { isFalse, isFields, isTrue, pairsOf, type Value, wordOf } from '../value.ts';
 import { healthSource, uninspected } from './health.ts';
 import { isJob } from './restart.ts';
 import { refuse, reportKey, type Scope } from './scope.ts';
@@ -15,14 +16,12 @@ const states: Record<string, AwaitedState> = {
   service_completed_successfully: 'completed',
 };
 
-const optionOf = (value: Value | undefined, key: string) => (value && isFields(value) ? fieldsOf(value).get(key) : undefined);
+const optionOf = (value: Value, key: string) => (isFields(value) ? value.fields.get(key) : undefined);
 
-/** Undefined if the service does not depend on the other one. */
-export function awaitedStateOf(value: Value | undefined): AwaitedState | undefined {
-  if (!value) return undefined;
+function awaitedStateOf(value: Value): AwaitedState {
   const condition = optionOf(value, 'condition');
   const word = wordOf(condition) ?? 'service_started';
-  const state = Object.hasOwn(states, word) ? states[word] : undefined;
+  const state = ownProperty(states, word);
   if (!state)
     throw new ComposeError(condition!.location, `invalid condition "${word}": expected one of ${Object.keys(states).join(', ')}`);
   return state;
@@ -51,7 +50,7 @@ function dependenciesOf(scope: Scope): Dependency[] {
       throw new ComposeError(scope.fields.get('depends_on')!.location, `dependency cycle: ${service} depends on itself`);
     const restart = optionOf(value, 'restart');
     if (isTrue(restart)) reportKey(scope, restart!, `${key}.restart`);
-    const state = awaitedStateOf(value)!;
+    const state = awaitedStateOf(value);
     const health = state === 'ready' && healthSource(other);
     if (health === 'unknown') reportKey(scope, value, key, `waits only until ${name} runs: ${uninspected}`);
     if (health === 'none')
@@ -69,7 +68,7 @@ function reaches(from: string, to: string, next: (name: string) => string[]): bo
 }
 
 /** The dependencies within the service's own pod, which the agent waits for. */
-export function startOrderOf(scope: Scope): NonNullable<ComposeOptions['after']> {
+export function startOrderOf(scope: Scope): Predecessor[] {
   const after = new Map(scope.pod === scope.name ? [] : [[scope.pod, false]]);
   for (const { other, state } of dependenciesOf(scope)) {
     if (other.pod === scope.pod) after.set(other.name, state === 'ready' && ['file', 'image'].includes(healthSource(other)));
@@ -93,19 +92,14 @@ export function withDependencies(members: readonly Scope[], template: PodTemplat
       if (other.pod === pod) return [];
       const isCycle = members.length > 1 && reaches(hostOf(project, other.service), host, podsAwaitedBy);
       if (!isCycle) return [{ name: other.pod, state }];
-      reportKey(
-        scope,
-        value,
-        `depends_on.${other.service}`,
-        `is ignored: ${other.service} waits for the pod ${pod}, in which this service runs`,
-      );
+      const text = `is ignored: ${other.service} waits for the pod ${pod}, in which this service runs`;
+      reportKey(scope, value, `depends_on.${other.service}`, text);
       return [];
     }),
   );
   if (awaited.length === 0) return template;
   const annotations = { ...template.metadata?.annotations, [startAfter]: awaitedText(awaited) };
   return {
-    ...template,
     metadata: { ...template.metadata, annotations },
     spec: { ...template.spec!, schedulingGates: [{ name: startAfter }] },
   };

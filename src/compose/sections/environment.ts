@@ -3,8 +3,9 @@ import { relative, resolve } from 'node:path';
 import { isQualifiedName } from '../../machinery/names.ts';
 import { ComposeError } from '../errors.ts';
 import { readEnvFile, readRawEnvFile } from '../reading/env-file.ts';
-import { fieldsOf, isFalse, isFields, isText, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { reportKey, type Scope } from './scope.ts';
+import { requiredFile } from '../sources.ts';
+import { isFalse, isText, itemsOf, longFormOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { reportField, reportKey, type Scope } from './scope.ts';
 
 /** Kubernetes replaces `$(NAME)` in variables and commands, and turns `$$` into `$`. Docker does neither. */
 export const literal = (text: string): string => text.replace(/\$(?=[$(])/g, '$$$$');
@@ -30,20 +31,14 @@ export function environmentOf(scope: Scope): { name: string; value: string }[] {
   const variables = (name: string) => project.variables(name) ?? own.get(name);
   const found = new Map<string, string>();
   for (const item of itemsOf(fields.get('env_file'))) {
-    const { dir } = item.location;
-    const of = isFields(item) ? fieldsOf(item) : new Map([['path', item]]);
+    const of = longFormOf(item, 'path');
     const path = hostPathOf(scope, item, wordOf(of.get('path')) ?? '');
-    const file = sources.find(path);
-    if (!file && isFalse(of.get('required'))) continue;
-    if (!file?.bytes)
-      throw new ComposeError(
-        item.location,
-        `the file ${path} ${file ? 'is not a readable file of at most 1 MiB' : 'does not exist'}`,
-      );
+    if (isFalse(of.get('required')) && !sources.find(path)) continue;
+    const bytes = requiredFile(sources, path, item.location);
     const format = wordOf(of.get('format'));
     if (format !== undefined && format !== 'raw')
       throw new ComposeError(item.location, `unknown format "${format}": expected raw`);
-    const source = { file: relative(project.directory, path), dir, bytes: file.bytes, variables, report };
+    const source = { file: relative(project.directory, path), dir: item.location.dir, bytes, variables, report };
     (format ? readRawEnvFile : readEnvFile)(source, found);
   }
   return [...new Map([...found, ...own])].flatMap(([name, value]) =>
@@ -62,9 +57,8 @@ export const hostPathOf = ({ sources }: Scope, item: Value, path: string): strin
 export function annotationsOf(scope: Scope): Record<string, string> {
   const found = new Map<string, string>();
   for (const key of ['labels', 'annotations']) {
-    const all = scope.fields.get(key);
-    for (const [name, value] of pairsOf(all)) {
-      if (name.startsWith('traefik.')) reportKey(scope, all!, key, 'Traefik labels are ignored: create an Ingress instead');
+    for (const [name, value] of pairsOf(scope.fields.get(key))) {
+      if (name.startsWith('traefik.')) reportField(scope, key, 'Traefik labels are ignored: create an Ingress instead');
       else if (isQualifiedName(name).length > 0)
         reportKey(scope, value, `${key}.${name}`, 'is ignored: not a valid annotation key');
       else found.set(name, pairValue(scope, `${key}.${name}`, value) ?? '');

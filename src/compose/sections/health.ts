@@ -5,7 +5,7 @@ import type { Container } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { fieldsOf, isText, isTrue, itemsOf, numberOf, stringOf, type Value, wordOf } from '../value.ts';
 import { literal } from './environment.ts';
-import { at, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { at, reportField, reportUnknownKeys, type Scope } from './scope.ts';
 
 /** A probe starts unready and runs often, so the start period and start interval have no effect. */
 const read = ['test', 'interval', 'timeout', 'retries', 'start_period', 'start_interval', 'disable'];
@@ -20,11 +20,9 @@ const ofImage = ({ imageFacts }: Scope): Healthcheck | undefined =>
 function ownTest({ fields }: Scope): string[] {
   if (isTrue(at(fields, 'healthcheck', 'disable'))) return ['NONE'];
   const value = at(fields, 'healthcheck', 'test');
-  return value && isText(value) && value.text
-    ? ['CMD-SHELL', value.text]
-    : itemsOf(value)
-        .map(stringOf)
-        .filter((word, index) => index > 0 || word);
+  if (value && isText(value)) return value.text ? ['CMD-SHELL', value.text] : [];
+  const words = itemsOf(value).map(stringOf);
+  return words[0] ? words : words.slice(1);
 }
 
 export function healthSource(scope: Scope): 'file' | 'image' | 'none' | 'unknown' {
@@ -39,8 +37,8 @@ export function healthOf(scope: Scope): Pick<Container, 'readinessProbe'> {
   const [of, image, own] = [fieldsOf(check), ofImage(scope), ownTest(scope)];
   reportUnknownKeys(scope, check, 'healthcheck', read);
   if (own.length > 0 && !['CMD', 'CMD-SHELL', 'NONE'].includes(own[0]!))
-    reportKey(scope, check!, 'healthcheck', 'is ignored: the test must start with CMD, CMD-SHELL or NONE');
-  if (check && healthSource(scope) === 'unknown') reportKey(scope, check, 'healthcheck', `is ignored: ${uninspected}`);
+    reportField(scope, 'healthcheck', 'is ignored: the test must start with CMD, CMD-SHELL or NONE');
+  if (healthSource(scope) === 'unknown') reportField(scope, 'healthcheck', `is ignored: ${uninspected}`);
   const command = commandOf(own.length > 0 ? own : (image?.test ?? []));
   if (!command) return {};
   const seconds = (key: string, ms = 30_000) => secondsOf(of.get(key)) ?? Math.ceil(ms / 1000);

@@ -5,7 +5,7 @@ import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
 import { bytesOf, externalOf, fieldsOf, type Value, wordOf } from '../value.ts';
 import { hostPathOf } from './environment.ts';
-import { notCarried, pinHint, type Scope } from './scope.ts';
+import { pinHint, reportOtherKeys, type Scope } from './scope.ts';
 
 export const memoryVolume = (name: string, bytes: number | undefined): Volume => ({
   name,
@@ -36,9 +36,7 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
     report(declared, '', `requires an existing PersistentVolumeClaim ${name} in the namespace`);
     return { volume };
   }
-  for (const [key, value] of of) {
-    if (!['name', 'external', 'driver', 'driver_opts'].includes(key) && !key.startsWith('x-')) report(value, key, notCarried);
-  }
+  reportOtherKeys(scope.report, of, `volumes.${source}`, ['name', 'external', 'driver', 'driver_opts']);
   const driver = wordOf(of.get('driver')) ?? 'local';
   if (driver !== 'local') {
     report(of.get('driver')!, 'driver', `the volume driver ${driver} is not supported: ${ownClaim}`, true);

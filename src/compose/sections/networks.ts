@@ -4,22 +4,21 @@ import type { NetworkPolicy } from '../../machinery/kind-types.ts';
 import { isQualifiedName } from '../../machinery/names.ts';
 import { hostName, networkLabelPrefix, projectLabel, serviceLabel } from '../names.ts';
 import type { Project } from '../reading/project.ts';
-import { externalOf, type Fields, fieldsOf, isText, isTrue, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
+import { externalOf, fieldsOf, isText, isTrue, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Published } from './ports.ts';
-import { notCarried, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { refuse, reportKey, reportOtherKeys, reportUnknownKeys, type Scope, selectorOf } from './scope.ts';
 
-function networksOf({ fields }: Fields): string[] {
+function networksOf({ fields }: Pick<Scope, 'fields'>): string[] {
   if (wordOf(fields.get('network_mode')) === 'none') return [];
   const named = [...pairsOf(fields.get('networks')).keys()];
   return named.length > 0 ? named : ['default'];
 }
 
 /** One label per network, using its Docker name, so that other projects in the namespace can join it. */
-export function networkLabels({ project, service }: Scope): Record<string, string> {
-  const keys = networksOf(project.services.get(service)!).map((network) => {
-    const { isExternal, name = isExternal ? network : `${project.prefix}_${network}` } = externalOf(
-      project.networks.get(network),
-    );
+export function networkLabels({ project, fields }: Scope): Record<string, string> {
+  const keys = networksOf({ fields }).map((network) => {
+    const external = externalOf(project.networks.get(network));
+    const name = external.name ?? (external.isExternal ? network : `${project.prefix}_${network}`);
     const isValid = isQualifiedName(`${networkLabelPrefix}${name}`).length === 0;
     return `${networkLabelPrefix}${isValid ? name : createHash('sha256').update(name).digest('hex').slice(0, 32)}`;
   });
@@ -28,8 +27,8 @@ export function networkLabels({ project, service }: Scope): Record<string, strin
 
 /** Undefined if traffic to and from all services is allowed. */
 export function policyOf(scope: Scope, published: readonly Published[]): NetworkPolicy | undefined {
-  const { project, service, name } = scope;
-  const own = networksOf(project.services.get(service)!);
+  const { project, name } = scope;
+  const own = networksOf(scope);
   const pods = [...project.services].filter(([other]) => !project.hosts.has(other));
   const near = pods.filter(([, other]) => networksOf(other).some((network) => own.includes(network)));
   const isInternal = own.every((network) => isTrue(fieldsOf(project.networks.get(network)).get('internal')));
@@ -55,9 +54,9 @@ export function policyOf(scope: Scope, published: readonly Published[]): Network
     kind: 'NetworkPolicy',
     metadata: { name },
     spec: {
-      podSelector: { matchLabels: { [projectLabel]: project.name, [serviceLabel]: name } },
+      podSelector: { matchLabels: selectorOf(scope) },
       policyTypes: isInternal ? ['Ingress', 'Egress'] : ['Ingress'],
-      ingress: ingress as NonNullable<NetworkPolicy['spec']>['ingress'],
+      ingress,
       ...(isInternal && { egress: isAlone ? [] : [{ to: neighbours }, dns] }),
     },
   } as NetworkPolicy;
@@ -120,10 +119,8 @@ export function checkNetworkMode(scope: Scope): void {
 
 export function reportNetworks({ networks }: Project, report: Scope['report']): void {
   for (const [name, value] of networks) {
-    for (const [key, one] of fieldsOf(value)) {
-      const isUsual = key === 'driver' && ['bridge', 'overlay'].includes(wordOf(one) ?? 'bridge');
-      if (!isUsual && !['internal', 'name', 'external', 'attachable'].includes(key) && !key.startsWith('x-'))
-        report({ location: one.location, of: `networks.${name}.${key}`, text: notCarried });
-    }
+    const fields = fieldsOf(value);
+    const driver = ['bridge', 'overlay'].includes(wordOf(fields.get('driver')) ?? 'bridge') ? ['driver'] : [];
+    reportOtherKeys(report, fields, `networks.${name}`, ['internal', 'name', 'external', 'attachable', ...driver]);
   }
 }

@@ -5,7 +5,7 @@ import type { PodSpec } from '../../machinery/types.ts';
 import { hostEntries } from '../reading/merging.ts';
 import { itemsOf, stringOf, wordOf } from '../value.ts';
 import { secondsOf } from './health.ts';
-import { at, isEarlier, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { at, isEarlier, isOnHost, reportField, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 import type { Shape } from './workload.ts';
 
 const constraint = /^node\.(?:hostname|labels\.(\S+?))\s*==\s*(\S+)$/;
@@ -23,7 +23,7 @@ export function nodeSelectorOf(members: readonly Scope[]): Pick<PodSpec, 'nodeSe
     const platform = wordOf(fields.get('platform'));
     const architecture = /^linux\/(amd64|arm64)/.exec(platform ?? '')?.[1];
     if (architecture) selector['kubernetes.io/arch'] = architecture;
-    else if (platform) reportKey(scope, fields.get('platform')!, 'platform', 'is ignored: expected linux/amd64 or linux/arm64');
+    else if (platform) reportField(scope, 'platform', 'is ignored: expected linux/amd64 or linux/arm64');
   }
   return Object.keys(selector).length > 0 ? { nodeSelector: selector } : {};
 }
@@ -32,23 +32,16 @@ export function placementAndNetworkOf(members: readonly Scope[], shape: Shape): 
   const [host, ...guests] = members as [Scope, ...Scope[]];
   const texts = (key: string) => [...new Set(members.flatMap(({ fields }) => itemsOf(fields.get(key)).map(stringOf)))];
   const [searches, options] = [texts('dns_search'), texts('dns_opt')];
-  for (const scope of members) {
-    const servers = scope.fields.get('dns');
-    // As in Compose, the cluster DNS must be queried first, since only it resolves the other services.
-    if (servers) reportKey(scope, servers, 'dns', "is ignored: external names are resolved by the node's DNS servers");
-  }
+  // As in Compose, the cluster DNS must be queried first, since only it resolves the other services.
+  for (const scope of members) reportField(scope, 'dns', "is ignored: external names are resolved by the node's DNS servers");
   for (const scope of guests) {
-    for (const key of ['hostname', 'networks']) {
-      const value = scope.fields.get(key);
-      if (value) reportKey(scope, value, key, `is that of ${host.service}, whose network it uses`);
-    }
+    for (const key of ['hostname', 'networks']) reportField(scope, key, `is that of ${host.service}, whose network it uses`);
   }
   const hostAliases = members.flatMap(extraHostsOf).filter(({ ip }) => ip !== nodeAddress);
   const graces = members.flatMap(({ fields }) => secondsOf(fields.get('stop_grace_period')) ?? []);
-  const isOnHost = wordOf(host.fields.get('network_mode')) === 'host';
   return {
-    ...hostnameOf(host, shape, isOnHost),
-    ...(isOnHost && { hostNetwork: true, dnsPolicy: 'ClusterFirstWithHostNet' }),
+    ...hostnameOf(host, shape),
+    ...(isOnHost(host) && { hostNetwork: true, dnsPolicy: 'ClusterFirstWithHostNet' }),
     ...(hostAliases.length > 0 && { hostAliases }),
     ...(graces.length > 0 && { terminationGracePeriodSeconds: Math.max(...graces) }),
     ...(searches.length + options.length > 0 && {
@@ -62,14 +55,13 @@ export function placementAndNetworkOf(members: readonly Scope[], shape: Shape): 
 
 const isPlainHostname = (name: string) => isHostName(name) && isDns1123Subdomain(name).length === 0;
 
-function hostnameOf(scope: Scope, { kind }: Shape, isOnHost: boolean): Pick<PodSpec, 'hostname' | 'hostnameOverride'> {
-  const value = scope.fields.get('hostname');
-  const hostname = wordOf(value);
-  if (!value || hostname === undefined) return {};
-  if (isOnHost) reportKey(scope, value, 'hostname', "is ignored: on the host network, a pod has the node's name");
-  else if (!isHostName(hostname)) reportKey(scope, value, 'hostname', 'is ignored: not a valid host name');
+function hostnameOf(scope: Scope, { kind }: Shape): Pick<PodSpec, 'hostname' | 'hostnameOverride'> {
+  const hostname = wordOf(scope.fields.get('hostname'));
+  if (hostname === undefined) return {};
+  if (isOnHost(scope)) reportField(scope, 'hostname', "is ignored: on the host network, a pod has the node's name");
+  else if (!isHostName(hostname)) reportField(scope, 'hostname', 'is ignored: not a valid host name');
   const isLabel = isDns1123Label(hostname).length === 0;
-  if (isOnHost || isEarlier(scope)) return isLabel ? { hostname } : {};
+  if (isOnHost(scope) || isEarlier(scope)) return isLabel ? { hostname } : {};
   // A StatefulSet's controller overwrites `hostname`.
   if (isLabel && kind !== 'StatefulSet') return { hostname };
   return isPlainHostname(hostname) ? { hostnameOverride: hostname } : {};

@@ -1,7 +1,7 @@
 /** `deploy.resources`, and the older `cpus`, `mem_limit` and `mem_reservation`. */
 import type { Container } from '../../machinery/types.ts';
 import { bytesOf, numberOf, type Value } from '../value.ts';
-import { at, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { at, reportField, reportUnknownKeys, type Scope } from './scope.ts';
 
 export function resourcesOf(scope: Scope): Pick<Container, 'resources'> {
   const { fields } = scope;
@@ -11,8 +11,7 @@ export function resourcesOf(scope: Scope): Pick<Container, 'resources'> {
   reportUnknownKeys(scope, below(), 'deploy.resources', ['limits', 'reservations']);
   reportUnknownKeys(scope, below('limits'), 'deploy.resources.limits', ['cpus', 'memory']);
   reportUnknownKeys(scope, below('reservations'), 'deploy.resources.reservations', ['cpus', 'memory', 'devices']);
-  const devices = below('reservations', 'devices');
-  if (devices) reportKey(scope, devices, 'deploy.resources.reservations.devices', deviceFix);
+  reportField(scope, 'deploy.resources.reservations.devices', deviceFix);
   if (Object.keys(limits).length + Object.keys(wanted).length === 0) return {};
   // Without requests Kubernetes reserves the limits; Compose reserves nothing.
   const requests = { ...Object.fromEntries(Object.keys(limits).map((name) => [name, '0'])), ...wanted };

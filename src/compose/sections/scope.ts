@@ -1,9 +1,9 @@
 /** The per-service context passed to each section, and note reporting. */
 import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
+import { projectLabel, serviceLabel } from '../names.ts';
 import type { Project } from '../reading/project.ts';
-import type { SourceLocation } from '../source-location.ts';
-import type { ReportNote, Sources } from '../sources.ts';
-import { fieldsOf, type Value } from '../value.ts';
+import type { ReportNote, SourceLocation, Sources } from '../sources.ts';
+import { fieldsOf, type Value, wordOf } from '../value.ts';
 
 /**
  * What is known of a service's image. `paths` are its `VOLUME`s; unless `isComplete`, the service gets a PVC in any case, and the agent mounts
@@ -33,18 +33,20 @@ export interface Scope {
 }
 
 export const isEarlier = ({ imageFacts }: Scope): boolean => imageFacts === 'in-container';
+export const isOnHost = ({ fields }: Scope): boolean => wordOf(fields.get('network_mode')) === 'host';
+export const selectorOf = ({ project, pod }: Scope) => ({ [projectLabel]: project.name, [serviceLabel]: pod });
 
-export const notCarried = 'is ignored';
 export const pinHint = 'with several nodes, pin the service to one: deploy.placement.constraints: [node.hostname == NAME]';
 
 /** `key` is relative to the service, such as `deploy.mode`. */
-export function reportKey(
-  { service, report }: Pick<Scope, 'service' | 'report'>,
-  value: Value,
-  key: string,
-  text = notCarried,
-): void {
+export function reportKey({ service, report }: Scope, value: Value, key: string, text = 'is ignored'): void {
   report({ location: value.location, of: `services.${service}.${key}`, text });
+}
+
+/** Reports a key of the service, if the service has it. */
+export function reportField(scope: Scope, key: string, text?: string): void {
+  const value = at(scope.fields, ...key.split('.'));
+  if (value) reportKey(scope, value, key, text);
 }
 
 /** Reports a setting that cannot be ignored. The conversion continues and fails at the end. */
@@ -54,13 +56,18 @@ export function refuse({ service, report }: Scope, value: Value, key: string, te
 
 /** Reports all keys below `key` that are not in `read`. */
 export function reportUnknownKeys(scope: Scope, value: Value | undefined, key: string, read: readonly string[]): void {
-  for (const [name, one] of fieldsOf(value)) {
-    if (!read.includes(name) && !name.startsWith('x-')) reportKey(scope, one, `${key}.${name}`);
+  reportOtherKeys(scope.report, fieldsOf(value), `services.${scope.service}.${key}`, read);
+}
+
+/** Like `reportUnknownKeys`, for any part of the file. `path` is its full name. */
+export function reportOtherKeys(report: ReportNote, fields: Scope['fields'], path: string, read: readonly string[]): void {
+  for (const [key, { location }] of fields) {
+    if (!read.includes(key) && !key.startsWith('x-')) report({ location, of: `${path}.${key}`, text: 'is ignored' });
   }
 }
 
 /** The value at a path of keys. */
-export function at(fields: ReadonlyMap<string, Value>, first: string, ...others: string[]): Value | undefined {
+export function at(fields: Scope['fields'], ...[first = '', ...others]: string[]): Value | undefined {
   let value = fields.get(first);
   for (const key of others) value = fieldsOf(value).get(key);
   return value;

@@ -3,7 +3,7 @@ import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
 import type { Container, PodSpec } from '../../machinery/types.ts';
 import { isTrue, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
 import { pairValue } from './environment.ts';
-import { isEarlier, refuse, reportKey, type Scope } from './scope.ts';
+import { isEarlier, isOnHost, refuse, reportField, reportKey, type Scope } from './scope.ts';
 
 export function containerSecurity(scope: Scope): Pick<Container, 'securityContext'> {
   const { fields } = scope;
@@ -61,8 +61,7 @@ export function podSecurity(members: readonly Scope[]): Partial<PodSpec> {
   const isForAll = (key: string, wants: (scope: Scope) => boolean) => {
     const wanting = members.filter(wants);
     if (wanting.length === members.length) return true;
-    for (const scope of wanting)
-      reportKey(scope, scope.fields.get(key)!, key, `is ignored unless all services in the pod ${host.pod} set it`);
+    for (const scope of wanting) reportField(scope, key, `is ignored unless all services in the pod ${host.pod} set it`);
     return false;
   };
   const [hostPID, hostIPC] = ['pid', 'ipc'].map((key) => {
@@ -74,11 +73,10 @@ export function podSecurity(members: readonly Scope[]): Partial<PodSpec> {
   });
   // The pause process is then PID 1: it reaps orphans, and the application receives signals normally.
   const hasInit = isForAll('init', ({ fields }) => isTrue(fields.get('init'))) && !hostPID && !isEarlier(host);
-  const isOnHost = wordOf(host.fields.get('network_mode')) === 'host';
   const sysctls = new Map<string, string>();
   for (const scope of members) {
     for (const [name, value] of pairsOf(scope.fields.get('sysctls'))) {
-      const isOwn = ofNetwork.test(name) ? !isOnHost : ofIpc.test(name) && !hostIPC;
+      const isOwn = ofNetwork.test(name) ? !isOnHost(host) : ofIpc.test(name) && !hostIPC;
       if (isOwn) sysctls.set(name, pairValue(scope, `sysctls.${name}`, value) ?? '');
       else refuse(scope, value, `sysctls.${name}`, 'would apply to the whole node; set it there, in /etc/sysctl.d');
     }

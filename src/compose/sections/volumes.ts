@@ -1,18 +1,19 @@
 /** `volumes`, `tmpfs` and `shm_size`. */
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import type { VolumeMount } from '../../machinery/pods/anonymous-volumes.ts';
 import type { FileOwner, HostFile } from '../../machinery/pods/compose-options.ts';
 import type { ConfigMap, Secret, Volume } from '../../machinery/types.ts';
 import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
 import { bytesOf, fieldsOf, isFalse, isFields, isTrue, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Unnamed } from './anonymous-volumes.ts';
-import { contentsOf, copy, type Mount, type Mounted } from './content.ts';
+import { contentsOf, copy, type Mounted } from './content.ts';
 import { hostPathOf } from './environment.ts';
 import { memoryVolume, namedVolume } from './named-volumes.ts';
 import { at, isEarlier, pinHint, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export interface Volumes {
-  mounts: Mount[];
+  mounts: VolumeMount[];
   volumes: Volume[];
   objects: (ConfigMap | Secret | PersistentVolumeClaim)[];
   /** The service writes persistent data, so two of its pods should not run concurrently. */
@@ -73,7 +74,7 @@ export function volumesOf(scope: Scope): Volumes {
   return found;
 }
 
-function add(found: Volumes, volume: Volume, mount: Omit<Mount, 'name'>): void {
+function add(found: Volumes, volume: Volume, mount: Omit<VolumeMount, 'name'>): void {
   if (!found.volumes.some(({ name }) => name === volume.name)) found.volumes.push(volume);
   found.mounts.push({ name: volume.name, ...mount });
 }
@@ -126,16 +127,12 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
   add(found, { name, hostPath: { path, ...(type && { type }) } }, mount);
 }
 
-function propagationOf(scope: Scope, item: Value, { propagation = 'rprivate' }: Wanted): Pick<Mount, 'mountPropagation'> {
+function propagationOf(scope: Scope, item: Value, { propagation = 'rprivate' }: Wanted): Pick<VolumeMount, 'mountPropagation'> {
   if (propagation.endsWith('private') || isEarlier(scope)) return {};
   if (!propagation.endsWith('shared')) return { mountPropagation: 'HostToContainer' };
   if (isTrue(scope.fields.get('privileged'))) return { mountPropagation: 'Bidirectional' };
-  reportKey(
-    scope,
-    item,
-    'volumes',
-    `${propagation} works as rslave: the container's mounts reach the node only with privileged: true`,
-  );
+  const text = `${propagation} works as rslave: the container's mounts reach the node only with privileged: true`;
+  reportKey(scope, item, 'volumes', text);
   return { mountPropagation: 'HostToContainer' };
 }
 

@@ -1,9 +1,8 @@
 /** A pod's workload: kind, replicas and update strategy. */
 import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
-import { projectLabel, serviceLabel } from '../names.ts';
 import { wordOf } from '../value.ts';
 import { isGlobal, isJob, replicasOf, restartsMaxOf } from './restart.ts';
-import { at, isEarlier, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { at, isEarlier, reportField, reportUnknownKeys, type Scope, selectorOf } from './scope.ts';
 
 export interface Shape {
   kind: 'Deployment' | 'StatefulSet' | 'DaemonSet' | 'Job';
@@ -23,7 +22,7 @@ export function reportDeploy(scope: Scope): void {
   reportUnknownKeys(scope, below(), 'deploy', ['mode', 'replicas', 'resources', 'placement', 'restart_policy', 'update_config']);
   reportUnknownKeys(scope, below('restart_policy'), 'deploy.restart_policy', ['condition', 'max_attempts']);
   reportUnknownKeys(scope, below('update_config'), 'deploy.update_config', ['order']);
-  if (!['replicated', 'global'].includes(wordOf(below('mode')) ?? 'global')) reportKey(scope, below('mode')!, 'deploy.mode');
+  if (!['replicated', 'global'].includes(wordOf(below('mode')) ?? 'global')) reportField(scope, 'deploy.mode');
 }
 
 export interface Storage {
@@ -32,37 +31,26 @@ export interface Storage {
 }
 
 export function workloadOf(scope: Scope, { kind, replicas }: Shape, template: PodTemplateSpec, storage: Storage): KubeObject {
-  const { fields, name, project } = scope;
-  const matchLabels = { [projectLabel]: project.name, [serviceLabel]: name };
+  const { fields, name } = scope;
   const metadata: KubeObject['metadata'] = { name };
+  const withSpec = (spec: object) => ({ apiVersion: kind === 'Job' ? 'batch/v1' : 'apps/v1', kind, metadata, spec });
   if (kind === 'Job') {
     const wasNever = wordOf(fields.get('restart')) === 'no' && !fields.has('depends_on');
     const backoffLimit = isEarlier(scope) ? (wasNever ? 0 : undefined) : restartsMaxOf(scope);
     const spec = { ...template.spec!, restartPolicy: backoffLimit === 0 ? 'Never' : 'OnFailure' };
-    return {
-      apiVersion: 'batch/v1',
-      kind: 'Job',
-      metadata,
-      spec: { ...(backoffLimit !== undefined && { backoffLimit }), template: { ...template, spec } },
-    } as KubeObject;
+    return withSpec({ ...(backoffLimit !== undefined && { backoffLimit }), template: { ...template, spec } });
   }
   // Nothing in the template shows that a Secret has changed.
   if (template.spec?.volumes?.some(({ secret }) => secret)) metadata.annotations = { 'kontiki.io/restart-on-change': 'true' };
-  const common = { selector: { matchLabels }, template };
-  if (kind === 'DaemonSet') return { apiVersion: 'apps/v1', kind, metadata, spec: common } as KubeObject;
+  const common = { selector: { matchLabels: selectorOf(scope) }, template };
+  if (kind === 'DaemonSet') return withSpec(common);
   const { keepsData, claimTemplate } = storage;
   if (kind === 'StatefulSet') {
     const claims = claimTemplate && { volumeClaimTemplates: [claimTemplate] };
-    const spec = { replicas, serviceName: name, podManagementPolicy: 'Parallel', ...common, ...claims };
-    return { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata, spec } as KubeObject;
+    return withSpec({ replicas, serviceName: name, podManagementPolicy: 'Parallel', ...common, ...claims });
   }
   const order = wordOf(at(fields, 'deploy', 'update_config', 'order'));
   // Otherwise the old pod would still be writing when the new one starts.
   const strategy = keepsData || order === 'stop-first' ? { type: 'Recreate' } : undefined;
-  return {
-    apiVersion: 'apps/v1',
-    kind: 'Deployment',
-    metadata,
-    spec: { replicas, ...(strategy && { strategy }), ...common },
-  } as KubeObject;
+  return withSpec({ replicas, ...(strategy && { strategy }), ...common });
 }
