@@ -30,7 +30,7 @@ export class Stalls {
 
   constructor(metrics: () => Promise<string>) {
     this.#metrics = metrics;
-    const file = new URL('machine-stops.ts', import.meta.url).pathname;
+    const file = new URL('host-pauses.ts', import.meta.url).pathname;
     this.#witness = spawn(process.execPath, [...process.execArgv, file], { stdio: ['pipe', 'pipe', 'inherit'] });
     createInterface({ input: this.#witness.stdout! }).on('line', (line) => {
       const [fromMs = 0, toMs = 0] = line.split(' ').map(Number);

@@ -7,4 +7,4 @@ bash scripts/install.sh
 export VOLUME_ROUNDS=${VOLUME_ROUNDS:-10}
 run() { node_modules/.bin/node --disable-warning=ExperimentalWarning "test/system/agent/$1.ts"; }
 KONTIKI_TEST_UNTIL_MS=300000 run volume-crashes
-run volume-machine-crashes
+run volume-node-crashes

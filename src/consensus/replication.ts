@@ -30,7 +30,7 @@ export interface LeadershipOptions {
 
 /** How many reads may wait for confirmation. */
 const readsMax = 10_000;
-/** Promoting a learner with more lag fails with LearnerBehind. Automatic promotion waits for far less (membership-keeper.ts). */
+/** Promoting a learner with more lag fails with LearnerBehind. Automatic promotion waits for far less (src/cluster/membership). */
 const promotionLagMax = 1000;
 
 export class Leadership {

@@ -94,7 +94,7 @@ export class VolumeCluster {
   }
 
   async #start(node: NodeName, believes: boolean): Promise<void> {
-    const program = join(import.meta.dirname, 'volume-machine.ts');
+    const program = join(import.meta.dirname, 'volume-node.ts');
     const agent = fork(program, [node, this.root, ...(believes ? ['believes'] : [])], { stdio: 'inherit' });
     this.#agents.set(node, agent);
     agent.on('exit', () => {
