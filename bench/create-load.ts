@@ -18,7 +18,7 @@ export interface CreateFigures {
   /** Figures of 32 clients. */
   ratePerSecond: number;
   /** CPU time of all daemons per create. */
-  processorUs: number;
+  cpuUs: number;
 }
 
 const clients = 32;
@@ -44,7 +44,7 @@ async function measured(work: () => Promise<unknown>): Promise<Pick<CreateFigure
   const count = created - createdBefore;
   return {
     ratePerSecond: (count * 1e3) / (performance.now() - startedMs),
-    processorUs: (usedNs() - usedBefore) / count / 1e3,
+    cpuUs: (usedNs() - usedBefore) / count / 1e3,
   };
 }
 

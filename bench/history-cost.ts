@@ -27,7 +27,7 @@ async function ofDaemon(): Promise<number> {
   try {
     // The first round warms up V8.
     const [, ...figures] = Array.from({ length: rounds + 1 }, () => measureCreates(lab, '--turn', String(createsPerRound)));
-    return mean(figures.map(({ processorUs }) => processorUs));
+    return mean(figures.map(({ cpuUs }) => cpuUs));
   } finally {
     await lab.down();
   }

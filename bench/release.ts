@@ -35,11 +35,11 @@ async function measure(name: string, peers: number): Promise<void> {
     await delay(systemClock, idleMs);
     const idle = usedNs().map((ns, index) => `${((ns - before[index]!) / idleMs / 1e4).toFixed(1)} %`);
     const idleMemory = daemons.map(memoryOf);
-    const { p50, p99, ratePerSecond, processorUs } = measureCreates(lab, '--fill', String(objects));
+    const { p50, p99, ratePerSecond, cpuUs } = measureCreates(lab, '--fill', String(objects));
     const creates = [
       `${p50.toFixed(2)}, ${p99.toFixed(1)} ms`,
       `${ratePerSecond.toFixed(0)} per s`,
-      `${processorUs.toFixed(0)} µs`,
+      `${cpuUs.toFixed(0)} µs`,
     ];
     const nodes = [idle, idleMemory, daemons.map(memoryOf)].map((each) => each.join(', '));
     console.log(`| ${[name, peers, ...creates, ...nodes].join(' | ')} |`);

@@ -104,13 +104,13 @@ class Load {
 /** Resolves with the time, on this process' clock, at which the page meets the condition. */
 const seenAt = (page: Page, condition: string) =>
   page.evaluate(`new Promise((resolve, reject) => {
-    const look = () => {
+    const poll = () => {
       if (${condition}) resolve(performance.timeOrigin + performance.now());
       else if (performance.now() - startMs > ${timeoutMs}) reject(new Error(${JSON.stringify(condition)} + ': not seen'));
-      else requestAnimationFrame(look);
+      else requestAnimationFrame(poll);
     };
     const startMs = performance.now();
-    look();
+    poll();
   })`) as Promise<number>;
 
 const headingMatches = (text: string) => `document.querySelector('h1')?.textContent.match(/${text}/)`;

@@ -61,8 +61,8 @@ make_root() {
     for file in "$base"/root/var/lib/dpkg/info/*":$own."*; do mv "$file" "${file/:$own./:$arch.}"; done
   fi
   add_kernel "$base" "$arch"
-  local folder
-  for folder in "${files[@]}"; do cp -r "$folder/." "$base/root"; done
+  local dir
+  for dir in "${files[@]}"; do cp -r "$dir/." "$base/root"; done
   local unit wants=$base/root/etc/systemd/system/multi-user.target.wants
   mkdir -p "$wants"
   for unit in uplink checks; do ln -sf "../$unit.service" "$wants/$unit.service"; done

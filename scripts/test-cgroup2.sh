@@ -8,18 +8,18 @@ bash scripts/install.sh qemu-system-x86 criu apparmor
 # Unpack the kernel's package instead of installing it, or this host would boot that kernel next time.
 kernel=/var/cache/kontiki-emulator/kernel
 if ! compgen -G "$kernel/boot/vmlinuz-*" >/dev/null; then
-  folder=$(mktemp -d)
+  dir=$(mktemp -d)
   # This package only depends on the one with the newest kernel.
   download() {
     package=$(apt-cache depends linux-image-cloud-amd64 2>/dev/null | sed -n 's/^ *Depends: \(linux-image-[0-9].*\)$/\1/p' | head -1)
-    [ -n "$package" ] && (cd "$folder" && apt-get download -q -o APT::Sandbox::User=root "$package")
+    [ -n "$package" ] && (cd "$dir" && apt-get download -q -o APT::Sandbox::User=root "$package")
   }
   # An old package list is the usual reason for a failure.
   download || { apt-get update -q && download; } || { echo "kontiki: apt could not download linux-image-cloud-amd64" >&2; exit 1; }
   echo "== unpacking $package"
   mkdir -p "$kernel.new"
-  dpkg-deb -x "$folder"/*.deb "$kernel.new"
-  rm -rf "$folder" "$kernel"
+  dpkg-deb -x "$dir"/*.deb "$kernel.new"
+  rm -rf "$dir" "$kernel"
   mv "$kernel.new" "$kernel"
 fi
 node=node_modules/.bin/node

@@ -34,7 +34,7 @@ import { replicaSites } from './replica-sites.ts';
 import { schedule } from './schedule.ts';
 import type { ClusterChange, DefaultSpread } from './types.ts';
 import { VolumeBinder } from './volume-binder.ts';
-import { curedBy, differ, isOpen, nodeChanges } from './wake-ups.ts';
+import { filtersAffectedBy, differ, isOpen, nodeChanges } from './wake-ups.ts';
 
 export interface StartSchedulerOptions {
   readonly client: Client;
@@ -202,7 +202,7 @@ class Scheduler {
 
   serviceChanged({ previous }: ChangeOf<Service>): void {
     if (!previous || servicePorts(previous).length === 0) return;
-    this.#changed('machine-ports');
+    this.#changed('node-ports');
     this.#wake?.();
   }
 
@@ -306,7 +306,7 @@ class Scheduler {
   }
 
   #changed(...changes: ClusterChange[]): void {
-    if (this.#pending.size > 0) this.#pending.wake(curedBy(changes));
+    if (this.#pending.size > 0) this.#pending.wake(filtersAffectedBy(changes));
   }
 
   #write(work: Promise<void>): void {

@@ -14,7 +14,7 @@ import { preempt } from './preemption.ts';
 import { replicaSites } from './replica-sites.ts';
 import { schedule } from './schedule.ts';
 import type { ClusterChange, Decision } from './types.ts';
-import { curedBy } from './wake-ups.ts';
+import { filtersAffectedBy } from './wake-ups.ts';
 
 export interface UnschedulablePod {
   pod: Pod;
@@ -68,9 +68,9 @@ export class Trial {
   async run(leaving: readonly Pod[], allowances: Allowances, coming: readonly Pod[] = []): Promise<Outcome> {
     let staying = [...leaving];
     for (let round = 0; round < roundsMax + leaving.length; round++) {
-      const cured = curedBy([...this.#changes]);
-      const isCured = ({ nodes }: Decision) => nodes.some(({ failure }) => failure && cured.has(failure.filter));
-      const waiting = [...this.#unschedulable].filter(([, decision]) => isCured(decision)).map(([pod]) => pod);
+      const affected = filtersAffectedBy([...this.#changes]);
+      const mayFitNow = ({ nodes }: Decision) => nodes.some(({ failure }) => failure && affected.has(failure.filter));
+      const waiting = [...this.#unschedulable].filter(([, decision]) => mayFitNow(decision)).map(([pod]) => pod);
       if (round === 0) waiting.push(...coming);
       const before = staying;
       staying = [];

@@ -40,7 +40,7 @@ export interface DefaultSpread {
 export interface Filter {
   name: string;
   /** A pod that failed this filter is tried again after these changes. A new node always helps. */
-  curedBy: readonly ClusterChange[];
+  retryOn: readonly ClusterChange[];
   /**
    * Called once per decision, before any node is tested. Undefined: the filter does not apply. A failure: no node can take the
    * pod, regardless of other filters.
@@ -55,7 +55,7 @@ export type ClusterChange =
   | 'node-allocatable'
   | 'node-gone'
   /** Host ports held by something other than pods. */
-  | 'machine-ports'
+  | 'node-ports'
   | 'pod-placed'
   | 'pod-gone'
   | 'pod-labels'

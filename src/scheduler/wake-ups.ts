@@ -17,7 +17,7 @@ export function nodeChanges(next: Node, previous: Node): ClusterChange[] {
     metadata.annotations?.[takenPortsAnnotation],
     metadata.annotations?.[servedPortsAnnotation],
   ];
-  if (differ(ports(previous), ports(next))) changes.push('machine-ports');
+  if (differ(ports(previous), ports(next))) changes.push('node-ports');
   return changes;
 }
 
@@ -32,9 +32,9 @@ export function isOpen({ spec }: Node): boolean {
 }
 
 /** The filters that may give another result after these changes. */
-export function curedBy(changes: readonly ClusterChange[]): ReadonlySet<string> {
-  const cured = filters.filter((filter) => filter.curedBy.some((change) => changes.includes(change)));
-  return new Set(cured.map(({ name }) => name));
+export function filtersAffectedBy(changes: readonly ClusterChange[]): ReadonlySet<string> {
+  const affected = filters.filter((filter) => filter.retryOn.some((change) => changes.includes(change)));
+  return new Set(affected.map(({ name }) => name));
 }
 
 export function differ(a: unknown, b: unknown): boolean {

@@ -50,7 +50,7 @@ export async function kubectlHome(it: ListeningApi) {
       clusters: [
         {
           name: 'test',
-          cluster: { server: `https://127.0.0.1:${it.port}`, 'certificate-authority-data': data(it.authority.ca) },
+          cluster: { server: `https://127.0.0.1:${it.port}`, 'certificate-authority-data': data(it.issuer.ca) },
         },
       ],
       users: [
@@ -74,7 +74,7 @@ export async function kubectlHome(it: ListeningApi) {
       child.stdin?.end(stdin);
     });
   const caFile = join(home, 'ca.crt');
-  await writeFile(caFile, it.authority.ca);
+  await writeFile(caFile, it.issuer.ca);
   const server = ['--kubeconfig=/dev/null', `--server=https://127.0.0.1:${it.port}`, `--certificate-authority=${caFile}`];
   /** Runs it with a token and nothing else. */
   const runAs = (kubectl: string, token: string, args: string[], stdin?: string) =>

@@ -27,7 +27,7 @@ interface Node {
 }
 
 export class MirrorNodes {
-  readonly machines = new Map<string, Node>();
+  readonly nodes = new Map<string, Node>();
   readonly steps: string[] = [];
   readonly #dir: string;
   readonly #file: string;
@@ -50,7 +50,7 @@ export class MirrorNodes {
   }
 
   pidOf(name: string): number {
-    return this.machines.get(name)!.process.pid!;
+    return this.nodes.get(name)!.process.pid!;
   }
 
   async start(name: string): Promise<void> {
@@ -64,7 +64,7 @@ export class MirrorNodes {
         volumes: join(dir, 'volumes'),
         socket: join(dir, 'socket'),
       },
-      secret: this.machines.get(name)?.options.secret ?? randomBytes(32).toString('hex'),
+      secret: this.nodes.get(name)?.options.secret ?? randomBytes(32).toString('hex'),
       ...{ address: '127.0.0.1', port: 0, bytesPerSecond: 1e9, keepFree: 0, logLevel: 'info' },
     };
     const child = spawn(process.execPath, [...nodeFlags, program, JSON.stringify(options)], {
@@ -80,13 +80,13 @@ export class MirrorNodes {
     const rpc = socketRpc(socket, {
       change: ({ file, change }: { file: string; change: ReplicaRecordChange }) => this.change(change, file),
       way: ({ file, machine, term }: { file: string; machine: string; term: number }) => {
-        const other = this.machines.get(machine);
+        const other = this.nodes.get(machine);
         if (!other) throw new Error(`${machine} is away`);
         const key = keyFor(other.options.secret, { file, term });
         return { host: '127.0.0.1', port: other.port, key };
       },
     });
-    this.machines.set(name, { options, process: child, port: (await rpc.call<{ port: number }>('about', undefined)).port, rpc });
+    this.nodes.set(name, { options, process: child, port: (await rpc.call<{ port: number }>('about', undefined)).port, rpc });
   }
 
   change(change: ReplicaRecordChange, file = this.#file): ReplicaRecord {
@@ -95,28 +95,28 @@ export class MirrorNodes {
     if (next) this.steps.push(change.type);
     const copies = next ?? before;
     this.#records.set(file, copies);
-    for (const { rpc } of this.machines.values()) void rpc.call('follow', { file, copies }).catch(() => undefined);
+    for (const { rpc } of this.nodes.values()) void rpc.call('follow', { file, copies }).catch(() => undefined);
     return copies;
   }
 
   call<T>(name: string, method: string, argument: unknown): Promise<T> {
-    return this.machines.get(name)!.rpc.call<T>(method, argument);
+    return this.nodes.get(name)!.rpc.call<T>(method, argument);
   }
 
   /** Begins a term, and returns the path of the volume. */
   async serve(name: string, file = this.#file): Promise<string> {
     const copies = this.change({ type: 'begin', machine: name, at: new Date().toISOString() }, file);
     await this.call(name, 'serve', { file, copies });
-    return join(this.machines.get(name)!.options.volumes, file);
+    return join(this.nodes.get(name)!.options.volumes, file);
   }
 
   portOf(name: string): number {
-    return this.machines.get(name)!.port;
+    return this.nodes.get(name)!.port;
   }
 
   /** Sends the signal at once, and resolves when the process has ended. */
   async kill(name: string): Promise<void> {
-    const child = this.machines.get(name)?.process;
+    const child = this.nodes.get(name)?.process;
     if (child?.kill('SIGKILL')) await once(child, 'exit');
   }
 }

@@ -21,7 +21,7 @@ export interface DeviceFailure extends Failure {
 /** Checks that the node has devices for the pod's claims, or can use those that the claims have already. */
 export const dynamicResources: Filter = {
   name,
-  curedBy: ['devices', 'device-classes', 'node-labels', 'node-allocatable'],
+  retryOn: ['devices', 'device-classes', 'node-labels', 'node-allocatable'],
   prepare({ pod }, { devices }) {
     const claims = claimsFor(pod, devices);
     if (!Array.isArray(claims)) {

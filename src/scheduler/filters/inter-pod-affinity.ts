@@ -17,7 +17,7 @@ const unwelcome = failureOf('kept-off', "node(s) didn't satisfy existing pods an
 /** Checks required affinity and anti-affinity between pods: that of the pod, and the anti-affinity of pods that are already there. */
 export const interPodAffinity: Filter = {
   name: 'InterPodAffinity',
-  curedBy: ['pod-placed', 'pod-gone', 'pod-labels', 'node-labels', 'node-gone', 'namespace-labels'],
+  retryOn: ['pod-placed', 'pod-gone', 'pod-labels', 'node-labels', 'node-gone', 'namespace-labels'],
   prepare(needs, cluster) {
     const required = needs.rules.filter(({ weight }) => weight === undefined);
     const near = required.filter(({ kind }) => kind === 'affinity');

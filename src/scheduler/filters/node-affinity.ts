@@ -12,7 +12,7 @@ const failure: Failure = {
 /** Selects nodes by the labels and names that the pod requires. */
 export const nodeAffinity: Filter = {
   name: 'NodeAffinity',
-  curedBy: ['node-labels'],
+  retryOn: ['node-labels'],
   prepare({ pod }) {
     if (!hasNodeAffinity(pod)) return undefined;
     const terms = requiredTerms(pod);

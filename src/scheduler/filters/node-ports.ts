@@ -11,7 +11,7 @@ const reasons = ["node(s) didn't have free ports for the requested pod ports"];
 /** Checks that the pod's host ports are free of other pods and of the host's own listeners. */
 export const nodePorts: Filter = {
   name: 'NodePorts',
-  curedBy: ['pod-gone', 'machine-ports'],
+  retryOn: ['pod-gone', 'node-ports'],
   prepare({ pod, hostPorts }, { servicesAt }) {
     if (hostPorts.length === 0) return undefined;
     const wanted = hostPorts.map((port) => ({ port, services: servicesAt(port) }));

@@ -18,7 +18,7 @@ interface ResourceFailure extends Failure {
 /** Checks the node's free resources. A resource that the pod does not request never fails, even on an overcommitted node. */
 export const nodeResourcesFit: Filter = {
   name: 'NodeResourcesFit',
-  curedBy: ['pod-gone', 'node-allocatable', 'device-classes'],
+  retryOn: ['pod-gone', 'node-allocatable', 'device-classes'],
   prepare(needs, { devices }) {
     // The DynamicResources filter handles resources that no device plugin provides.
     const byClass = new Set([...needs.others.keys()].filter((resource) => devices.classFor(resource)));

@@ -8,7 +8,7 @@ const failure: Failure = { filter: 'NodeUnschedulable', reasons: ['node(s) were 
 /** Excludes cordoned nodes, unless the pod tolerates the corresponding taint. */
 export const nodeUnschedulable: Filter = {
   name: 'NodeUnschedulable',
-  curedBy: ['node-opened'],
+  retryOn: ['node-opened'],
   prepare({ pod }) {
     if (toleratesAll(pod.spec?.tolerations, cordonTaint)) return undefined;
     return { test: ({ unschedulable }) => (unschedulable ? failure : undefined) };

@@ -16,7 +16,7 @@ const lacking = (driver: string): Failure => ({
 /** Enforces CSI drivers' per-node volume limits and presence on the node. A volume shared by several pods counts once. */
 export const nodeVolumeLimits: Filter = {
   name,
-  curedBy: ['pod-gone', 'volumes'],
+  retryOn: ['pod-gone', 'volumes'],
   prepare({ pod }, { storage }) {
     const wanted = driverVolumesOf(pod, storage);
     if (wanted.size === 0) return undefined;

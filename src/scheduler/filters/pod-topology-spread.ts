@@ -18,7 +18,7 @@ const cause = { type: 'spread-too-uneven' } as const;
 /** Limits the skew of pods across zones, nodes, or other domains given by a node label. */
 export const podTopologySpread: Filter = {
   name: 'PodTopologySpread',
-  curedBy: ['pod-placed', 'pod-gone', 'pod-labels', 'node-labels', 'node-taints', 'node-gone'],
+  retryOn: ['pod-placed', 'pod-gone', 'pod-labels', 'node-labels', 'node-taints', 'node-gone'],
   prepare(needs, cluster) {
     const constraints = spreadConstraints(needs, 'DoNotSchedule', cluster);
     return constraints.length > 0 ? new SpreadCheck(needs, cluster, constraints) : undefined;

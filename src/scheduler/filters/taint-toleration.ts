@@ -9,7 +9,7 @@ interface TaintFailure extends Failure {
 /** Excludes nodes with taints that the pod does not tolerate. */
 export const taintToleration: Filter = {
   name: 'TaintToleration',
-  curedBy: ['node-taints'],
+  retryOn: ['node-taints'],
   prepare({ pod }) {
     const tolerations = pod.spec?.tolerations;
     return {

@@ -29,7 +29,7 @@ const refusals = {
 /** Checks that the node can use the pod's bound PVCs, and can provide volumes for those that wait for their pod. */
 export const volumeBinding: Filter = {
   name,
-  curedBy: ['volumes', 'node-labels', 'node-taints'],
+  retryOn: ['volumes', 'node-labels', 'node-taints'],
   prepare({ pod }, { storage, nodes }) {
     const claimed = (pod.spec?.volumes ?? []).filter((volume) => claimNameOf(pod, volume) !== undefined);
     if (claimed.length === 0) return undefined;

@@ -10,7 +10,7 @@ const taken: Failure = {
 /** Allows only one pod in the cluster to use a ReadWriteOncePod PVC. */
 export const volumeRestrictions: Filter = {
   name: 'VolumeRestrictions',
-  curedBy: ['pod-gone', 'volumes'],
+  retryOn: ['pod-gone', 'volumes'],
   prepare({ pod }, { storage, nodes }) {
     const { namespace = '' } = pod.metadata;
     const single = claimNamesOf(pod).filter((name) =>

@@ -56,7 +56,7 @@ function probesOf(onUnhealthy: (message: string) => void = () => {}, clock: Cloc
     onChange: () => {},
     onUnhealthy: (_container, _run, _probe, { message }) => onUnhealthy(message),
   });
-  return { probes, underWay: inFlight, told: reported };
+  return { probes, underWay: inFlight, reported };
 }
 
 test('commands of probes wait for each other when there are many, and each has its turn', async () => {
@@ -108,7 +108,7 @@ test('a probe begins after its delay, is tried each period, and counts up to its
 
 test('a command that could not be run does not count against the container', async () => {
   const messages: string[] = [];
-  const { probes, underWay, told } = probesOf((message) => messages.push(message));
+  const { probes, underWay, reported } = probesOf((message) => messages.push(message));
   const livenessProbe = { exec: { command: ['x'] }, periodSeconds: 0, failureThreshold: 1 };
   probes.begin(pod, { name: 'c', livenessProbe } as Container, run, { adopted: false });
   for (const exitCode of [notStartedCode, notStartedCode, 1]) {
@@ -118,7 +118,7 @@ test('a command that could not be run does not count against the container', asy
   }
   await until('it is restarted', () => messages.length === 1);
   const unknown = 'Unhealthy: Liveness probe errored and resulted in unknown state: why';
-  assert.equal(told, [unknown, unknown, 'Unhealthy: Liveness probe failed: why']);
+  assert.equal(reported, [unknown, unknown, 'Unhealthy: Liveness probe failed: why']);
 });
 
 test('a ready container stays ready across an agent restart, until a probe fails', async () => {

@@ -66,7 +66,7 @@ find "$out/up" -type c | while read -r gone; do rm "$gone"; : > "$(dirname "$gon
 const unpack = `
 set -euo pipefail
 mkdir -p "$out/archives/partial" "$out/up/usr"
-for folder in bin sbin lib lib64; do mkdir "$out/up/usr/$folder"; ln -s "usr/$folder" "$out/up/$folder"; done
+for directory in bin sbin lib lib64; do mkdir "$out/up/usr/$directory"; ln -s "usr/$directory" "$out/up/$directory"; done
 : > "$out/status"
 needed="base-files base-passwd coreutils dash findutils grep libc-bin login passwd sed util-linux"
 places="-o Dir::State::status=$out/status -o Dir::Cache::archives=$out/archives -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache="

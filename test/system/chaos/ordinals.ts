@@ -12,9 +12,9 @@ const replicas = 3;
 const image = 'ordinals:1';
 /** `exec` keeps the lock's descriptor and nothing else. */
 const life = `exec 9>>/lives/$HOSTNAME.lock
-told="$HOSTNAME on $NODE at $(date +%T)"
-flock -n 9 || echo "$told" >>/lives/twice
-echo "$told" >>/lives/all
+entry="$HOSTNAME on $NODE at $(date +%T)"
+flock -n 9 || echo "$entry" >>/lives/twice
+echo "$entry" >>/lives/all
 exec sleep 1000000`;
 
 export class Ordinals {

@@ -28,13 +28,13 @@ sub about {
 
 my $slow = "slow-$port";
 open(my $bridge, '+<', '/dev/net/tun') or die "/dev/net/tun: $!\n";
-my $wish = pack('a16 S x22', $slow, $tap | $no_info | $with_offload);
-ioctl($bridge, $tun_set_iff, $wish) or die "$slow: $!\n";
+my $request = pack('a16 S x22', $slow, $tap | $no_info | $with_offload);
+ioctl($bridge, $tun_set_iff, $request) or die "$slow: $!\n";
 
 # Both sides describe offloaded work, such as checksums, in the same header.
-socket(my $machine, $af_packet, $sock_raw, unpack('S', pack('n', $all_protocols))) or die "packet socket: $!\n";
-setsockopt($machine, $sol_packet, $packet_vnet_hdr, pack('i', 1)) or die "offload header: $!\n";
-bind($machine, pack('S n i S C C a8', $af_packet, $all_protocols, about($port, 'ifindex'), 0, 0, 0, '')) or die "$port: $!\n";
+socket(my $node, $af_packet, $sock_raw, unpack('S', pack('n', $all_protocols))) or die "packet socket: $!\n";
+setsockopt($node, $sol_packet, $packet_vnet_hdr, pack('i', 1)) or die "offload header: $!\n";
+bind($node, pack('S n i S C C a8', $af_packet, $all_protocols, about($port, 'ifindex'), 0, 0, 0, '')) or die "$port: $!\n";
 
 # A bridge without a fixed address uses that of a port, so the nodes would no longer find it.
 ip('set', 'br0', 'address', about('br0', 'address'));
@@ -50,12 +50,12 @@ while (1) {
   my $now = clock_gettime(CLOCK_MONOTONIC);
   syswrite($bridge, (shift @waiting)->[1]) while @waiting && $waiting[0][0] <= $now;
   my $ready = '';
-  vec($ready, fileno($_), 1) = 1 for $bridge, $machine, \*STDIN;
+  vec($ready, fileno($_), 1) = 1 for $bridge, $node, \*STDIN;
   select($ready, undef, undef, @waiting ? $waiting[0][0] - $now : undef);
-  if (vec($ready, fileno($machine), 1) && sysread($machine, my $frame, $frame_bytes_max)) {
+  if (vec($ready, fileno($node), 1) && sysread($node, my $frame, $frame_bytes_max)) {
     push @waiting, [clock_gettime(CLOCK_MONOTONIC) + $delay_ms / 1000, $frame] if @waiting < $waiting_max;
   }
-  if (vec($ready, fileno($bridge), 1) && sysread($bridge, my $frame, $frame_bytes_max)) { syswrite($machine, $frame) }
+  if (vec($ready, fileno($bridge), 1) && sysread($bridge, my $frame, $frame_bytes_max)) { syswrite($node, $frame) }
   last if vec($ready, fileno(STDIN), 1) && !sysread(STDIN, my $word, 1);
 }
 close($bridge);

@@ -9,7 +9,7 @@ import { MemoryCluster } from '../../unit/api/memory-cluster.ts';
 export async function startCluster(options: { agents?: AgentConnector; windowRevisionsMax?: number } = {}) {
   const store = await MemoryCluster.open(options.windowRevisionsMax ? { windowRevisionsMax: options.windowRevisionsMax } : {});
   const ca = await testCa();
-  const open = () => listeningApi({ store, authority: ca, ...(options.agents ? { agents: options.agents } : {}) });
+  const open = () => listeningApi({ store, issuer: ca, ...(options.agents ? { agents: options.agents } : {}) });
   let running: Awaited<ReturnType<typeof open>> | undefined = await open();
   const sockets = new Set<Socket>();
   const front = createServer((socket) => {
@@ -38,7 +38,7 @@ export async function startCluster(options: { agents?: AgentConnector; windowRev
   return {
     config,
     store,
-    authority: ca,
+    issuer: ca,
     admin,
     port,
     /** Stops responding and closes all connections. */

@@ -20,7 +20,7 @@ test('objects, errors, apply, watches, pages and streams', async () => {
     session.end(exited(3));
   };
   try {
-    const files = { ca: cluster.authority.ca, ...cluster.admin };
+    const files = { ca: cluster.issuer.ca, ...cluster.admin };
     for (const [name, text] of Object.entries(files)) await writeFile(join(dir, name), text, { mode: 0o600 });
     const paths = ['ca', 'cert', 'key'].map((name) => join(dir, name));
     const script = new URL('verbs.py', import.meta.url).pathname;

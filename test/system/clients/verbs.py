@@ -18,7 +18,7 @@ def api_client(server, ca, cert, key):
     return client.ApiClient(configuration)
 
 
-def tell(*facts):
+def report(*facts):
     print(*facts, flush=True)
 
 
@@ -33,27 +33,27 @@ def refusal(ask):
 
 def objects(core, apps):
     made = core.create_namespaced_config_map(NAMESPACE, client.V1ConfigMap(metadata=client.V1ObjectMeta(name="py"), data={"a": "b"}))
-    tell("created", made.metadata.name, made.data, type(made.metadata.creation_timestamp).__name__)
-    tell("read", core.read_namespaced_config_map("py", NAMESPACE).data)
+    report("created", made.metadata.name, made.data, type(made.metadata.creation_timestamp).__name__)
+    report("read", core.read_namespaced_config_map("py", NAMESPACE).data)
     made.data = {"a": "c"}
-    tell("replaced", core.replace_namespaced_config_map("py", NAMESPACE, made).data)
-    tell("stale", refusal(lambda: core.replace_namespaced_config_map("py", NAMESPACE, made)).split(":")[0])
-    tell("merged", core.patch_namespaced_config_map("py", NAMESPACE, {"data": {"d": "e"}}).data)
+    report("replaced", core.replace_namespaced_config_map("py", NAMESPACE, made).data)
+    report("stale", refusal(lambda: core.replace_namespaced_config_map("py", NAMESPACE, made)).split(":")[0])
+    report("merged", core.patch_namespaced_config_map("py", NAMESPACE, {"data": {"d": "e"}}).data)
     operations = [{"op": "remove", "path": "/data/d"}]
-    tell("patched", core.patch_namespaced_config_map("py", NAMESPACE, operations).data)
+    report("patched", core.patch_namespaced_config_map("py", NAMESPACE, operations).data)
     labels = {"app": "py"}
     container = client.V1Container(name="app", image="registry.test/app:1")
     template = client.V1PodTemplateSpec(metadata=client.V1ObjectMeta(labels=labels), spec=client.V1PodSpec(containers=[container]))
     spec = client.V1DeploymentSpec(selector=client.V1LabelSelector(match_labels=labels), template=template)
     deployment = client.V1Deployment(metadata=client.V1ObjectMeta(name="py"), spec=spec)
-    tell("defaults", apps.create_namespaced_deployment(NAMESPACE, deployment).spec.strategy.type)
+    report("defaults", apps.create_namespaced_deployment(NAMESPACE, deployment).spec.strategy.type)
     scaled = apps.patch_namespaced_deployment_scale("py", NAMESPACE, {"spec": {"replicas": 4}})
-    tell("scaled", scaled.spec.replicas)
+    report("scaled", scaled.spec.replicas)
 
 
 def errors(core):
-    tell("missing", refusal(lambda: core.read_namespaced_secret("nothing", NAMESPACE)))
-    tell("again", refusal(lambda: core.create_namespaced_config_map(NAMESPACE, {"metadata": {"name": "py"}})))
+    report("missing", refusal(lambda: core.read_namespaced_secret("nothing", NAMESPACE)))
+    report("again", refusal(lambda: core.create_namespaced_config_map(NAMESPACE, {"metadata": {"name": "py"}})))
 
 
 def apply(api, manager, data, force):
@@ -79,8 +79,8 @@ def apply(api, manager, data, force):
 
 
 def ownership(api):
-    tell("conflict", refusal(lambda: apply(api, "other", {"a": "x"}, "false")).split(": ", 1)[1].split(" conflict with")[0])
-    tell("forced", apply(api, "other", {"a": "x"}, "true").data)
+    report("conflict", refusal(lambda: apply(api, "other", {"a": "x"}, "false")).split(": ", 1)[1].split(" conflict with")[0])
+    report("forced", apply(api, "other", {"a": "x"}, "true").data)
 
 
 def watching(core):
@@ -92,7 +92,7 @@ def watching(core):
     follower = watch.Watch()
     version = listed.metadata.resource_version
     for event in follower.stream(core.list_namespaced_config_map, NAMESPACE, label_selector="watched=py", resource_version=version):
-        tell("event", event["type"], event["object"].metadata.name)
+        report("event", event["type"], event["object"].metadata.name)
         if event["type"] == "DELETED":
             follower.stop()
 
@@ -107,9 +107,9 @@ def pages(core):
         token = page.metadata._continue
         if not token:
             break
-    tell("pages", *names)
+    report("pages", *names)
     core.delete_collection_namespaced_config_map(NAMESPACE, label_selector="pages=py")
-    tell("left", len(core.list_namespaced_config_map(NAMESPACE, label_selector="pages=py").items))
+    report("left", len(core.list_namespaced_config_map(NAMESPACE, label_selector="pages=py").items))
 
 
 def streams(core):
@@ -129,8 +129,8 @@ def streams(core):
         _preload_content=False,
     )
     ran.run_forever(timeout=60)
-    tell("exec", ran.read_stdout(), ran.read_stderr(), ran.returncode)
-    tell("log", core.read_namespaced_pod_log("web", NAMESPACE, tail_lines=3).startswith("log of /"))
+    report("exec", ran.read_stdout(), ran.read_stderr(), ran.returncode)
+    report("log", core.read_namespaced_pod_log("web", NAMESPACE, tail_lines=3).startswith("log of /"))
 
 
 def main():

@@ -28,8 +28,8 @@ const write = () => {
   setTimeout(next, 250);
   const options = { host: '${address}', port: 6443, path: '/api/v1/namespaces/default/configmaps', method: 'POST', agent: false, ca, cert, key, timeout: 2000 };
   const call = request({ ...options, headers: { 'content-type': 'application/json' } }, (answer) => {
-    const machine = answer.socket.getPeerCertificate().subject.CN;
-    answer.resume().on('end', () => answer.statusCode === 201 && console.log(JSON.stringify({ began, ended: Date.now(), machine })));
+    const node = answer.socket.getPeerCertificate().subject.CN;
+    answer.resume().on('end', () => answer.statusCode === 201 && console.log(JSON.stringify({ began, ended: Date.now(), node })));
   });
   call.on('timeout', () => call.destroy()).on('error', () => {}).on('close', next);
   call.end(JSON.stringify({ metadata: { generateName: 'shared-' } }));
@@ -39,12 +39,12 @@ write();`;
 interface Write {
   began: number;
   ended: number;
-  machine: string;
+  node: string;
 }
 
 /** A period in which a node held the VIP, according to its kernel. */
 interface Span {
-  machine: string;
+  node: string;
   from: number;
   to: number;
 }
@@ -71,7 +71,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
     assert.is(await lab.ok(['get', 'clustersettings', 'cluster', '-o', 'jsonpath={.spec.api}']), '');
     const { kubeconfig, only } = await newKubeconfig(1);
     assert.match(kubeconfig, 'server: https://10.77.0.1:6443\n');
-    assert.is(only, 'peer-1', 'kontiki kubeconfig says that it depends on this machine');
+    assert.is(only, 'peer-1', 'kontiki kubeconfig says that it depends on this node');
   });
 
   test('the VIP moves when its node is killed, partitioned or paused, and no two nodes ever hold it', async () => {
@@ -80,9 +80,9 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
       assert.is((await set({ sharedAddress: address })).code, 0);
       const next = (former: string | undefined, sinceMs: number) =>
         lab.eventually('a write through the address', async () =>
-          writes.find(({ began, machine }) => began >= sinceMs && machine !== former),
+          writes.find(({ began, node }) => began >= sinceMs && node !== former),
         );
-      let holder = (await next(undefined, Date.now())).machine;
+      let holder = (await next(undefined, Date.now())).node;
       const { kubeconfig, only } = await newKubeconfig(1);
       assert.match(kubeconfig, `server: https://${address}:6443\n`);
       assert.is(only, undefined);
@@ -98,13 +98,13 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
         const former = holder;
         const brokenMs = Date.now();
         await fault();
-        const { machine, ended } = await next(former, brokenMs);
+        const { node, ended } = await next(former, brokenMs);
         assert.ok(ended - brokenMs < movedMsMax, `after ${ended - brokenMs} ms`);
         await fix();
         await lab.eventually('all machines ready', async () =>
           (await lab.status()).every(({ alive, role }) => alive && role !== undefined) ? true : undefined,
         );
-        holder = machine;
+        holder = node;
       }
     } finally {
       await set({ sharedAddress: null });
@@ -112,9 +112,9 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
     }
     const ordered = spans().sort((a, b) => a.from - b.from);
     assert.ok(ordered.length > 3, JSON.stringify(ordered));
-    for (const [index, { machine, from }] of ordered.entries()) {
+    for (const [index, { node, from }] of ordered.entries()) {
       const before = ordered[index - 1];
-      assert.ok(!before || before.to <= from, `${before?.machine} had it until ${before?.to}, ${machine} from ${from}`);
+      assert.ok(!before || before.to <= from, `${before?.node} had it until ${before?.to}, ${node} from ${from}`);
     }
   });
 }
@@ -141,10 +141,10 @@ async function watch(lab: Lab) {
       const [, time = '', deleted] = /^\[(\S+)\] (Deleted )?.*inet 10\.77\.0\.200\/32/.exec(line) ?? [];
       if (!time) return;
       const ms = Date.parse(`${time.slice(0, 23)}Z`);
-      const last = found.findLast(({ machine }) => machine === name);
+      const last = found.findLast(({ node }) => node === name);
       if (deleted && last) last.to = ms;
       else if (!deleted && (!last || last.to !== Number.POSITIVE_INFINITY)) {
-        found.push({ machine: name, from: ms, to: Number.POSITIVE_INFINITY });
+        found.push({ node: name, from: ms, to: Number.POSITIVE_INFINITY });
       }
     });
   }

@@ -114,7 +114,7 @@ async function startApi(agents: AgentWorld, ca: Ca, store?: MemoryCluster) {
   const nodeHealth = new TestHealth();
   nodeHealth.views.push({ nodeName, verdict: 'alive', agentReady: true, lastHeartbeatMs: Date.now() });
   const signer = certificateSigner(await createCa(linuxHost(), 'test'), linuxHost(), async () => undefined);
-  return definingApi({ kinds, agents: agents.agents, nodeHealth, authority: ca, ...(store && { store }) }, () => {
+  return definingApi({ kinds, agents: agents.agents, nodeHealth, issuer: ca, ...(store && { store }) }, () => {
     return { credentials: { rootCertificate: ca.ca }, certificates: signer };
   });
 }
@@ -136,7 +136,7 @@ async function buildInitialState() {
   }
   await it.close();
   await agents.close();
-  return { authority: ca, store: it.store };
+  return { issuer: ca, store: it.store };
 }
 /** Built by the first cluster. */
 let initialState: ReturnType<typeof buildInitialState> | undefined;
@@ -158,10 +158,10 @@ async function furnished(client: Client): Promise<void> {
 
 export async function startCluster(podDir: string) {
   initialState ??= buildInitialState();
-  const { authority, store } = await initialState;
+  const { issuer, store } = await initialState;
   const agents = await startWorld();
   agents.onSession = (session) => runInPod(session, podDir).catch(() => void session.socket.destroy());
-  const it = await startApi(agents, authority, await store.copy());
+  const it = await startApi(agents, issuer, await store.copy());
   const client = it.api.client();
   const stop = new AbortController();
   const common = { client, clock: systemClock, random: systemRandom, logger: silentLogger };

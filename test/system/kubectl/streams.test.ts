@@ -46,7 +46,7 @@ test.before(async (context) => {
   const server = await ca.issue('CN=server');
   const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: ca.ca, ...server } });
   context.world = world;
-  context.home = await kubectlHome({ port, authority: ca, admin } as unknown as ListeningApi);
+  context.home = await kubectlHome({ port, issuer: ca, admin } as unknown as ListeningApi);
   context.close = async () => {
     await context.home.close();
     await api.close();

@@ -26,7 +26,7 @@ const mounted = '/var/run/secrets/kubernetes.io/serviceaccount';
 const calls = `cp ${mounted}/ca.crt /tmp/ca; echo begun
 while true; do
   curl -sS --fail -o /dev/null --cacert /tmp/ca -H "Authorization: Bearer $(cat ${mounted}/token)" \\
-    https://$MACHINE:6443/version || echo "failed: $?"
+    https://$NODE_IP:6443/version || echo "failed: $?"
   sleep 0.3
 done`;
 
@@ -141,7 +141,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
       (await lab.members(at)).find((member) => member.name === name)?.verdict === 'dead' ? true : undefined,
     );
 
-    const env = [{ name: 'MACHINE', valueFrom: { fieldRef: { fieldPath: 'status.hostIP' } } }];
+    const env = [{ name: 'NODE_IP', valueFrom: { fieldRef: { fieldPath: 'status.hostIP' } } }];
     const spec = { nodeName: other, containers: [{ name: 'main', image, command: ['sh', '-c', calls], env }] };
     const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'caller' }, spec };
     await lab.ok(['create', '-f', '-'], { peer: at, input: JSON.stringify(pod) });

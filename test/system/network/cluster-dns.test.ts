@@ -55,34 +55,34 @@ function world() {
     await Promise.all(processes.map(exited));
     rmSync(dataDir, { recursive: true });
   };
-  return { start, end, told: reported, processes };
+  return { start, end, reported, processes };
 }
 
 const ready = (udp: number) => `ready ${JSON.stringify([{ address, udp, tcp: 2, metrics: 3 }])}`;
 
 test('questions go to another process before the former one ends, and to the same one after a restart of the agent', async () => {
-  const { start, end, told, processes } = world();
+  const { start, end, reported, processes } = world();
   try {
     await start(ready(1001));
     await start('never started');
     await start(ready(1002), { domain: 'other' });
     await exited(processes[0]!);
     const addresses = `addresses ${address}`;
-    assert.equal(told, [addresses, 'port 1001, 1 live', addresses, 'port 1001, 1 live', addresses, 'port 1002, 2 live']);
+    assert.equal(reported, [addresses, 'port 1001, 1 live', addresses, 'port 1001, 1 live', addresses, 'port 1002, 2 live']);
     await start('', { configured: ['10.0.0.1'] });
     await exited(processes[1]!);
-    assert.equal(told.slice(6), ['addresses '], 'the address is free for others');
+    assert.equal(reported.slice(6), ['addresses '], 'the address is free for others');
   } finally {
     await end();
   }
 });
 
 test('the reason why the process does not start is reported', async () => {
-  const { start, end, told } = world();
+  const { start, end, reported } = world();
   try {
     const { problem = '' } = await start('bind EADDRNOTAVAIL 10.43.0.10');
     assert.match(problem, 'did not become ready: bind EADDRNOTAVAIL 10.43.0.10');
-    assert.equal(told.slice(1), [`Pods on this node cannot resolve DNS names: ${problem}`]);
+    assert.equal(reported.slice(1), [`Pods on this node cannot resolve DNS names: ${problem}`]);
   } finally {
     await end();
   }

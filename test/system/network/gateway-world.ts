@@ -48,8 +48,8 @@ export const servicePorts = (name: string) =>
   20_000 + 10 * [...name].reduce((sum, one) => (sum * 31 + one.charCodeAt(0)) % 3_000, 7);
 
 const program = `
-const [folder] = process.argv.slice(1);
-const { services, requests, pem } = JSON.parse(require('node:fs').readFileSync(folder + '/world.json'));
+const [directory] = process.argv.slice(1);
+const { services, requests, pem } = JSON.parse(require('node:fs').readFileSync(directory + '/world.json'));
 const http = require('node:http'), https = require('node:https'), http2 = require('node:http2'), tls = require('node:tls'), net = require('node:net');
 const copies = {};
 const answer = (service) => async (request, response) => {
@@ -140,9 +140,9 @@ const ask = ({ port = 80, host = 'example.com', path = '/', method = 'GET', head
     const options = { ...pem, allowHTTP1: true, requestCert: true, rejectUnauthorized: false };
     await listen(http2.createSecureServer(options, answer(name)), port + 2);
   }
-  const haproxy = require('node:child_process').spawn('haproxy', ['-f', folder + '/haproxy.cfg'], { stdio: ['ignore', 'ignore', 'inherit'] });
+  const haproxy = require('node:child_process').spawn('haproxy', ['-f', directory + '/haproxy.cfg'], { stdio: ['ignore', 'ignore', 'inherit'] });
   haproxy.on('exit', (code) => { if (code) process.exit(code); });
-  while (!require('node:fs').existsSync(folder + '/s.sock')) await new Promise((done) => setTimeout(done, 20));
+  while (!require('node:fs').existsSync(directory + '/s.sock')) await new Promise((done) => setTimeout(done, 20));
   const found = [];
   for (const request of requests) found.push(await ask(request));
   console.log(JSON.stringify(found));
@@ -158,7 +158,7 @@ export async function askBy(
   routing: Routing,
   requests: readonly Request[],
   serviceNames: readonly string[],
-  authority: TestCa,
+  issuer: TestCa,
   systemAuthorities = rootCertificates[0]!,
 ): Promise<Answer[]> {
   const dir = mkdtempSync('/tmp/kontiki-gateway-');
@@ -180,7 +180,7 @@ export async function askBy(
     },
     { ...settings, balancers: [], accessLog: false },
   );
-  const { cert, key } = await authority.issue('CN=pods.test');
+  const { cert, key } = await issuer.issue('CN=pods.test');
   const files = [
     ...state.files,
     ...state.certificates,

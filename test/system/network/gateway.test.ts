@@ -9,10 +9,10 @@ import { testCa } from '../../unit/api/certificates.ts';
 import { gateway, policy, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
 import { type Answer, askAll, type Request } from './gateway-world.ts';
 
-const authority = await testCa();
+const issuer = await testCa();
 const encode = (text: string) => Buffer.from(text).toString('base64');
 const secretFor = async (name: string) => {
-  const { cert, key } = await authority.issue(`CN=${name}`);
+  const { cert, key } = await issuer.issue(`CN=${name}`);
   return { data: { 'tls.crt': encode(cert), 'tls.key': encode(key) } } as never;
 };
 const secrets = { 'default/one': await secretFor('one'), 'default/two': await secretFor('two') };
@@ -39,7 +39,7 @@ const expressions = [
 const clientsOf = (name: string) => ({
   tls: { frontend: { default: { validation: { caCertificateRefs: [{ kind: 'ConfigMap', name }] } } } },
 });
-const partner = await authority.issue('CN=partner');
+const partner = await issuer.issue('CN=partner');
 const untrustedIdentity = await (await testCa()).issue('CN=partner');
 
 const httpRoutes = [
@@ -271,7 +271,7 @@ const world = view(
   {
     secrets,
     policies: [policy('safe', 'pods.test'), policy('wrong', 'other.test')],
-    configMap: () => ({ data: { 'ca.crt': authority.ca } }) as never,
+    configMap: () => ({ data: { 'ca.crt': issuer.ca } }) as never,
   },
 );
 
@@ -284,7 +284,7 @@ const seen = ({ status, seen: got }: Answer) => `${status} ${got?.service ?? '-'
 const location = ({ status, headers }: Answer) => `${status} ${headers.location}`;
 const origin = { origin: 'https://x.bar.com', 'access-control-request-method': 'PUT' };
 
-type Case = [name: string, request: Request, tell: (answer: Answer) => string, expected: string];
+type Case = [name: string, request: Request, describe: (answer: Answer) => string, expected: string];
 /** The expected responses, by test name. */
 const cases: Case[] = [
   ['HTTPRouteMatching', { host: 'matching.test' }, seen, '200 a /'],
@@ -542,7 +542,7 @@ test('what comes by UDP is shared among pods by weight, in each family', () => {
 test('requests are routed by the routes, and modified by the filters', async () => {
   const weighted = Array.from({ length: 200 }, () => ({ host: 'weights.test' }));
   const requests = [...cases.map(([, request]) => request), ...weighted];
-  const answers = await askAll(world, requests, ['a', 'b', 'c', 'h2c', 'tls', 'safe', 'wrong'], authority);
+  const answers = await askAll(world, requests, ['a', 'b', 'c', 'h2c', 'tls', 'safe', 'wrong'], issuer);
   const wrong = cases.flatMap(([name, , report, expected], index) => {
     const outcomeWith = report(answers[index] as Answer);
     return outcomeWith === expected ? [] : [`${name}: ${outcomeWith}, not ${expected}`];

@@ -97,13 +97,13 @@ const [address, host] = process.argv.slice(1);
 const http = require('node:http');
 const agent = new http.Agent({ keepAlive: true });
 const found = {};
-let stopped = false, told = 0;
+let stopped = false, reported = 0;
 const ask = () => new Promise((resolve) => http.get({ host: address, headers: { host }, agent }, async (response) => {
   let text = '';
   for await (const data of response) text += data;
   resolve(response.statusCode === 200 ? text.split(' ')[0] : response.statusCode);
 }).on('error', (error) => resolve(error.code)));
-const worker = async () => { while (!stopped) { const answer = await ask(); found[answer] = (found[answer] ?? 0) + 1; if (Object.keys(found).length > 1 && !told++) process.stderr.write('.'); } };
+const worker = async () => { while (!stopped) { const answer = await ask(); found[answer] = (found[answer] ?? 0) + 1; if (Object.keys(found).length > 1 && !reported++) process.stderr.write('.'); } };
 process.stdin.on('end', () => (stopped = true)).resume();
 Promise.all([1, 2, 3, 4].map(worker)).then(() => { console.log(JSON.stringify(found)); process.exit(0); });`;
 

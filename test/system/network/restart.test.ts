@@ -87,13 +87,13 @@ const { once } = require('node:events');
 const { readFileSync } = require('node:fs');
 let over = false;
 process.on('SIGTERM', () => { over = true; });
-const patient = () => ({ signal: AbortSignal.timeout(240_000) });
-const ask = async (socket) => { socket.write('?'); await once(socket, 'data', patient()); };
-const open = async () => { const socket = net.connect({ host, port: 80 }); await once(socket, 'connect', patient()); return socket; };
+const withTimeout = () => ({ signal: AbortSignal.timeout(240_000) });
+const ask = async (socket) => { socket.write('?'); await once(socket, 'data', withTimeout()); };
+const open = async () => { const socket = net.connect({ host, port: 80 }); await once(socket, 'connect', withTimeout()); return socket; };
 async function datagram() {
   const socket = require('node:dgram').createSocket('udp4');
   socket.send('?', 80, host);
-  await once(socket, 'message', patient());
+  await once(socket, 'message', withTimeout());
   socket.close();
 }
 function retried() {

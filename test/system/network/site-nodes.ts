@@ -36,7 +36,7 @@ export class SiteNode {
   readonly options: SiteNodeOptions;
   annotations: Record<string, string> = {};
   /** The peers last sent to the running agent, as JSON; undefined while none runs. */
-  told: string | undefined;
+  sentPeers: string | undefined;
   readonly #onChange: () => void;
   readonly #calls = new Map<number, PromiseWithResolvers<unknown>>();
   #child: ChildProcess | undefined;
@@ -76,7 +76,7 @@ export class SiteNode {
     });
     await this.#answer(0);
     await this.call('start', podCidr, nodeIp);
-    this.told = '';
+    this.sentPeers = '';
     this.#onChange();
   }
 
@@ -84,7 +84,7 @@ export class SiteNode {
   async killAgent(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
-    this.told = undefined;
+    this.sentPeers = undefined;
     if (child?.kill('SIGKILL')) await once(child, 'exit');
   }
 
@@ -121,8 +121,8 @@ export class SiteNodes {
     const objects = this.all.map(({ object }) => object);
     for (const node of this.all) {
       const peers = peersOf(objects, node.options.name);
-      if (node.told === undefined || node.told === JSON.stringify(peers)) continue;
-      node.told = JSON.stringify(peers);
+      if (node.sentPeers === undefined || node.sentPeers === JSON.stringify(peers)) continue;
+      node.sentPeers = JSON.stringify(peers);
       node.call('setPeers', peers).catch((error: unknown) => this.errors.push(error));
     }
   }
@@ -138,8 +138,8 @@ export class SiteNodes {
 
   /** Removes the pod networks, which ends wireguard-go. */
   async remove(): Promise<void> {
-    for (const node of this.all) if (node.told === undefined) await node.startAgent();
-    for (const node of this.all) node.told = undefined;
+    for (const node of this.all) if (node.sentPeers === undefined) await node.startAgent();
+    for (const node of this.all) node.sentPeers = undefined;
     for (const node of this.all.splice(0)) {
       await node.call('stop');
       await node.killAgent();

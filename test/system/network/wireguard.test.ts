@@ -24,20 +24,20 @@ test('pods reach each other encrypted, also when one node is behind NAT; nothing
   router!.run('nft', 'add table ip nat; add chain ip nat out { type nat hook postrouting priority 100; }');
   router!.run('nft', 'add rule ip nat out ip saddr 10.97.0.0/24 ip daddr 10.99.0.0/24 masquerade');
   const nodeConfigs = [
-    { machine: one!, nodeIp: one!.nodeIp, podCidr: `${one!.podCidr},fd98:0:0:1::/64` },
-    { machine: hidden!, nodeIp: '10.97.0.2', podCidr: `${hidden!.podCidr},fd98:0:0:2::/64` },
+    { node: one!, nodeIp: one!.nodeIp, podCidr: `${one!.podCidr},fd98:0:0:1::/64` },
+    { node: hidden!, nodeIp: '10.97.0.2', podCidr: `${hidden!.podCidr},fd98:0:0:2::/64` },
   ];
-  for (const { machine, podCidr, nodeIp } of nodeConfigs) {
-    machine.restart(0, 'wireguard');
-    await machine.network.start(podCidr, nodeIp);
+  for (const { node, podCidr, nodeIp } of nodeConfigs) {
+    node.restart(0, 'wireguard');
+    await node.network.start(podCidr, nodeIp);
   }
-  const peers = nodeConfigs.map(({ machine, ...rest }) => ({
-    nodeName: machine.name,
-    publicKey: machine.network.publicKey,
+  const peers = nodeConfigs.map(({ node, ...rest }) => ({
+    nodeName: node.name,
+    publicKey: node.network.publicKey,
     ...rest,
   }));
   assert.ok(peers.every(({ publicKey }) => publicKey?.length === 44));
-  await Promise.all(nodeConfigs.map(({ machine }) => machine.network.setPeers(peers)));
+  await Promise.all(nodeConfigs.map(({ node }) => node.network.setPeers(peers)));
   const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   const first = await one!.network.attach('a', a);
   const second = await hidden!.network.attach('b', b);

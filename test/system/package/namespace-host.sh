@@ -1,8 +1,8 @@
 #!/bin/bash
-# namespace-host.sh NAME ROOT FOLDER CGROUP: becomes a separate host with the distribution in ROOT, and its systemd if it has one. FOLDER
+# namespace-host.sh NAME ROOT DIRECTORY CGROUP: becomes a separate host with the distribution in ROOT, and its systemd if it has one. DIRECTORY
 # holds its changes. Must be started in that host's network namespace. It sees no other files of the outer host.
 set -e
-name=$1 root=$2 folder=$3 cgroup=$4
+name=$1 root=$2 dir=$3 cgroup=$4
 
 if [ -z "$5" ]; then
   for hierarchy in /sys/fs/cgroup/*/; do
@@ -15,12 +15,12 @@ if [ -z "$5" ]; then
 fi
 
 mount --make-rprivate /
-new=$folder/root
-mkdir -p "$folder"/{changes,work,data,root}
-mount -t overlay overlay -o "lowerdir=$root,upperdir=$folder/changes,workdir=$folder/work" "$new"
+new=$dir/root
+mkdir -p "$dir"/{changes,work,data,root}
+mount -t overlay overlay -o "lowerdir=$root,upperdir=$dir/changes,workdir=$dir/work" "$new"
 # Container file systems are overlays too, and cannot be stacked on this one.
 mkdir -p "$new/var/lib/kontiki" "$new/proc" "$new/sys" "$new/dev" "$new/run" "$new/tmp"
-mount --bind "$folder/data" "$new/var/lib/kontiki"
+mount --bind "$dir/data" "$new/var/lib/kontiki"
 mount -t proc proc "$new/proc"
 mount -t sysfs sysfs "$new/sys"
 for place in dev run tmp; do mount -t tmpfs -o mode=755 "$place" "$new/$place"; done

@@ -21,25 +21,25 @@ function kontiki(dir: string, nodeName: string, ...words: string[]) {
   const config = join(dir, 'config.json');
   writeFileSync(config, JSON.stringify({ nodeName, nodeIp: '127.0.0.1', dataDir: join(dir, 'data') }));
   const { status, stdout, stderr } = spawnSync('./kontiki', [...words, '--config', config, '-o', 'json'], { encoding: 'utf8' });
-  return { status, told: JSON.parse(stdout), stderr };
+  return { status, output: JSON.parse(stdout), stderr };
 }
 
 test('recover reports directories and plan, changes nothing without --yes, and then reports what it did', async () => {
   await withDir(async (dir) => {
     const none = kontiki(dir, 'one', 'recover', '--yes');
-    assert.equal([none.status, none.told.done, none.told.problem, none.told.folders], [1, false, 'NothingToRecover', []]);
+    assert.equal([none.status, none.output.done, none.output.problem, none.output.folders], [1, false, 'NothingToRecover', []]);
 
     const dataDir = join(dir, 'data');
     await writePeer(dataDir, { nodeName: 'one', members: ['one'], term: 2, entries, committed: 1, applied: 1 });
     const asked = kontiki(dir, 'one', 'recover');
-    assert.equal([asked.status, asked.told.done, asked.told.problem], [1, false, 'Usage']);
-    assert.match(asked.told.message, /nothing was changed/);
-    assert.is(asked.told.folders[0].last.index, 2);
-    assert.equal([asked.told.plan.log, asked.told.plan.uncertain[0].index], [dataDir, 2]);
+    assert.equal([asked.status, asked.output.done, asked.output.problem], [1, false, 'Usage']);
+    assert.match(asked.output.message, /nothing was changed/);
+    assert.is(asked.output.folders[0].last.index, 2);
+    assert.equal([asked.output.plan.log, asked.output.plan.uncertain[0].index], [dataDir, 2]);
 
-    const { status, told, stderr } = kontiki(dir, 'one', 'recover', '--yes');
-    assert.equal([status, stderr, told.done, told.outcome.formerClusterId], [0, '', true, 'old']);
-    assert.equal([told.plan, told.folders], [asked.told.plan, asked.told.folders]);
+    const { status, output, stderr } = kontiki(dir, 'one', 'recover', '--yes');
+    assert.equal([status, stderr, output.done, output.outcome.formerClusterId], [0, '', true, 'old']);
+    assert.equal([output.plan, output.folders], [asked.output.plan, asked.output.folders]);
   });
 });
 
@@ -48,11 +48,11 @@ test('restore reports the snapshot, then the new cluster', async () => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(entries)));
     const asked = kontiki(dir, 'fresh', 'snapshot', 'restore', file);
-    assert.equal([asked.status, asked.told.done, asked.told.problem], [1, false, 'Usage']);
-    assert.is(asked.told.snapshot.objects.nodes, 3);
-    const { status, told } = kontiki(dir, 'fresh', 'snapshot', 'restore', file, '--yes');
-    assert.equal([status, told.done, told.snapshot], [0, true, asked.told.snapshot]);
-    assert.equal(told.outcome.nodes.sort(), [...members].sort());
+    assert.equal([asked.status, asked.output.done, asked.output.problem], [1, false, 'Usage']);
+    assert.is(asked.output.snapshot.objects.nodes, 3);
+    const { status, output } = kontiki(dir, 'fresh', 'snapshot', 'restore', file, '--yes');
+    assert.equal([status, output.done, output.snapshot], [0, true, asked.output.snapshot]);
+    assert.equal(output.outcome.nodes.sort(), [...members].sort());
   });
 });
 

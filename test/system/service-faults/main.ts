@@ -1,5 +1,5 @@
 /**
- * `npm run test:long -- service-faults [--minutes M] [--seed S] [--machines N]`, as root: five nodes (or N), each with clients of
+ * `npm run test:long -- service-faults [--minutes M] [--seed S] [--nodes N]`, as root: five nodes (or N), each with clients of
  * every kind of Service, and pods protected by a NetworkPolicy, while nodes are killed, frozen and partitioned and pods are
  * replaced. A client may fail only while it or a ready pod is cut off. Exits with 1 on any other failure.
  */
@@ -15,15 +15,15 @@ import { Lab } from '../../support/lab.ts';
 
 const { values } = parseArgs({
   options: {
-    machines: { type: 'string', default: '5' },
+    nodes: { type: 'string', default: '5' },
     minutes: { type: 'string', default: '3' },
     seed: { type: 'string', default: String(Date.now() % 100_000) },
   },
 });
-const [minutes, seed, nodeCount] = [values.minutes, values.seed, values.machines].map(Number) as [number, number, number];
+const [minutes, seed, nodeCount] = [values.minutes, values.seed, values.nodes].map(Number) as [number, number, number];
 if (!(minutes > 0) || !Number.isInteger(seed) || !Number.isInteger(nodeCount) || nodeCount < 3) {
   console.error(
-    'usage: npm run test:long -- service-faults [--minutes M] [--seed S] [--machines N], with three machines at least',
+    'usage: npm run test:long -- service-faults [--minutes M] [--seed S] [--nodes N], with three machines at least',
   );
   process.exit(2);
 }
@@ -125,7 +125,7 @@ async function watchFrom(lab: Lab, node: number, ips: Record<string, string>, fa
   const reached = new Set<string>();
   const ready = Promise.withResolvers<void>();
   createInterface({ input: child.stdout }).on('line', (line) => {
-    const attempt = JSON.parse(line) as Omit<Failure, 'machine' | 'problem'> & { problem?: string };
+    const attempt = JSON.parse(line) as Omit<Failure, 'nodeIndex' | 'problem'> & { problem?: string };
     const { name, problem } = attempt;
     // Until all targets have been reached, they are still being set up.
     if (problem === undefined) reached.add(name);

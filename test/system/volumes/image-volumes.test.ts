@@ -42,9 +42,9 @@ test('the files of an image are there for every container, and can be neither ch
   const volumeMounts = [
     { name: 'pages', mountPath: '/pages' },
     { name: 'pages', mountPath: '/part', subPath: 'site' },
-    { name: 'pages', mountPath: '/file', subPathExpr: '$(FOLDER)/other' },
+    { name: 'pages', mountPath: '/file', subPathExpr: '$(DIRECTORY)/other' },
   ];
-  const env = [{ name: 'FOLDER', value: 'site' }];
+  const env = [{ name: 'DIRECTORY', value: 'site' }];
   await lab.createPod('reader', {
     volumes,
     containers: [

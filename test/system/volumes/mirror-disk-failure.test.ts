@@ -78,7 +78,7 @@ test('a node whose disk fails hands the volume to the other replica', async () =
     await other.close();
     assert.match(buffer.toString(), /^(saved|wrong)$/);
   } finally {
-    for (const name of mirrors.machines.keys()) {
+    for (const name of mirrors.nodes.keys()) {
       mirrors.kill(name);
       execFileSync('sh', ['-c', 'umount --lazy "$0" 2> /dev/null || true', join(dir, name, 'volumes', file)]);
     }

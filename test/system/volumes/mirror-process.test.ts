@@ -20,7 +20,7 @@ test.before.each(async (context) => {
 });
 
 test.after.each(({ dir, mirrors }) => {
-  for (const name of mirrors.machines.keys()) {
+  for (const name of mirrors.nodes.keys()) {
     mirrors.kill(name);
     unmount(join(dir, name, 'volumes', file));
   }

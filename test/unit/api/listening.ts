@@ -32,14 +32,14 @@ export interface Ask {
 interface Options extends Partial<Omit<ApiOptions, 'store'>> {
   /** A store that another API has served before. */
   store?: MemoryCluster;
-  authority?: Awaited<ReturnType<typeof testCa>>;
+  issuer?: Awaited<ReturnType<typeof testCa>>;
   /** Adds a layer between the API and the store. */
   above?: (store: MemoryCluster) => Promise<ClusterStore>;
 }
 
 async function identitiesOf(ca: Awaited<ReturnType<typeof testCa>>) {
   return {
-    authority: ca,
+    issuer: ca,
     server: await ca.issue('CN=server'),
     admin: await ca.issue('CN=admin, O=system:masters'),
   };
@@ -55,7 +55,7 @@ function ours() {
 /** Creation time of this process's clusters. */
 const nowMs = systemClock.wallMs();
 
-export async function listeningApi({ store: given, authority: known, above, ...options }: Options = {}) {
+export async function listeningApi({ store: given, issuer: known, above, ...options }: Options = {}) {
   const store = given ?? (above ? await MemoryCluster.open() : await bootstrappedCluster(nowMs));
   const api = createApi({
     store: above ? await above(store) : store,
@@ -70,19 +70,19 @@ export async function listeningApi({ store: given, authority: known, above, ...o
     ...options,
   });
   await api.bootstrap(AbortSignal.timeout(240_000));
-  const { authority, server, admin } = await (known ? identitiesOf(known) : ours());
+  const { issuer, server, admin } = await (known ? identitiesOf(known) : ours());
   // The first use of a certificate causes a write, which no test expects.
   const user = userIn(new X509Certificate(admin.cert).toLegacyObject());
   if (user) await api.certificates.noteUse(user, AbortSignal.timeout(240_000));
   const certificateFor = async (names: readonly string[]) => ({
-    ca: authority.ca,
-    ...(await authority.issue(
+    ca: issuer.ca,
+    ...(await issuer.issue(
       'CN=server',
       names.filter((name) => name !== '127.0.0.1'),
     )),
   });
-  const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: authority.ca, ...server }, certificateFor });
-  const agentOf = (identity?: Identity) => new https.Agent({ keepAlive: true, ca: authority.ca, ...identity });
+  const port = await api.listen({ host: '127.0.0.1', port: 0, tls: { ca: issuer.ca, ...server }, certificateFor });
+  const agentOf = (identity?: Identity) => new https.Agent({ keepAlive: true, ca: issuer.ca, ...identity });
   const agents = { admin: agentOf(admin), nobody: agentOf() };
   const extra: https.Agent[] = [];
 
@@ -112,7 +112,7 @@ export async function listeningApi({ store: given, authority: known, above, ...o
     api,
     store,
     port,
-    authority,
+    issuer,
     admin,
     agents,
     request,

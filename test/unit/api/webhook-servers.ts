@@ -33,9 +33,9 @@ export const patchOf = (operations: object[]) => ({ patch: inBase64(JSON.stringi
 /** A server with a certificate for 127.0.0.1 and `names`. */
 export async function httpsServer(
   handle: (request: IncomingMessage, response: ServerResponse) => void,
-  { authority, names = [] }: { authority?: Ca; names?: string[] } = {},
+  { issuer, names = [] }: { issuer?: Ca; names?: string[] } = {},
 ) {
-  const signer = authority ?? (await testCa());
+  const signer = issuer ?? (await testCa());
   const identity = await signer.issue('CN=hook', names);
   let connections = 0;
   const server = https.createServer({ ...identity, ca: signer.ca, requestCert: true, rejectUnauthorized: false }, handle);
@@ -59,7 +59,7 @@ export async function httpsServer(
 }
 
 /** A webhook that allows everything unless `answer` overrides it, and records its requests. */
-export async function webhookServer(answer: Answer = () => ({}), options: { authority?: Ca; names?: string[] } = {}) {
+export async function webhookServer(answer: Answer = () => ({}), options: { issuer?: Ca; names?: string[] } = {}) {
   const reviews: Review[] = [];
   const paths: string[] = [];
   const server = await httpsServer((request, response) => {

@@ -37,14 +37,14 @@ async function proposeAll(node: ConsensusNode, count: number): Promise<void> {
 test('a leader whose state machine is stuck refuses proposals, and stops if that persists', async () => {
   const clock = new ManualClock();
   const group = cluster({ ...options, stuckMsMax: 200, clock });
-  const { node, machine, fatal } = await group.start('a', true);
+  const { node, stateMachine, fatal } = await group.start('a', true);
   await clock.until(() => node.status().role === 'leader', 'it leads');
-  machine.durable = () => ({ index: 0, term: 0 });
+  stateMachine.durable = () => ({ index: 0, term: 0 });
   let refused: unknown;
   while (!refused) await node.propose(text('x'.repeat(bytes))).catch((error: unknown) => (refused = error));
   assert.instance(refused, ConsensusError);
   assert.is((refused as ConsensusError).code, 'Busy');
-  assert.ok(machine.items.length <= 20);
+  assert.ok(stateMachine.items.length <= 20);
   await clock.until(() => fatal.length > 0, 'it stops');
   assert.is((fatal[0] as ConsensusError).code, 'StateMachineStuck');
 });
@@ -52,13 +52,13 @@ test('a leader whose state machine is stuck refuses proposals, and stops if that
 test('a follower whose state machine is stuck keeps a bounded log while the others continue; it catches up afterwards', async () => {
   const group = cluster(options);
   const [a, , c] = await group.startVoters('a', 'b', 'c');
-  const stuckAt = c!.machine.durable();
-  c!.machine.durable = () => stuckAt;
+  const stuckAt = c!.stateMachine.durable();
+  c!.stateMachine.durable = () => stuckAt;
   await proposeAll(a!.node, 60);
   assert.ok(c!.node.status().lastIndex - c!.node.status().firstIndex < 30, 'its log grew on');
   assert.is(a!.node.status().role, 'leader');
-  delete (c!.machine as { durable?: unknown }).durable;
-  await until(() => c!.machine.items.length === 60);
+  delete (c!.stateMachine as { durable?: unknown }).durable;
+  await until(() => c!.stateMachine.items.length === 60);
   assert.equal(c!.fatal, []);
 });
 
@@ -68,20 +68,20 @@ test('a follower that is slow to install a snapshot blocks no writes, and gets a
   for (let n = 0; n < 20; n++) await a.node.propose(text(`${n}`));
   await until(() => a.node.status().firstIndex > 5);
   const b = await group.start('b');
-  const { restore } = b.machine;
+  const { restore } = b.stateMachine;
   const held = Promise.withResolvers<void>();
   let began = false;
-  b.machine.restore = async (meta, chunks) => {
+  b.stateMachine.restore = async (meta, chunks) => {
     began = true;
     await held.promise;
-    await restore.call(b.machine, meta, chunks);
+    await restore.call(b.stateMachine, meta, chunks);
   };
   await a.node.changeMembership({ type: 'addLearner', peer: 'b' });
   await until(() => began);
   await proposeAll(a.node, 60);
   held.resolve();
-  await until(() => b.machine.items.length === 80);
-  assert.ok(b.machine.restores > 1);
+  await until(() => b.stateMachine.items.length === 80);
+  assert.ok(b.stateMachine.restores > 1);
   assert.equal(a.fatal, []);
 });
 

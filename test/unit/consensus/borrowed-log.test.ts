@@ -13,7 +13,7 @@ async function opened() {
   const storage = await FileLogStorage.open(dir, { segmentBytes: 16_384, mayBlock: () => true });
   await storage.load();
   await storage.write({ hardState: hard(1), entries: [entry(1, 1)] });
-  return { folder: dir, storage };
+  return { dir, storage };
 }
 
 // So the tests of torn and corrupt records cover borrowed writes too.
@@ -42,14 +42,14 @@ test('a borrower leaves the same bytes as the log itself, also in files that are
   }
   for (const { storage } of [own, lent]) await storage.close();
   assert.ok(seen.borrowed > 100 && seen.inUsedFiles > 50, JSON.stringify(seen));
-  assert.equal(readFiles(lent.folder), readFiles(own.folder));
+  assert.equal(readFiles(lent.dir), readFiles(own.dir));
 });
 
 test('what a borrower has confirmed is there after a crash, although it never gave the log back', async () => {
-  const { folder, storage } = await opened();
+  const { dir, storage } = await opened();
   const log = new BorrowedLog(storage.lend()!);
   for (const { data } of entries(2, 6, 1)) log.append(data);
-  assert.equal((await loaded(folder))?.entries, entries(1, 6, 1));
+  assert.equal((await loaded(dir))?.entries, entries(1, 6, 1));
   assert.match(await storage.write({}).then(String, String), 'while it is lent');
   log.close();
   await storage.close();
@@ -57,7 +57,7 @@ test('what a borrower has confirmed is there after a crash, although it never ga
 
 test('after a write of the borrower has failed nothing more is written, unless the disk has refused it whole', async () => {
   for (const code of ['EIO', 'EINVAL']) {
-    const { folder, storage } = await opened();
+    const { dir, storage } = await opened();
     const log = new BorrowedLog(storage.lend()!);
     log.append(entry(2, 1).data);
     const { writeSync } = fs;
@@ -77,7 +77,7 @@ test('after a write of the borrower has failed nothing more is written, unless t
     if (code === 'EIO') assert.is(await codeOf(next), 'StorageFailed');
     else await next;
     await storage.close();
-    assert.equal((await loaded(folder))?.entries, entries(1, code === 'EIO' ? 2 : 3, 1));
+    assert.equal((await loaded(dir))?.entries, entries(1, code === 'EIO' ? 2 : 3, 1));
   }
 });
 

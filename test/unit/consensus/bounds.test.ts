@@ -110,10 +110,10 @@ test('a compacted log keeps a tail for slow followers, counted in entries and in
     { options: { logBytesMax: 40_000 }, bytes: 968, tail: 19 },
   ]) {
     const group = new Cluster(options);
-    const { node, machine } = await group.start('a', true);
+    const { node, stateMachine } = await group.start('a', true);
     let least = Number.POSITIVE_INFINITY;
     // Compaction runs on a clock tick, and many entries may arrive before one.
-    while (machine.items.length < 120 || (least === Number.POSITIVE_INFINITY && machine.items.length < 2_000)) {
+    while (stateMachine.items.length < 120 || (least === Number.POSITIVE_INFINITY && stateMachine.items.length < 2_000)) {
       await node.propose(Buffer.alloc(bytes, 'x'));
       const { firstIndex, lastIndex } = node.status();
       if (firstIndex > 1) least = Math.min(least, lastIndex - firstIndex + 1);
@@ -129,20 +129,20 @@ test('while a snapshot is in flight the log keeps the entries after it', async (
   for (let n = 0; n < 100; n++) await a.node.propose(text(`${n}`));
   await until(() => statusOf(a).firstIndex > 20);
   const b = await group.start('b');
-  const { restore } = b.machine;
+  const { restore } = b.stateMachine;
   const held = Promise.withResolvers<void>();
   let began = false;
-  b.machine.restore = async (meta, chunks) => {
+  b.stateMachine.restore = async (meta, chunks) => {
     began = true;
     await held.promise;
-    await restore.call(b.machine, meta, chunks);
+    await restore.call(b.stateMachine, meta, chunks);
   };
   await a.node.changeMembership({ type: 'addLearner', peer: 'b' });
   await until(() => began);
   for (let n = 0; n < 100; n++) await a.node.propose(text(`later ${n}`));
   held.resolve();
-  await until(() => b.machine.items.length === 200);
-  assert.is(b.machine.restores, 1);
+  await until(() => b.stateMachine.items.length === 200);
+  assert.is(b.stateMachine.restores, 1);
   await group.stop();
 });
 

@@ -41,7 +41,7 @@ export class MemoryLogStorage implements LogStorage {
 }
 
 /** The texts of all normal entries, in order. Durable at once. */
-export class ListNode implements StateMachine {
+export class ListStateMachine implements StateMachine {
   items: string[] = [];
   index = 0;
   term = 0;
@@ -81,7 +81,7 @@ export interface Member {
   id: string;
   node: ConsensusNode;
   storage: MemoryLogStorage;
-  machine: ListNode;
+  stateMachine: ListStateMachine;
   fatal: unknown[];
 }
 
@@ -104,13 +104,13 @@ export class Cluster {
   async start(id: string, bootstrap = false, own: Partial<ConsensusNodeOptions> = {}): Promise<Member> {
     const before = this.members.get(id);
     const storage = before?.storage ?? new MemoryLogStorage();
-    const host = before?.machine ?? new ListNode();
+    const stateMachine = before?.stateMachine ?? new ListStateMachine();
     const fatal: unknown[] = [];
     const node = new ConsensusNode({
       id,
       bootstrap,
       storage,
-      stateMachine: host,
+      stateMachine,
       network: {
         send: (to, frame) => this.#deliver(id, to, frame),
         onFrame: (handler) => this.#handlers.set(id, handler),
@@ -127,7 +127,7 @@ export class Cluster {
       ...(bootstrap ? this.#ofFounder : {}),
       ...own,
     });
-    const member = { id, node, storage, machine: host, fatal };
+    const member = { id, node, storage, stateMachine, fatal };
     this.members.set(id, member);
     await node.start();
     return member;

@@ -4,7 +4,7 @@ import { ConsensusNode, type ConsensusNodeOptions } from '../../../src/consensus
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { ListNode, MemoryLogStorage } from './cluster.ts';
+import { ListStateMachine, MemoryLogStorage } from './cluster.ts';
 
 const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [] };
 
@@ -26,7 +26,7 @@ export async function startB(options: Partial<ConsensusNodeOptions> = {}) {
     id: 'b',
     bootstrap: false,
     storage,
-    stateMachine: Object.assign(new ListNode(), { index: 5, term: 3 }),
+    stateMachine: Object.assign(new ListStateMachine(), { index: 5, term: 3 }),
     network: {
       send: (to, frame) => {
         for (const wire of decodeFrame(frame, 'b', to)) sent.push({ to, wire });

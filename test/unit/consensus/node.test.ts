@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { ConsensusError, type ConsensusNodeOptions, type Membership } from '../../../src/consensus/index.ts';
 import { transactionBytesMax } from '../../../src/store/transaction.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { Cluster, ListNode, MemoryLogStorage, statusOf, text, until } from './cluster.ts';
+import { Cluster, ListStateMachine, MemoryLogStorage, statusOf, text, until } from './cluster.ts';
 
 /** A leader that is silent for half a second is replaced. */
 const electing = { electionTicks: 50 };
@@ -29,10 +29,10 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
 }
 
 test('a single bootstrapped node elects itself and applies what is proposed', async () => {
-  const { node, machine } = await cluster().start('a', true);
+  const { node, stateMachine } = await cluster().start('a', true);
   const { index } = await node.propose(text('one'));
-  await until(() => machine.index >= index);
-  assert.equal(machine.items, ['one']);
+  await until(() => stateMachine.index >= index);
+  assert.equal(stateMachine.items, ['one']);
   assert.is(node.status().role, 'leader');
   assert.ok((await node.readIndex()) >= index);
 });
@@ -42,27 +42,27 @@ test('three nodes replicate; a follower forwards proposals and reads to the lead
   const { index } = await b!.node.propose(text('through b'));
   const read = await c!.node.readIndex();
   assert.ok(read >= index);
-  for (const { machine } of [a!, b!, c!]) {
-    await until(() => machine.index >= index);
-    assert.equal(machine.items, ['through b']);
+  for (const { stateMachine } of [a!, b!, c!]) {
+    await until(() => stateMachine.index >= index);
+    assert.equal(stateMachine.items, ['through b']);
   }
 });
 
 test('proposals of one turn share one write', async () => {
-  const { node, storage, machine } = await cluster().start('a', true);
+  const { node, storage, stateMachine } = await cluster().start('a', true);
   await node.propose(text('warm'));
   const before = storage.writes;
   await Promise.all(Array.from({ length: 100 }, (_, n) => node.propose(text(`${n}`))));
   assert.is(storage.writes, before + 1);
-  await until(() => machine.items.length === 101);
+  await until(() => stateMachine.items.length === 101);
 });
 
 test('the store’s largest transaction replicates to all nodes through a follower', async () => {
   const [a, b] = await cluster().startVoters('a', 'b');
   const { index } = await b!.node.propose(Buffer.alloc(transactionBytesMax, 'x'));
-  for (const { machine } of [a!, b!]) {
-    await until(() => machine.index >= index);
-    assert.is(machine.items[0]?.length, transactionBytesMax);
+  for (const { stateMachine } of [a!, b!]) {
+    await until(() => stateMachine.index >= index);
+    assert.is(stateMachine.items[0]?.length, transactionBytesMax);
   }
 });
 
@@ -74,8 +74,8 @@ test('when the leader dies the others elect one and lose nothing; it comes back 
   const leader = await group.leader('a');
   const { index } = await leader.node.propose(text('after'));
   const again = await group.start('a');
-  await until(() => again.machine.index >= index);
-  assert.equal(again.machine.items, ['before', 'after']);
+  await until(() => again.stateMachine.index >= index);
+  assert.equal(again.stateMachine.items, ['before', 'after']);
 });
 
 test('each voter reports how long ago it heard from or was an earlier leader, regardless of the current one', async () => {
@@ -94,14 +94,14 @@ test('a follower whose disk lost acknowledged entries detects that, instead of w
   const group = cluster();
   const [a, b] = await group.startVoters('a', 'b', 'c');
   const { index } = await a!.node.propose(text('kept'));
-  await until(() => b!.machine.index >= index);
+  await until(() => b!.stateMachine.index >= index);
   const { stored } = b!.storage;
-  const state = { ...b!.machine, items: [...b!.machine.items] };
+  const state = { ...b!.stateMachine, items: [...b!.stateMachine.items] };
   const lost = await a!.node.propose(text('lost'));
   await until(() => statusOf(a!).progress.b!.match >= lost.index);
   await group.kill('b');
   b!.storage.stored = stored;
-  Object.assign(b!.machine, state);
+  Object.assign(b!.stateMachine, state);
   const again = await group.start('b');
   await until(() => again.fatal.length > 0);
   assert.is((again.fatal[0] as ConsensusError).code, 'LogSetBack');
@@ -132,8 +132,8 @@ test('a follower’s request to a partitioned leader is resolved by the next lea
   assert.ok((await read) > index);
   assert.ok((await b!.node.propose(text('after'))).index > index);
   group.cut.delete('a');
-  await until(() => a!.machine.items.includes('after'));
-  assert.equal(a!.machine.items, ['before', 'after']);
+  await until(() => a!.stateMachine.items.includes('after'));
+  assert.equal(a!.stateMachine.items, ['before', 'after']);
 });
 
 test('all nodes at once are killed and started again: what was acknowledged is there', async () => {
@@ -144,9 +144,9 @@ test('all nodes at once are killed and started again: what was acknowledged is t
   for (const id of ['a', 'b', 'c']) await group.start(id);
   const leader = await group.leader();
   const { index } = await leader.node.propose(text('last'));
-  for (const { machine } of group.members.values()) {
-    await until(() => machine.index >= index);
-    assert.is(machine.items.length, 21);
+  for (const { stateMachine } of group.members.values()) {
+    await until(() => stateMachine.index >= index);
+    assert.is(stateMachine.items.length, 21);
   }
 });
 
@@ -158,17 +158,17 @@ test('a node that is behind the compacted log gets a snapshot', async () => {
   for (let round = 0; round < 20; round++)
     await Promise.all(Array.from({ length: 10 }, (_, n) => a!.node.propose(text(`${round} ${n} ${large}`))));
   const leader = await group.leader('c');
-  await until(() => statusOf(leader).firstIndex > 100 && b!.machine.index === a!.machine.index);
+  await until(() => statusOf(leader).firstIndex > 100 && b!.stateMachine.index === a!.stateMachine.index);
   const again = await group.start('c');
   const { index } = await leader.node.propose(text('end'));
-  await until(() => again.machine.index >= index);
-  assert.ok(again.machine.restores >= 1);
-  assert.equal(again.machine.items, leader.machine.items);
+  await until(() => again.stateMachine.index >= index);
+  assert.ok(again.stateMachine.restores >= 1);
+  assert.equal(again.stateMachine.items, leader.stateMachine.items);
   assert.equal(statusOf(again).membership, statusOf(leader).membership);
   await group.kill('c');
   const third = await group.start('c');
   assert.ok(statusOf(third).firstIndex > 100);
-  assert.is(c!.machine, third.machine);
+  assert.is(c!.stateMachine, third.stateMachine);
 });
 
 test('a new leader sends heartbeats soon, although its timeout as a follower was long', async () => {
@@ -202,7 +202,7 @@ test('a transfer that meets a lossy network still arrives', async () => {
   const network = group.lose(() => sent++ % 5 === 4);
   const c = await group.start('c');
   await a!.node.changeMembership({ type: 'addLearner', peer: 'c' });
-  await until(() => c.machine.items.length === 200);
+  await until(() => c.stateMachine.items.length === 200);
   network.restore();
 });
 
@@ -212,7 +212,7 @@ test('a learner replicates but does not vote; it counts once promoted, and is ou
   const b = await group.start('b');
   await a.node.changeMembership({ type: 'addLearner', peer: 'b' });
   const { index } = await a.node.propose(text('seen by the learner'));
-  await until(() => b.machine.index >= index);
+  await until(() => b.stateMachine.index >= index);
   assert.is(statusOf(b).role, 'learner');
   assert.equal(statusOf(a).membership, { voters: ['a'], votersOutgoing: [], learners: ['b'] });
   await until(() => statusOf(a).progress.b!.match >= index);
@@ -267,8 +267,8 @@ test('a partitioned leader steps down and cannot commit', async () => {
   assert.is(await codeOf(a!.node.propose(text('no leader here'))), 'NoLeader');
   assert.ok(['ProposalUnknown', 'ProposalDropped'].includes(await lost));
   group.cut.clear();
-  await until(() => a!.machine.items.includes('kept'));
-  assert.equal(a!.machine.items, ['kept']);
+  await until(() => a!.stateMachine.items.includes('kept'));
+  assert.equal(a!.stateMachine.items, ['kept']);
 });
 
 test('several members change at once, requested on a follower; a voter is demoted', async () => {
@@ -284,7 +284,7 @@ test('several members change at once, requested on a follower; a voter is demote
   await d!.node.changeMembership({ type: 'demote', peer: 'e' });
   await until(() => statusOf(d!).membership.learners.length === 2);
   const { index } = await d!.node.propose(text('with the new members'));
-  await until(() => b!.machine.index >= index);
+  await until(() => b!.stateMachine.index >= index);
 });
 
 test('changes that would endanger the cluster are refused', async () => {
@@ -338,10 +338,10 @@ test('a state machine that does not match its log is refused', async () => {
   const group = cluster();
   await group.start('a', true);
   await group.kill('a');
-  const { storage, machine } = group.members.get('a')!;
+  const { storage, stateMachine } = group.members.get('a')!;
   assert.instance(storage, MemoryLogStorage);
-  assert.instance(machine, ListNode);
-  machine.index += 100;
+  assert.instance(stateMachine, ListStateMachine);
+  stateMachine.index += 100;
   assert.is(await codeOf(group.start('a')), 'StateMismatch');
 });
 

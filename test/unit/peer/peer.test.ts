@@ -8,7 +8,7 @@ import type { Member } from '../../../src/gossip/types.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { createPeer } from '../../../src/peer/peer.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
-import { ListNode } from '../consensus/cluster.ts';
+import { ListStateMachine } from '../consensus/cluster.ts';
 import { MemoryLog, memoryHost, memoryPeer } from './memory-peer.ts';
 import { MemoryNetwork } from './memory-transport.ts';
 
@@ -28,12 +28,12 @@ async function cluster(roles: Record<string, NonNullable<Member['log']>>) {
     return promise;
   };
   const nodes: Node[] = [];
-  const witnesses: { peer: ReturnType<typeof createPeer>; state: ListNode }[] = [];
+  const witnesses: { peer: ReturnType<typeof createPeer>; state: ListStateMachine }[] = [];
   for (const [index, { id, log }] of members.entries()) {
     const [host, transport] = [memoryHost(clock, index), network.transport(id)];
     const start = { members, bootstrap: index === 0, expectsLog: false };
     if (log === 'witness') {
-      const state = new ListNode();
+      const state = new ListStateMachine();
       const raft = { openLog: async () => new MemoryLog(), stateMachine: state };
       const events = { onChanged: () => undefined, onFatal: (error: unknown) => assert.unreachable(String(error)) };
       const peer = createPeer(host, {

@@ -14,8 +14,8 @@ function harness() {
     confirmations.push(confirmation);
     return confirmation.promise;
   };
-  const node = new RemoteStateMachine(ask as never, { index: 0, term: 0 }, (error) => failures.push(error));
-  return { machine: node, confirmations, failures };
+  const stateMachine = new RemoteStateMachine(ask as never, { index: 0, term: 0 }, (error) => failures.push(error));
+  return { stateMachine, confirmations, failures };
 }
 
 async function isSettled(promise: Promise<void>): Promise<boolean> {
@@ -24,23 +24,23 @@ async function isSettled(promise: Promise<void>): Promise<boolean> {
 }
 
 test('entries are pipelined without waiting for confirmation, up to a limit', async () => {
-  const { machine, confirmations } = harness();
+  const { stateMachine, confirmations } = harness();
   let index = 0;
-  let last = machine.apply([entry(++index)]);
-  while (await isSettled(last)) last = machine.apply([entry(++index)]);
+  let last = stateMachine.apply([entry(++index)]);
+  while (await isSettled(last)) last = stateMachine.apply([entry(++index)]);
   assert.is(index, 64);
   confirmations[0]?.resolve();
   await last;
 });
 
 test('entries that fail to apply are reported at once, and nothing is applied after them', async () => {
-  const { machine, confirmations, failures } = harness();
-  await machine.apply([entry(1)]);
+  const { stateMachine, confirmations, failures } = harness();
+  await stateMachine.apply([entry(1)]);
   const broken = new Error('the disk is gone');
   confirmations[0]?.reject(broken);
   await isSettled(new Promise(() => undefined));
   assert.equal(failures, [broken]);
-  const refused = await machine.apply([entry(2)]).then(
+  const refused = await stateMachine.apply([entry(2)]).then(
     () => undefined,
     (error: unknown) => error,
   );

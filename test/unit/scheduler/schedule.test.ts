@@ -11,7 +11,7 @@ import { fixesOf, placementOf } from '../../../src/scheduler/placements.ts';
 import { needsOf } from '../../../src/scheduler/pod-needs.ts';
 import { schedule } from '../../../src/scheduler/schedule.ts';
 import { noStorage } from '../../../src/scheduler/storage.ts';
-import { curedBy, nodeChanges } from '../../../src/scheduler/wake-ups.ts';
+import { filtersAffectedBy, nodeChanges } from '../../../src/scheduler/wake-ups.ts';
 import { asking, cacheOf, decide, nodeOf, podOf } from './decide.ts';
 
 const needing = (resource: string, amount: string): Partial<PodSpec> => ({
@@ -136,7 +136,7 @@ test('a port that the node itself serves is no host port for pods, and no preemp
   );
   const [refusal] = (placementOf(decision) as Unplaced).refusals;
   assert.equal([refusal?.holders, decision.nodes[0]?.failure?.unresolvable], [[{ what: 'ingress', port: '80' }], true]);
-  assert.equal(curedBy(nodeChanges(nodeOf('n'), serving)), new Set(['NodePorts']));
+  assert.equal(filtersAffectedBy(nodeChanges(nodeOf('n'), serving)), new Set(['NodePorts']));
 });
 
 for (const [why, spec, node, placed, reason] of filterTable) {

@@ -3,7 +3,7 @@ import type { Message } from '../../../src/consensus/messages.ts';
 import type { Membership, PeerId } from '../../../src/consensus/types.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Faults } from './faults.ts';
-import type { Image } from './machine.ts';
+import type { Image } from './state-machine.ts';
 import { membershipsIn } from './memberships.ts';
 
 export interface Packet {

@@ -38,7 +38,7 @@ export class RecordedHistory {
   }
 }
 
-export class Pasts {
+export class ObjectHistories {
   readonly #dirs = new Map<PeerId, MemoryDirectory>();
   readonly #kept = new Map<PeerId, RecordedHistory>();
   readonly #seen = new Map<number, string>();

@@ -11,9 +11,9 @@ import type { Entry, Membership, PeerId, SnapshotMeta } from '../../../src/conse
 import type { Random } from '../../../src/lib/random.ts';
 import type { TransactionResult } from '../../../src/store/index.ts';
 import { type Checker, contentOf, Violation } from './checker.ts';
-import { emptyImage, type Image, Node } from './machine.ts';
+import { emptyImage, type Image, SimulatedStateMachine } from './state-machine.ts';
 import { membershipsIn } from './memberships.ts';
-import type { Pasts } from './object-history.ts';
+import type { ObjectHistories } from './object-history.ts';
 import type { Trace } from './trace.ts';
 
 /** The power fails at this step. */
@@ -33,7 +33,7 @@ export interface Outside {
   /** Snapshots break on their way now and then. */
   breaksSnapshots: boolean;
   /** The peers keep their history here. */
-  pasts: Pasts | undefined;
+  objectHistories: ObjectHistories | undefined;
   /** Left out: small ones, so that each is reached often. */
   limits?: Partial<typeof limits>;
   /** This peer only votes and holds the log. */
@@ -104,7 +104,7 @@ export class SimulatedPeer {
   stepsToPowerLoss = 0;
   #clock = 0;
   #disk: Disk;
-  #node: Node | undefined;
+  #stateMachine: SimulatedStateMachine | undefined;
   #writes: PendingWrite[] = [];
   #toApply: Entry[] = [];
   #offered: Image | undefined;
@@ -133,11 +133,11 @@ export class SimulatedPeer {
   }
 
   get appliedIndex(): number {
-    return this.#node?.index ?? this.#disk.image.index;
+    return this.#stateMachine?.index ?? this.#disk.image.index;
   }
 
   get stateHash(): string | undefined {
-    return this.#node?.stateHash;
+    return this.#stateMachine?.stateHash;
   }
 
   get leads(): boolean {
@@ -159,8 +159,8 @@ export class SimulatedPeer {
     const { index, term } = image;
     const expected = index === base.index ? base.term : entries[index - base.index - 1]?.term;
     if (expected !== term) throw new Violation(`${this.id}: the log on disk does not have ${index}/${term} of the state machine`);
-    const { pasts } = this.#outside;
-    this.#node = await Node.open(this.id, image, checker, pasts && ((store) => pasts.open(this.id, store, entries)));
+    const { objectHistories } = this.#outside;
+    this.#stateMachine = await SimulatedStateMachine.open(this.id, image, checker, objectHistories && ((store) => objectHistories.open(this.id, store, entries)));
     const { isWitness = false } = this.#outside;
     const all = { ...limits, ...this.#outside.limits, isWitness };
     this.core = new RaftCore({ id: this.id, state: this.#disk.log, applied: index, random, ...all });
@@ -174,7 +174,7 @@ export class SimulatedPeer {
     this.pausedTicks = this.stepsToPowerLoss = this.clockStopsTicks = 0;
     this.#syncFirst(random.int(this.#writes.length + 1));
     this.core = undefined;
-    this.#node = undefined;
+    this.#stateMachine = undefined;
     this.#writes = [];
     this.#toApply = [];
     this.#restoring = this.#offered = undefined;
@@ -208,11 +208,11 @@ export class SimulatedPeer {
 
   #tidy(core: RaftCore): Promise<void> | undefined {
     const { random } = this.#outside;
-    if (random.int(12) === 0 && !this.#restoring) this.#disk.image = this.#node!.image();
+    if (random.int(12) === 0 && !this.#restoring) this.#disk.image = this.#stateMachine!.image();
     this.#step();
     if (random.int(60) === 0) {
       // The log keeps what the history does not have yet.
-      const flushed = this.#node?.past?.recorder.flush();
+      const flushed = this.#stateMachine?.history?.recorder.flush();
       if (flushed) return this.#compactAfter(flushed, core);
       this.#compact(core);
     }
@@ -279,7 +279,7 @@ export class SimulatedPeer {
   }
 
   get(key: string): { value: string; modRevision: number } {
-    return this.#node!.get(key);
+    return this.#stateMachine!.get(key);
   }
 
   /** Does what the core wants. */
@@ -335,7 +335,7 @@ export class SimulatedPeer {
 
   #sendSnapshot(core: RaftCore, to: PeerId, leaderTerm: number): void {
     const { random } = this.#outside;
-    const image = this.#node!.image();
+    const image = this.#stateMachine!.image();
     const { index, term } = image;
     const meta = { index, term, membership: core.membershipAt(index) };
     this.#send({ type: 'snapshot', from: this.id, to, term: leaderTerm, meta }, image);
@@ -360,14 +360,14 @@ export class SimulatedPeer {
     if (succeeds || !breaksSnapshots) {
       counts.snapshots++;
       if (meta.index !== image.index || meta.term !== image.term) throw new Violation('a snapshot with the wrong name');
-      await this.#node!.restore(image);
+      await this.#stateMachine!.restore(image);
       this.#disk.image = image;
       this.#step();
       this.core!.restored();
       this.#answerReaders();
     } else {
       counts.brokenSnapshots++;
-      await this.#node!.restoreBroken(image);
+      await this.#stateMachine!.restoreBroken(image);
       this.core!.restoreFailed();
     }
     this.carryOut();
@@ -400,7 +400,7 @@ export class SimulatedPeer {
     if (count === 0) return;
     const { checker } = this.#outside;
     for (const entry of this.#toApply.splice(0, count)) {
-      const result = this.#node!.apply(entry);
+      const result = this.#stateMachine!.apply(entry);
       this.core!.applied(entry.index);
       if (this.#proposals.length > 0) {
         const here = this.#proposals.filter(({ index }) => index === entry.index);

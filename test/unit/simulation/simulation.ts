@@ -13,7 +13,7 @@ import { Checker, Violation } from './checker.ts';
 import { Clients } from './clients.ts';
 import { type FaultName, Faults } from './faults.ts';
 import { Network } from './network.ts';
-import { Pasts } from './object-history.ts';
+import { ObjectHistories } from './object-history.ts';
 import { isMember, nextChange, nextReplacement } from './operators.ts';
 import { type Counts, type Disk, electionTicks, type Outside, PowerLoss, SimulatedPeer } from './peer.ts';
 import { Trace } from './trace.ts';
@@ -90,7 +90,7 @@ class Simulation {
   readonly #replacements = new Map<PeerId, PeerId>();
   /** Copies of disks as they were some time ago. */
   readonly #oldDisks = new Map<PeerId, Disk>();
-  readonly #pasts: Pasts | undefined;
+  readonly #objectHistories: ObjectHistories | undefined;
   /** Peers that start in this tick. */
   readonly #starting: SimulatedPeer[] = [];
   #moments = 0;
@@ -104,7 +104,7 @@ class Simulation {
     this.#options = options;
     const faults = new Faults(seed, off);
     this.#faults = faults;
-    this.#pasts = options.historyMoments ? new Pasts() : undefined;
+    this.#objectHistories = options.historyMoments ? new ObjectHistories() : undefined;
     this.#trace = new Trace(keepsLines);
     this.#network = new Network(faults);
     const answers = faults.stream('answers');
@@ -137,7 +137,7 @@ class Simulation {
       send: (message, image) => this.#network.post(message, image, this.#tick),
       diskTicks: this.#faults.diskTicks,
       diskLies,
-      pasts: this.#pasts,
+      objectHistories: this.#objectHistories,
       breaksSnapshots: !this.#faults.isOff('brokenSnapshots'),
       isWitness: id === witness,
     };
@@ -443,7 +443,7 @@ class Simulation {
     this.#compareStates(membership);
     const { historyMoments = 0, seed } = this.#options;
     const members = [...allMembers(membership)].filter((id) => !this.#lost.has(id));
-    if (this.#pasts) this.#moments = await this.#pasts.check(members, seededRandom(seed), historyMoments);
+    if (this.#objectHistories) this.#moments = await this.#objectHistories.check(members, seededRandom(seed), historyMoments);
   }
 
   #compareStates(membership: Membership): void {

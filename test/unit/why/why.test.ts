@@ -58,7 +58,7 @@ function world() {
   const ask = (query: Record<string, string>) => explain({ query: new URLSearchParams(query), client, signal });
   const add = (resource: r.Resource, ...objects: Partial<KubeObject>[]) =>
     Promise.all(objects.map((object) => client.create(resource, object as KubeObject)));
-  return { client, decided, ask, add, open, usage, troubles: problems };
+  return { client, decided, ask, add, open, usage, problems };
 }
 
 /** An event about an object in `default`. Without a finding, it is from an earlier release. */
@@ -273,7 +273,7 @@ test('a scheduled pod that waits for its volume on its node reports that', async
   assert.equal(cures, ['find out what its volume waits for: kontiki why pvc/data-db-0']);
 });
 
-const refusalTable: [cause: RefusalCause | undefined, why: string, cure?: string][] = [
+const refusalTable: [cause: RefusalCause | undefined, why: string, fix?: string][] = [
   [{ type: 'claim', name: 'data', is: 'missing' }, 'all wait for its PVC data, which does not exist', 'create the PVC data'],
   [
     { type: 'claim', name: 'p-tmp', is: 'not made' },
@@ -622,7 +622,7 @@ test('a CronJob shows what the pod of its latest run waits for', async () => {
   assert.equal(cures, ['create the Secret s3 in default']);
 });
 
-const crashes: [ended: object, cure: string][] = [
+const crashes: [ended: object, fix: string][] = [
   [{ exitCode: 137, reason: 'OOMKilled' }, 'raise its memory limit of 20Mi, or make web use less'],
   [{ exitCode: 128, reason: 'StartError' }, 'set its command to an executable that exists in the image'],
   [{ exitCode: 0 }, 'keep the process in web running (use a Job for a process that runs to completion)'],
@@ -683,7 +683,7 @@ for (const [resource, spec, status, message, expected = `pods cannot be created:
 
 const onDelete = { updateStrategy: { type: 'OnDelete' } };
 const partition = { updateStrategy: { type: 'RollingUpdate', rollingUpdate: { partition: 1 } } };
-const rolloutTable: [resource: r.Resource, spec: object, why: string, cures: string[]][] = [
+const rolloutTable: [resource: r.Resource, spec: object, why: string, fixes: string[]][] = [
   [
     r.statefulSets,
     onDelete,
@@ -771,7 +771,7 @@ const failedSync = {
   reason: 'SyncFailed',
   message: 'found no controllers for pod "x"',
 };
-const budgetTable: [state: string, spec: object, status: object, why: string[], cured: boolean][] = [
+const budgetTable: [state: string, spec: object, status: object, why: string[], hasFix: boolean][] = [
   [
     '1 pod may be evicted now',
     needsTwo,
@@ -795,13 +795,13 @@ const budgetTable: [state: string, spec: object, status: object, why: string[], 
   ],
   ['protects no pod', { selector: { matchLabels: { app: 'none' } } }, {}, ['no pod matches its selector'], true],
 ];
-for (const [state, spec, status, why, cured] of budgetTable) {
+for (const [state, spec, status, why, hasFix] of budgetTable) {
   test(`a budget: ${state}`, async () => {
     const { ask, add } = world();
     await add(r.pods, unbound('web-1'));
     await add(r.podDisruptionBudgets, { metadata: { name: 'x', namespace: 'default' }, spec, status } as never);
     const answer = await ask({ of: 'pdb/x' });
-    assert.equal([answer.state, answer.why, answer.cures.length > 0], [state, why, cured]);
+    assert.equal([answer.state, answer.why, answer.cures.length > 0], [state, why, hasFix]);
   });
 }
 
@@ -977,7 +977,7 @@ test('node DNS: it answers, unless a policy blocks egress to it', async () => {
   assert.is(await state(), 'passes');
 });
 
-const lackTable: [finding: Finding | undefined, cure: string][] = [
+const lackTable: [finding: Finding | undefined, fix: string][] = [
   [{ type: 'runtime-away', endpoint: 'unix:///run/x.sock' }, 'start the container runtime at unix:///run/x.sock'],
   [{ type: 'network-wrong', place: '/etc/cni/net.d/10-flannel.conflist' }, 'correct /etc/cni/net.d/10-flannel.conflist'],
   [{ type: 'network-missing', folder: '/etc/cni/net.d' }, "apply the CNI plugin's manifest"],
@@ -1144,11 +1144,11 @@ test('each decision has its sentence', () => {
 });
 
 test('a node reports its bad connections and its slow disk', async () => {
-  const { ask, add, troubles } = world();
+  const { ask, add, problems } = world();
   await add(r.nodes, nodeNamed('a'), nodeNamed('b'));
   const fix = 'look at the cables';
-  troubles.push({ nodes: ['a', 'c'], cause: 'the network between a and c is bad', fix });
-  troubles.push({ nodes: 'all', cause: 'so are others', fix });
+  problems.push({ nodes: ['a', 'c'], cause: 'the network between a and c is bad', fix });
+  problems.push({ nodes: 'all', cause: 'so are others', fix });
   const { why, cures } = await ask({ of: 'node/a' });
   assert.equal(why.slice(0, 2), ['the network between a and c is bad', 'so are others']);
   assert.is(cures[0], fix);

@@ -30,10 +30,10 @@ test.after.each(async ({ api, stop }) => {
   await api.close();
 });
 
-async function clientsOf({ port, authority, admin }: ListeningApi) {
+async function clientsOf({ port, issuer, admin }: ListeningApi) {
   const url = `https://127.0.0.1:${port}`;
-  const agent = await authority.issue('CN=system:node:n1, O=system:nodes');
-  const { ca } = authority;
+  const agent = await issuer.issue('CN=system:node:n1, O=system:nodes');
+  const { ca } = issuer;
   return { admin: createHttpClient({ url, ca, ...admin }), agent: createHttpClient({ url, ca, ...agent }) };
 }
 

@@ -144,7 +144,7 @@ test('impersonation needs permission for each part of the identity', async ({ it
   const roleRef = { apiGroup, kind: 'ClusterRole', name: 'be-bob' };
   const subjects = [{ apiGroup, kind: 'User', name: 'alice' }];
   await post(it, `${rbac}/clusterrolebindings`, { metadata: { name: 'be-bob' }, roleRef, subjects });
-  const alice = it.as(await it.authority.issue('CN=alice'));
+  const alice = it.as(await it.issuer.issue('CN=alice'));
   assert.equal(await who({ 'impersonate-user': 'bob' }, alice), { username: 'bob', groups: ['system:authenticated'] });
   const denied = (resource: string, name: string, group = '') =>
     `403 ${resource}${group ? `.${group}` : ''} "${name}" is forbidden: User "alice" cannot impersonate resource "${resource}" in API group "${group}" at the cluster scope`;
@@ -175,7 +175,7 @@ test('impersonation can be limited to certain requests', async ({ it }) => {
       verbs: ['impersonate-on:user-info:list', 'impersonate-on:arbitrary-node:list'],
     },
   ]);
-  const alice = it.as(await it.authority.issue('CN=alice'));
+  const alice = it.as(await it.issuer.issue('CN=alice'));
   const as = async (path: string, headers: Record<string, string>) => {
     const answer = await it.request(path, { headers }, alice);
     return answer.code === 200 ? 'done' : answer.json<{ message: string }>().message;

@@ -118,7 +118,7 @@ test.before(async () => {
   const frontProxy = { ca: ca.ca, ...(await ca.issue('CN=front-proxy-client')) };
   renewFrontProxy = async () => void Object.assign(frontProxy, await ca.issue('CN=front-proxy-client'));
   world = await listeningApi({ agents: agents.connector, frontProxy });
-  extension = await httpsServer(serve, { authority: ca, names: ['ext.default.svc'] });
+  extension = await httpsServer(serve, { issuer: ca, names: ['ext.default.svc'] });
   extension.server.on('upgrade', ({ url = '', headers }, socket) => {
     asked.push({ url, client: undefined, serial: undefined, headers });
     if (url.endsWith('/moved')) {
@@ -194,7 +194,7 @@ test('an APIService becomes available step by step, and reports what is missing'
 
 test('requests go on with the front proxy’s certificate and the caller’s name, and only when the caller may', async () => {
   asked = [];
-  const alice = world.as(await world.authority.issue('CN=alice, O=system:masters'));
+  const alice = world.as(await world.issuer.issue('CN=alice, O=system:masters'));
   const headers = { 'x-remote-user': 'mallory', 'x-remote-group': 'system:masters', authorization: 'Bearer x' };
   const answer = await world.request(`${root}/namespaces/a/meters?limit=5`, { headers }, alice);
   assert.equal(answer.json(), { kind: 'MeterList', url: `${root}/namespaces/a/meters?limit=5` });

@@ -96,7 +96,7 @@ test('recent changes by users are listed for those who may read them, without th
   assert.equal(await lines(it.agents.admin, '?namespace=other'), []);
   const role = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'view' };
   const subjects = [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: 'ann' }];
-  const ann = it.as(await it.authority.issue('CN=ann'));
+  const ann = it.as(await it.issuer.issue('CN=ann'));
   assert.equal(await lines(ann), []);
   const bindings = '/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings';
   await write(it, 'POST', bindings, { metadata: { name: 'ann' }, roleRef: role, subjects });
@@ -126,7 +126,7 @@ test('a former state answers like the API, with the permissions of today, and ta
   const refused = await it.request(`${then}${maps}/conf`, { method: 'DELETE' });
   assert.is(refused.code, 405);
   assert.match(refused.text, /point-in-time view of the cluster: it is read-only/);
-  const ann = it.as(await it.authority.issue('CN=ann'));
+  const ann = it.as(await it.issuer.issue('CN=ann'));
   assert.is((await it.request(`${then}${maps}/conf`, {}, ann)).code, 403);
   assert.is((await it.request('/kontiki/history?of=cm/conf', {}, ann)).code, 403);
   assert.is((await it.request(`${then}${maps}/conf`, {}, it.agents.nobody)).code, 401);
@@ -146,7 +146,7 @@ test('permissions in a namespace reveal nothing of an earlier one with the same 
   const subjects = [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: 'ann' }];
   const bindings = '/apis/rbac.authorization.k8s.io/v1/namespaces/team/rolebindings';
   await write(it, 'POST', bindings, { metadata: { name: 'ann' }, roleRef: role, subjects });
-  const ann = it.as(await it.authority.issue('CN=ann'));
+  const ann = it.as(await it.issuer.issue('CN=ann'));
   const codeOf = async (path: string, agent = ann) => (await it.request(path, {}, agent)).code;
   const pointInTimePath = `/kontiki/past/${revision}/api/v1/namespaces/team/configmaps/conf`;
   const difference = `/kontiki/history/difference?of=cm/conf&namespace=team&revision=${revision}`;
@@ -180,7 +180,7 @@ test('a deleted object is found without its name, if readable, and points to the
   const role = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'view' };
   const subjects = [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'User', name: 'ann' }];
   const bindings = '/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings';
-  const ann = it.as(await it.authority.issue('CN=ann'));
+  const ann = it.as(await it.issuer.issue('CN=ann'));
   assert.equal(await deleted('', ann), []);
   await write(it, 'POST', bindings, { metadata: { name: 'ann' }, roleRef: role, subjects });
   assert.equal(await deleted('', ann), ['configmaps/a by admin, alive before']);

@@ -132,7 +132,7 @@ test('a restore grants no extra permissions, and writes nothing that the user ha
   const bindings = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings';
   const binding = { metadata: { name: 'ann' }, roleRef: role, subjects };
   await it.request(bindings, { method: 'POST', body: JSON.stringify(binding) });
-  const ann = it.as(await it.authority.issue('CN=ann'));
+  const ann = it.as(await it.issuer.issue('CN=ann'));
   const id = '00000000-0000-4000-8000-000000000002';
   const refused = await restored(it, address('ns/shop', then, { id }), {}, ann);
   assert.match(runText(refused), /^configmaps\/c0 was rejected: .*User "ann" cannot create.*; nothing was changed$/);

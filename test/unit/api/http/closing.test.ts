@@ -34,8 +34,8 @@ test('what is under way when the server closes is finished, on HTTP/1.1 and on H
         },
       }),
   });
-  const kept = new https.Agent({ keepAlive: true, maxSockets: 1, ca: it.authority.ca, ...it.admin });
-  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.authority.ca, ...it.admin });
+  const kept = new https.Agent({ keepAlive: true, maxSockets: 1, ca: it.issuer.ca, ...it.admin });
+  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.issuer.ca, ...it.admin });
   const post = (name: string, agent?: https.Agent) =>
     it.request(path, { method: 'POST', headers: json, body: configMap(name) }, agent);
   try {
@@ -78,7 +78,7 @@ test('a client that connects during shutdown is told at once to use another node
   assert.is((await it.request(path)).code, 200);
   const closed = it.api.close();
   const late = http2.connect(`https://127.0.0.1:${it.port}`, {
-    createConnection: () => tls.connect({ socket: tcp, ALPNProtocols: ['h2'], ca: it.authority.ca, ...it.admin }),
+    createConnection: () => tls.connect({ socket: tcp, ALPNProtocols: ['h2'], ca: it.issuer.ca, ...it.admin }),
   });
   try {
     const stream = late.request({ ':method': 'POST', ':path': path, ...json });

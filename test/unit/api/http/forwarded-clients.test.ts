@@ -36,7 +36,7 @@ async function passing() {
   const events: AuditEvent[] = [];
   const sink = { record: (event: AuditEvent) => events.push(event) };
   const it = await listeningApi({
-    authority: ca,
+    issuer: ca,
     audit: { policy: policyOf([{ level: 'Metadata' }]), sink, confidential: () => [] },
   });
   const listener = createServer({ allowHalfOpen: true }, (socket) => {
@@ -59,7 +59,7 @@ async function passing() {
   const proxy = new ApiProxy(relay, systemClock, silentLogger);
   const { port, close } = await serve(proxy, ['worker-1', '127.0.0.1']);
   return {
-    ...{ it, authority: ca, events, port },
+    ...{ it, issuer: ca, events, port },
     async close() {
       const closed = it.close();
       await close();
@@ -70,10 +70,10 @@ async function passing() {
 }
 
 test('forwarded clients are served like any other, under the names of the node that they connected to', async () => {
-  const { it, authority, events, port, close } = await passing();
+  const { it, issuer, events, port, close } = await passing();
   const ask = (options: https.RequestOptions) =>
     new Promise<{ message?: string; shown: string }>((resolve, reject) => {
-      const asked = https.get({ host: '127.0.0.1', port, path, ca: authority.ca, agent: false, ...options }, (answer) => {
+      const asked = https.get({ host: '127.0.0.1', port, path, ca: issuer.ca, agent: false, ...options }, (answer) => {
         const shown = String((answer.socket as TLSSocket).getPeerCertificate().subjectaltname);
         let text = '';
         answer.on('data', (chunk) => {
@@ -83,7 +83,7 @@ test('forwarded clients are served like any other, under the names of the node t
       });
       asked.on('error', reject);
     });
-  const someone = await authority.issue('CN=someone, O=staff');
+  const someone = await issuer.issue('CN=someone, O=staff');
   const forged = { 'kontiki-user': Buffer.from('{"name":"admin","groups":["system:masters"]}').toString('base64url') };
   const refused = await ask({ ...someone, headers: forged });
   assert.match(refused.message ?? '', /User "someone" cannot list/);
@@ -135,15 +135,15 @@ test('a stopping worker accepts no new connections, and waits for pending respon
 });
 
 test('a watch over HTTP/2 goes on until the API ends', async () => {
-  const { it, authority, port, close } = await passing();
-  const session = http2.connect(`https://127.0.0.1:${port}`, { ca: authority.ca, ...it.admin });
+  const { it, issuer, port, close } = await passing();
+  const session = http2.connect(`https://127.0.0.1:${port}`, { ca: issuer.ca, ...it.admin });
   session.on('error', () => undefined);
   const watch = session.request({ ':path': `${path}?watch=true` });
   watch.on('error', () => undefined).resume();
   const [head] = (await once(watch, 'response')) as [http2.IncomingHttpHeaders];
   assert.is(head[':status'], 200);
   const idle = new https.Agent({ keepAlive: true });
-  const asked = https.get({ host: '127.0.0.1', port, path: '/livez', ca: authority.ca, agent: idle });
+  const asked = https.get({ host: '127.0.0.1', port, path: '/livez', ca: issuer.ca, agent: idle });
   ((await once(asked, 'response')) as [NodeJS.ReadableStream])[0].resume();
   const ended = once(session, 'close');
   await close();

@@ -118,7 +118,7 @@ test('users are identified by their certificates', async ({ it }) => {
     'configmaps is forbidden: User "system:anonymous" cannot list resource "configmaps" in API group "" in the namespace "default"',
   );
   assert.is((await it.request('/apis', {}, it.agents.nobody)).code, 403);
-  const node = it.as(await it.authority.issue('CN=system:node:n1, O=system:nodes'));
+  const node = it.as(await it.issuer.issue('CN=system:node:n1, O=system:nodes'));
   assert.is((await it.request('/api/v1/pods?fieldSelector=spec.nodeName%3Dn1', {}, node)).code, 200);
   assert.is((await it.request('/api/v1/pods?watch=1', {}, node)).code, 403);
   assert.is((await it.request('/apis/apps/v1/deployments', {}, node)).code, 403);
@@ -146,7 +146,7 @@ test('a WebSocket may bring its token as a protocol', async ({ it }) => {
 });
 
 test('a client that resumes its TLS session is still known', async ({ it }) => {
-  const agent = new https.Agent({ keepAlive: false, ca: it.authority.ca, ...it.admin });
+  const agent = new https.Agent({ keepAlive: false, ca: it.issuer.ca, ...it.admin });
   for (const attempt of [1, 2, 3]) assert.is((await it.request(path, {}, agent)).code, 200, `attempt ${attempt}`);
 });
 
@@ -280,7 +280,7 @@ test('watchers of the same object get the same bytes, tables a table', async ({ 
 });
 
 test('HTTP/2 carries watches and requests on one connection', async ({ it }) => {
-  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.authority.ca, ...it.admin });
+  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.issuer.ca, ...it.admin });
   const watch = session.request({ ':path': `${path}?watch=true` });
   watch.setEncoding('utf8');
   const [head] = await once(watch, 'response');
@@ -430,7 +430,7 @@ test('streams that begin together have their turns: each is answered with its bo
   };
   const clock = { ...systemClock, monotonicMs };
   const slow = await listeningApi({ clock });
-  const session = http2.connect(`https://127.0.0.1:${slow.port}`, { ca: slow.authority.ca, ...slow.admin });
+  const session = http2.connect(`https://127.0.0.1:${slow.port}`, { ca: slow.issuer.ca, ...slow.admin });
   const ask = (method: string, name: string) => {
     const stream = session.request({ ':path': method === 'POST' ? path : `${path}/${name}`, ':method': method, ...json });
     stream.end(method === 'POST' ? configMap(name) : undefined);
@@ -539,9 +539,9 @@ test('an upgrade that names no stream of a pod is refused with a Status', async 
   assert.is((await upgrade('/api/v1/namespaces/default/pods/p')).code, 404);
 });
 
-test('a watcher that does not read is told to relist, or disconnected; others continue', async ({ it: { authority } }) => {
+test('a watcher that does not read is told to relist, or disconnected; others continue', async ({ it: { issuer } }) => {
   const clock = new ManualClock();
-  const it = await listeningApi({ clock, authority });
+  const it = await listeningApi({ clock, issuer });
   const [slow, stuck] = [await it.open(`${path}?watch=true`), await it.open(`${path}?watch=true`)];
   const cut = once(stuck, 'error');
   const client = it.api.client();
@@ -560,7 +560,7 @@ test('a watcher that does not read is told to relist, or disconnected; others co
 });
 
 test('our own HTTP client sees what the client in the process does', async ({ it }) => {
-  const client = createHttpClient({ url: `https://127.0.0.1:${it.port}`, ca: it.authority.ca, ...it.admin });
+  const client = createHttpClient({ url: `https://127.0.0.1:${it.port}`, ca: it.issuer.ca, ...it.admin });
   try {
     const inDefault = { namespace: 'default' };
     const made = await client.create(configMaps, { metadata: { name: 'a' }, data: { k: 'v' } }, inDefault);

@@ -38,7 +38,7 @@ test('only a user with the role may request an action, and the audit log omits t
     const failure = await post('/kontiki/broken').then(() => '', String);
     assert.match(failure, /aborted|hang up|ECONNRESET/, 'a part does not pass for the whole');
 
-    const ann = it.as(await it.authority.issue('CN=ann'));
+    const ann = it.as(await it.issuer.issue('CN=ann'));
     const refused = await post('/kontiki/join-token', ann);
     assert.is(refused.code, 403);
     assert.match(refused.text, /cannot post path/);
@@ -65,7 +65,7 @@ test('all who are known may learn for whom backups are encrypted, and administra
   const store = await MemoryCluster.open();
   const it = await listeningApi({ store, own: new Map([[backupKeyPath, backupKeyRoute(store, { wallMs: () => 5 })]]) });
   try {
-    const ann = it.as(await it.authority.issue('CN=ann'));
+    const ann = it.as(await it.issuer.issue('CN=ann'));
     const logged = async (agent = ann) =>
       (await it.request(backupKeyPath, {}, agent)).json<{ recipient?: string; revision: number }>();
     assert.equal(await logged(), { revision: 0 });

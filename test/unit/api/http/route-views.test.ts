@@ -17,7 +17,7 @@ import { type ListeningApi, listeningApi } from '../listening.ts';
 const test = suite<{ it: ListeningApi; client: HttpClient; stop: AbortController }>('views of routes');
 test.before.each(async (context) => {
   const it = await listeningApi();
-  const client = createHttpClient({ url: `https://127.0.0.1:${it.port}`, ca: it.authority.ca, ...it.admin });
+  const client = createHttpClient({ url: `https://127.0.0.1:${it.port}`, ca: it.issuer.ca, ...it.admin });
   Object.assign(context, { it, client, stop: new AbortController() });
 });
 test.after.each(async ({ it, client, stop }) => {

@@ -316,7 +316,7 @@ test('request headers may have 1 MiB, and longer ones get an answer', async () =
   const refused = await it.request(`/version?a=${'a'.repeat(2_000_000)}`);
   assert.equal([refused.code, refused.json().kind], [431, 'Status']);
   const session = http2.connect(`https://127.0.0.1:${it.port}`, {
-    ca: it.authority.ca,
+    ca: it.issuer.ca,
     ...it.admin,
     maxSendHeaderBlockLength: 2 ** 21,
   });

@@ -29,13 +29,13 @@ interface Opened {
 
 /** Rejects with the response when the upgrade is refused. */
 function watch(
-  { port, authority, admin }: ListeningApi,
+  { port, issuer, admin }: ListeningApi,
   query: string,
   options: { protocols?: string[]; headers?: object; own?: boolean } = {},
 ): Promise<Opened> {
   const url = `wss://127.0.0.1:${port}${query}`;
   const identity = options.own ? {} : admin;
-  const socket = new WebSocket(url, options.protocols ?? [], { ca: authority.ca, ...identity, headers: { ...options.headers } });
+  const socket = new WebSocket(url, options.protocols ?? [], { ca: issuer.ca, ...identity, headers: { ...options.headers } });
   const events: WatchEvent[] = [];
   const waiting: { resolve(event: WatchEvent): void; reject(error: Error): void }[] = [];
   const closed = new Promise<number>((resolve) => socket.on('close', resolve));

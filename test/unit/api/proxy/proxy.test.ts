@@ -272,7 +272,7 @@ test('the `get` permission reads a node’s state, but none of its volumes and i
   const subjects = [{ apiGroup: roleRef.apiGroup, kind: 'User', name: 'prometheus' }];
   await client.create(clusterRoles, { metadata: { name: 'scraper' }, rules });
   await client.create(clusterRoleBindings, { metadata: { name: 'scraper' }, roleRef, subjects });
-  const prometheus = world.as(await world.authority.issue('CN=prometheus'));
+  const prometheus = world.as(await world.issuer.issue('CN=prometheus'));
   const ask = (path: string, agent = prometheus) => world.request(`/api/v1/nodes/node-2/proxy${path}`, {}, agent);
   for (const path of ['/metrics/cadvisor', '/stats/summary', '/healthz', '/system-logs/syslog', '/pods', '/configz']) {
     agents.answers.set(path, '"told"');

@@ -27,8 +27,8 @@ interface Context {
 const test = suite<Context>('bundled watches');
 test.before.each(async (context) => {
   const it = await listeningApi();
-  const identity = await it.authority.issue('CN=system:node:one, O=system:nodes');
-  const clientOf = (who: Identity) => createHttpClient({ url: `https://127.0.0.1:${it.port}`, ca: it.authority.ca, ...who });
+  const identity = await it.issuer.issue('CN=system:node:one, O=system:nodes');
+  const clientOf = (who: Identity) => createHttpClient({ url: `https://127.0.0.1:${it.port}`, ca: it.issuer.ca, ...who });
   Object.assign(context, { it, identity, admin: clientOf(it.admin), node: clientOf(identity), stop: new AbortController() });
 });
 test.after.each(async ({ it, admin, node, stop }) => {

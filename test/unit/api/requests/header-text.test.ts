@@ -26,7 +26,7 @@ const headers = {
 type Review = { status: { userInfo: { username: string; groups: string[]; extra?: Record<string, string[]> } } };
 
 async function overHttp2(it: ListeningApi, to: string, more: http2.OutgoingHttpHeaders, content: Buffer) {
-  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.authority.ca, ...it.admin });
+  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.issuer.ca, ...it.admin });
   try {
     const request = session.request({ ':method': 'POST', ':path': to, ...more });
     request.end(content);
@@ -65,7 +65,7 @@ test('the same over HTTP/2', async ({ it }) => {
 });
 
 test('a certificate names its user in any letters', async ({ it }) => {
-  const identity = await it.authority.issue(`CN=${person}, O=system:masters, O=開発者`);
+  const identity = await it.issuer.issue(`CN=${person}, O=system:masters, O=開発者`);
   const answer = await it.request(path, { method: 'POST', body }, it.as(identity));
   const { username, groups } = answer.json<Review>().status.userInfo;
   assert.is(username, person);

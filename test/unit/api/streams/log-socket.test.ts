@@ -26,8 +26,8 @@ test.after(async () => {
 
 /** Every message, and how the connection ended. Rejects with the response if the upgrade is refused. */
 function log(query: string, protocols: string[] = []): Promise<{ messages: string[]; protocol: string; code: number }> {
-  const { port, authority, admin } = it;
-  const socket = new WebSocket(`wss://127.0.0.1:${port}${path}${query}`, protocols, { ca: authority.ca, ...admin });
+  const { port, issuer, admin } = it;
+  const socket = new WebSocket(`wss://127.0.0.1:${port}${path}${query}`, protocols, { ca: issuer.ca, ...admin });
   const messages: string[] = [];
   return new Promise((resolve, reject) => {
     socket.on('message', (data, isBinary) => void messages.push(`${isBinary ? 'bytes' : 'text'} ${data.toString()}`));

@@ -347,15 +347,15 @@ test('match conditions decide whether a webhook is called; a failing one is hand
   const named = (name: string, expression: string, rest: object = {}) =>
     configuration(name, hook(server, `${name}.example.com`, { matchConditions: [{ name: 'c', expression }], ...rest }));
   const make = (name: string) => own.api.client().create(configMaps, map(name), { namespace });
-  const troubled = "object.metadata.name == 'trouble' ? object.metadata.annotations['none'] == 'x' : request.name == 'asked'";
-  await own.api.client().create(validatingConfigurations, named('v', troubled));
+  const failingCondition = "object.metadata.name == 'trouble' ? object.metadata.annotations['none'] == 'x' : request.name == 'asked'";
+  await own.api.client().create(validatingConfigurations, named('v', failingCondition));
   await make('other');
   assert.is(server.reviews.length, 0);
   await make('asked');
   assert.is(server.reviews.length, 1);
   assert.match((await failureOf(make('trouble'))).message, /match conditions of webhook "v\.example\.com": .*no such key/);
   await own.api.client().delete(validatingConfigurations, 'v');
-  await own.api.client().create(validatingConfigurations, named('i', troubled, { failurePolicy: 'Ignore' }));
+  await own.api.client().create(validatingConfigurations, named('i', failingCondition, { failurePolicy: 'Ignore' }));
   await make('trouble');
   await own.close();
 });

@@ -120,8 +120,8 @@ test('a job that is suspended may start anew, and one with indexes may shrink', 
   await client.patch(jobs, 'j', 'merge', { spec: { suspend: false } }, inDefault);
   const { status } = await patchStatus({ startTime: later, succeeded: 1, completedIndexes: '0', conditions: [] });
   assert.equal(status, { startTime: later, succeeded: 1, completedIndexes: '0' });
-  const mended = await patchStatus({ startTime: times.startTime });
-  assert.is(mended.status?.startTime, times.startTime, 'after a clock that was ahead');
+  const fixed = await patchStatus({ startTime: times.startTime });
+  assert.is(fixed.status?.startTime, times.startTime, 'after a clock that was ahead');
 });
 
 test.run();

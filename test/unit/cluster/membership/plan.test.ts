@@ -180,7 +180,7 @@ test('nothing is done by a follower or during a joint change', () => {
   assert.is(nextMembershipStep(cluster('a [b]', { membership })), undefined);
 });
 
-const outlooks: [string, string, string][] = [
+const failureImpacts: [string, string, string][] = [
   ['a b c', 'c', 'fragile: 2 of 2 reachable, 2 needed'],
   ['a b c (d)', 'c', 'safe: 3 of 3 reachable, 2 needed'],
   ['a b c!', 'c', 'safe: 2 of 2 reachable, 2 needed'],
@@ -196,7 +196,7 @@ const outlooks: [string, string, string][] = [
   ['a b c {dC}', 'c', 'fragile: 2 of 2 reachable, 2 needed'],
 ];
 
-for (const [before, peer, expected] of outlooks) {
+for (const [before, peer, expected] of failureImpacts) {
   test(`what becomes of the quorum of ${before} without ${peer}`, () => {
     const { verdict, voters, reachable, needed } = impactWithout(cluster(before), peer);
     assert.is(`${verdict}: ${reachable} of ${voters} reachable, ${needed} needed`, expected);

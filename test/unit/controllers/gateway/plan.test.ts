@@ -443,8 +443,8 @@ test('BackendTLSPolicyConflictResolution', () => {
 
 test('BackendTLSPolicies', () => {
   const routes = { HTTPRoute: [route('r', 'g', [to('a')])] };
-  const statusWithCa = (authority: string | undefined, more = {}) => {
-    const configMap = () => (authority === undefined ? undefined : ({ data: { 'ca.crt': authority } } as never));
+  const statusWithCa = (issuer: string | undefined, more = {}) => {
+    const configMap = () => (issuer === undefined ? undefined : ({ data: { 'ca.crt': issuer } } as never));
     const seen = view([gateway('g', [{}])], routes, { policies: [policy('a', 'a.test', more)], configMap });
     return [
       plannedStatus(seen, 'for-a')

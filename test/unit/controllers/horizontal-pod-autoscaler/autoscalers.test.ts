@@ -46,7 +46,7 @@ function replicasOf(podSamples: PodSample[], current: number, isCpu = true): num
 const times = (count: number, podSample: PodSample): PodSample[] => Array(count).fill(podSample);
 const starting = { started: 20, changed: 20, ready: false };
 
-const table: [why: string, looks: PodSample[], current: number, replicas: number, isCpu?: boolean][] = [
+const table: [why: string, samples: PodSample[], current: number, replicas: number, isCpu?: boolean][] = [
   ['twice the load', times(2, { percent: 100 }), 2, 4],
   ['a third of it', times(6, { percent: 16 }), 6, 2],
   ['a little more than wanted', times(4, { percent: 55 }), 4, 4],
@@ -83,7 +83,7 @@ const behaviors: [
   behavior: object | undefined,
   current: number,
   recommended: number,
-  past: { recommendations?: TimedValues; changes?: TimedValues },
+  history: { recommendations?: TimedValues; changes?: TimedValues },
   is: unknown[],
 ][] = [
   ['four pods more at once', undefined, 1, 9, {}, [5, 'ScaleUpLimit']],

@@ -19,7 +19,7 @@ interface World {
   away?: Record<string, number>;
   stopped?: string[];
   gone?: string[];
-  machines?: string;
+  nodes?: string;
   wanted?: number;
   cordoned?: string;
   record?: Partial<ReplicaRecord>;
@@ -28,7 +28,7 @@ interface World {
 
 /** The plan as text. `current` begins with the writer, unless a dot precedes it. */
 function plan(current: string, behind: Record<string, { since: string; mixed?: boolean }> = {}, world: World = {}): string {
-  const { away = {}, stopped = [], gone = [], machines = 'abcd', wanted = 2, cordoned = '' } = world;
+  const { away = {}, stopped = [], gone = [], nodes = 'abcd', wanted = 2, cordoned = '' } = world;
   const names = [...current.replace('.', '')];
   const record: ReplicaRecord = { wanted, step: 5, term: 3, current: names, behind, line: 1, ...world.record };
   if (!current.startsWith('.')) record.writer = names[0] as string;
@@ -45,7 +45,7 @@ function plan(current: string, behind: Record<string, { since: string; mixed?: b
   };
   const known: Nodes = {
     candidates: () =>
-      [...machines]
+      [...nodes]
         .filter((name) => !gone.includes(name))
         .map((name) => candidateOf(name, { isOpen: !away[name] && !cordoned.includes(name) })),
     awayMs: (name) => (gone.includes(name) ? Number.POSITIVE_INFINITY : (away[name] ?? 0) * minuteMs),
@@ -65,7 +65,7 @@ const late = { since: '2026-12-23T11:00:00Z' };
 
 test('a volume with too few replicas gets another node, and one with enough is left alone', () => {
   assert.match(plan('a'), /^place [bcd]$/);
-  assert.is(plan('a', {}, { machines: 'a' }), 'lack');
+  assert.is(plan('a', {}, { nodes: 'a' }), 'lack');
   assert.is(plan('ab'), 'none');
   assert.is(plan('a', { b: late }), 'none');
   assert.match(plan('ab', {}, { wanted: 3 }), /^place [cd]$/);
@@ -98,8 +98,8 @@ test('nothing is dropped or placed while no in-sync replica is on a live node', 
 });
 
 test('the replica of a removed node stays in the record until another one is written or replaces it', () => {
-  assert.is(plan('.ab', {}, { gone: ['a'], machines: 'ab' }), 'lead b');
-  assert.is(plan('.ba', {}, { gone: ['a'], machines: 'ab' }), 'lack');
+  assert.is(plan('.ab', {}, { gone: ['a'], nodes: 'ab' }), 'lead b');
+  assert.is(plan('.ba', {}, { gone: ['a'], nodes: 'ab' }), 'lack');
   assert.match(plan('.ba', {}, { gone: ['a'] }), /^place [cd]$/);
   assert.is(plan('ba', {}, { gone: ['a'] }), 'drop a');
   assert.is(plan('.bac', {}, { gone: ['a'] }), 'drop a');
@@ -153,8 +153,8 @@ test('a replica that was built for a pending pod stays until the pod has started
 
 test('an evacuated node gives up its replica only when enough others are in sync', () => {
   const leaving = (names: string, more: World = {}): World => ({ cordoned: names, volume: { leaving: [...names] }, ...more });
-  assert.is(plan('ab', {}, leaving('b', { machines: 'abc' })), 'place c');
-  assert.is(plan('ab', {}, leaving('b', { machines: 'ab' })), 'lack');
+  assert.is(plan('ab', {}, leaving('b', { nodes: 'abc' })), 'place c');
+  assert.is(plan('ab', {}, leaving('b', { nodes: 'ab' })), 'lack');
   assert.is(plan('ab', { c: late }, leaving('b')), 'none');
   assert.is(plan('abc', {}, leaving('b')), 'drop b');
   assert.is(plan('abc', {}, leaving('a')), 'evict');

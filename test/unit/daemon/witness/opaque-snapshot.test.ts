@@ -94,7 +94,7 @@ test('a node that is behind the compacted log gets the snapshot from the witness
   const cluster = new Cluster({ electionTicks: 20, logEntriesMax: 20 });
   try {
     const a = await cluster.start('a', true);
-    const snapshot = kept(async () => ({ from: 'a', ...(await a.machine.snapshot()) }));
+    const snapshot = kept(async () => ({ from: 'a', ...(await a.stateMachine.snapshot()) }));
     const b = await cluster.start('b');
     const w = await cluster.start('w', false, { isWitness: true, stateMachine: snapshot });
     for (const peer of ['b', 'w']) {
@@ -110,8 +110,8 @@ test('a node that is behind the compacted log gets the snapshot from the witness
     cluster.cut.delete('b');
     assert.is((await cluster.leader('w')).id, 'b');
     await b.node.propose(text('more'));
-    await until(() => b.machine.items.length > writes);
-    const { items, restores } = b.machine;
+    await until(() => b.stateMachine.items.length > writes);
+    const { items, restores } = b.stateMachine;
     assert.equal([items.length, items.at(-2), restores], [writes + 1, String(writes - 1), 1]);
   } finally {
     await cluster.stop();

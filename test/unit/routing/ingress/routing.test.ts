@@ -236,15 +236,15 @@ test('users are read from both forms of their Secret', () => {
 });
 
 test('a certificate is served for the hosts it is meant for; a missing or broken one is reported', async () => {
-  const authority = await testCa();
-  const [one, two] = [await authority.issue('CN=one'), await authority.issue('CN=two')];
+  const issuer = await testCa();
+  const [one, two] = [await issuer.issue('CN=one'), await issuer.issue('CN=two')];
   const secretOf = (cert?: string, key?: string) => {
     const encode = (text?: string) => text && Buffer.from(text).toString('base64');
     return { data: { 'tls.crt': encode(cert), 'tls.key': encode(key) } } as unknown as Secret;
   };
   const table: [Secret | undefined, RegExp | undefined][] = [
     [secretOf(one.cert, one.key), undefined],
-    [secretOf(`Bag Attributes\n${one.cert}\n\n${authority.ca}`, `\r\n${one.key}`), undefined],
+    [secretOf(`Bag Attributes\n${one.cert}\n\n${issuer.ca}`, `\r\n${one.key}`), undefined],
     [undefined, /Secret cert has no usable certificate: it does not exist/],
     [secretOf(one.cert), /it has no tls.key/],
     [secretOf('nonsense', one.key), /its tls.crt contains no PEM certificate/],

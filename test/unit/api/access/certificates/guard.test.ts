@@ -24,10 +24,10 @@ const idOf = ({ cert }: Identity) => fingerprintOf(userIn(new X509Certificate(ce
 
 test('a revoked certificate gets 401, and its watches, connections and page sessions end', async () => {
   const it = await listeningApi();
-  const ann = await it.authority.issue('CN=ann, O=system:masters');
-  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.authority.ca, ...ann });
+  const ann = await it.issuer.issue('CN=ann, O=system:masters');
+  const session = http2.connect(`https://127.0.0.1:${it.port}`, { ca: it.issuer.ca, ...ann });
   try {
-    const [annsAgent, bobsAgent] = [it.as(ann), it.as(await it.authority.issue('CN=bob, O=system:masters'))];
+    const [annsAgent, bobsAgent] = [it.as(ann), it.as(await it.issuer.issue('CN=bob, O=system:masters'))];
     const { code } = (await it.request('/ui/codes', { method: 'POST' }, annsAgent)).json();
     const page = { 'kontiki-page': '1', 'content-type': 'application/json' };
     const signedIn = await it.request('/ui/session', { method: 'POST', headers: page, body: JSON.stringify({ code }) });

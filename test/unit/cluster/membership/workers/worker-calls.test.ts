@@ -126,12 +126,12 @@ test('it gets backup keys only for PVCs on its own disk that request backups, wh
 });
 
 test('its certificate is for its own name and addresses, whatever it asks for', async () => {
-  const { call, ca: authority } = await calls();
+  const { call, ca: issuer } = await calls();
   const { question } = await askedCertificate('kubernetes', ['10.0.0.9'], linuxHost());
   const { cert, ca } = (await call('POST /cluster/certificate', question)) as SignedCertificate;
-  assert.is(ca, authority.cert);
+  assert.is(ca, issuer.cert);
   const made = new X509Certificate(cert);
-  assert.ok(made.checkIssued(new X509Certificate(authority.cert)));
+  assert.ok(made.checkIssued(new X509Certificate(issuer.cert)));
   assert.equal(
     [made.checkHost('w-name'), made.checkIP('10.0.0.9'), made.checkHost('kubernetes')],
     ['w-name', '10.0.0.9', undefined],

@@ -117,7 +117,7 @@ test('what cannot be given is refused before anything is made', async () => {
 });
 
 test('the page orders the same, for administrators', async () => {
-  const { request, as, authority: others, codes, close } = await setUp();
+  const { request, as, issuer: others, codes, close } = await setUp();
   const headers = { 'content-type': 'application/json' };
   const post = (what: string, body: object, agent?: https.Agent) =>
     request(`/kontiki/access/${what}`, { method: 'POST', headers, body: JSON.stringify(body) }, agent);

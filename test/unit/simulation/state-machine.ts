@@ -25,11 +25,11 @@ async function* stream(chunks: readonly Uint8Array[], breaks: boolean): AsyncGen
   for (const chunk of chunks) yield breaks ? chunk.subarray(0, chunk.length / 2) : chunk;
 }
 
-export class Node {
+export class SimulatedStateMachine {
   readonly #id: string;
   readonly #store: Store;
   readonly #checker: Checker;
-  past: RecordedHistory | undefined;
+  history: RecordedHistory | undefined;
   #image = emptyImage;
   /** The last revision that the watch showed. */
   #seen = 0;
@@ -51,11 +51,11 @@ export class Node {
     image: Image,
     checker: Checker,
     keep?: (store: Store) => Promise<RecordedHistory>,
-  ): Promise<Node> {
-    const node = new Node(id, await Store.open({ clock: standstill }), checker);
-    if (image.index > 0) await node.restore(image);
-    node.past = await keep?.(node.#store);
-    return node;
+  ): Promise<SimulatedStateMachine> {
+    const stateMachine = new SimulatedStateMachine(id, await Store.open({ clock: standstill }), checker);
+    if (image.index > 0) await stateMachine.restore(image);
+    stateMachine.history = await keep?.(stateMachine.#store);
+    return stateMachine;
   }
 
   get index(): number {
@@ -85,7 +85,7 @@ export class Node {
       request = requestId;
     });
     this.#checkWatch();
-    this.past?.witness();
+    this.history?.witness();
     this.#checker.applied(this.#id, previous, entry, JSON.stringify([this.revision, result]));
     if (this.#events > 0) this.#checker.tookEffect(request, this.revision);
     if (entry.index % hashEvery === 0) this.#checker.state(entry.index, this.stateHash);
