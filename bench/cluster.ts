@@ -1,7 +1,7 @@
 /**
  * Measures real local clusters. Prints Markdown rows. Everything shares one host, so compare ratios, not absolute times.
  * `placing`: one peer with simulated nodes; scheduling throughput, its cost to the leader, and the time for a Deployment of 50.
- * `placing PODS/MACHINES …`: only these rounds, see placing.ts.
+ * `placing PODS/NODES …`: only these rounds, see placing.ts.
  * `peers`: three peers; memory, startup, pods, writes, failover.
  * Without an argument, both.
  */
@@ -58,7 +58,7 @@ async function reportIdleCpu(): Promise<void> {
   const before = used();
   await delay(systemClock, idle.watchedMs);
   const shares = used().map((ns, index) => `${((ns - before[index]!) / idle.watchedMs / 1e4).toFixed(1)} %`);
-  row('processor of idle machines, of one core', shares.join(', '));
+  row('CPU of idle nodes, of one core', shares.join(', '));
 }
 
 function clientOf(peer: number): ReturnType<typeof createHttpClient> {

@@ -131,7 +131,7 @@ for (let index = 0; index < Number(values.rounds); index++) {
   }
 }
 
-console.log('\n| machine | pod of a | times | p50 | max |\n|---|---|---|---|---|');
+console.log('\n| node | pod of a | times | p50 | max |\n|---|---|---|---|---|');
 for (const fault of Object.keys(faults)) {
   for (const kind of Object.keys(kinds)) {
     const ms = results.filter((each) => each.fault === fault && each.kind === kind).map((each) => each.ms);

@@ -188,7 +188,7 @@ export class FleetNode {
 
   /** Stops the node like a power failure, without notifying anyone. */
   async stop(): Promise<void> {
-    this.#stopping.abort(new Error('the machine stops'));
+    this.#stopping.abort(new Error('the node stops'));
     for (const stop of this.#stops.toReversed()) await stop();
   }
 

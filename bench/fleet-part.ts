@@ -42,7 +42,7 @@ async function reportStalls(): Promise<void> {
   for (;;) {
     const ms = await lateMs();
     if (ms > 1_000)
-      console.error(`${new Date().toISOString()} machines ${first} to ${last} stood still for ${Math.round(ms)} ms`);
+      console.error(`${new Date().toISOString()} nodes ${first} to ${last} stood still for ${Math.round(ms)} ms`);
   }
 }
 

@@ -78,7 +78,7 @@ export class FleetReads {
     const answer = await this.#connection.get(path, {}, signal).catch((error: unknown) => {
       throw serviceUnavailable(errorMessage(error));
     });
-    if (!answer) throw serviceUnavailable('the other machine does not speak HTTP/2');
+    if (!answer) throw serviceUnavailable('the other node does not speak HTTP/2');
     if (answer.statusCode !== 200) throw new StatusError(JSON.parse(await text(answer)));
     return answer;
   }

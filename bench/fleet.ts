@@ -1,5 +1,5 @@
 /**
- * Measures the leader's cost for many simulated nodes that speak the real protocol (fleet-node.ts) to real voters: MACHINES PODS
+ * Measures the leader's cost for many simulated nodes that speak the real protocol (fleet-node.ts) to real voters: NODES PODS
  * DAYS VOTERS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
  */
 
@@ -74,7 +74,7 @@ async function usage(what: string): Promise<void> {
   await wait(quietMs);
   const after = cpuMs(pid(), threads);
   const shares = [...after].map(([name, ms]) => `${name} ${(((ms - (before.get(name) ?? 0)) * 100) / quietMs).toFixed(1)} %`);
-  row(`${what}: processor`, shares.join(', '));
+  row(`${what}: CPU`, shares.join(', '));
   row(`${what}: memory, now / the most so far`, `${memoryMb(pid()).toFixed(0)} / ${memoryMb(pid(), 'most').toFixed(0)} MB`);
 }
 
@@ -114,7 +114,7 @@ async function runPods(client: Client, day: number): Promise<void> {
     `${percentile(samples, 0.5).toFixed(1)} / ${percentile(samples, 0.99).toFixed(0)} ms`,
   );
   const used = [...cpuMs(pid(), threads)].map(([name, ms]) => `${name} ${((ms - before.used.get(name)!) / podCount).toFixed(1)}`);
-  row(`${what}: processor time for each, ms`, used.join(', '));
+  row(`${what}: CPU time for each, ms`, used.join(', '));
   row(`${what}: sent for each`, `${(((sentMb(pid()) - before.sentMb) * 1024) / podCount).toFixed(0)} KB`);
   const listMs = performance.now();
   const { items } = await client.list(pods, { namespace });
@@ -144,7 +144,7 @@ async function loseLeader(): Promise<void> {
     await usage('the next leader');
     const left = new Set((await client.list(pods, { namespace })).items.map(({ metadata }) => metadata.uid));
     const replaced = before.pods.filter(({ metadata }) => !left.has(metadata.uid)).length;
-    row('living machines called dead meanwhile, and pods replaced', `${(await deaths()) - before.deaths}, ${replaced}`);
+    row('living nodes called dead meanwhile, and pods replaced', `${(await deaths()) - before.deaths}, ${replaced}`);
   } finally {
     client.close();
   }
@@ -164,8 +164,8 @@ async function main(): Promise<void> {
     parts = await startFleet(token);
     const ready = async () => (await client.list(nodes)).items.filter(isReady).length;
     while ((await ready()) < nodeCount + voters) await wait(500);
-    row(`${nodeCount} machines join, until all are Ready`, seconds(startedMs));
-    await usage(`${nodeCount} machines at rest`);
+    row(`${nodeCount} nodes join, until all are Ready`, seconds(startedMs));
+    await usage(`${nodeCount} nodes at rest`);
 
     const createdMs = performance.now();
     const runsEverywhere = await createDaemonSet(client, nodeCount);
@@ -179,7 +179,7 @@ async function main(): Promise<void> {
     const [lostMs, beforeMb] = [performance.now(), sentMb(pid())];
     parts[0]!.stdin!.write('sim-1\n');
     while (isReady(await client.get(nodes, 'sim-1'))) await wait(50);
-    row('a machine is lost, until its Node is not ready', seconds(lostMs));
+    row('a node is lost, until its Node is not ready', seconds(lostMs));
     await usage('after that');
     row('sent since the loss', `${(sentMb(pid()) - beforeMb).toFixed(0)} MB`);
     await loseLeader();

@@ -17,7 +17,7 @@ export async function reportHistoryCost(): Promise<void> {
   const [all, history] = [await ofDaemon(), ofHistory()];
   const part = ((history / (all - history)) * 100).toFixed(1);
   console.log(
-    `| processor time of a create; the history's part of it | ${all.toFixed(0)} µs; ${history.toFixed(1)} µs: ${part} % more |`,
+    `| CPU time of a create; the history's part of it | ${all.toFixed(0)} µs; ${history.toFixed(1)} µs: ${part} % more |`,
   );
 }
 

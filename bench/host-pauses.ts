@@ -1,5 +1,5 @@
 /**
- * Detects pauses of the whole machine, as guests of a busy hypervisor have. Wakes every millisecond at the highest priority, and
+ * Detects pauses of the whole host, as guests of a busy hypervisor have. Wakes every millisecond at the highest priority, and
  * prints the start and end of each gap in Unix milliseconds.
  */
 import { setPriority } from 'node:os';

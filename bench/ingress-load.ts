@@ -47,7 +47,7 @@ server.listen(8080);`;
 const ca = await testCa();
 const lab = new Lab();
 /** When pods ended abruptly. */
-const losses: { of: 'pod' | 'machine'; atMs: number; untilMs: number }[] = [];
+const losses: { of: 'pod' | 'node'; atMs: number; untilMs: number }[] = [];
 await lab.up(3);
 let failed = false;
 try {
@@ -91,7 +91,7 @@ async function run(): Promise<boolean> {
   const isExcused = ({ what, begunMs, endedMs }: LoadReport['failures'][number]) =>
     losses.some(
       ({ of, atMs, untilMs }) =>
-        (what.includes('POST') || (of === 'machine' && what.endsWith(' 504'))) && begunMs < untilMs && endedMs > atMs,
+        (what.includes('POST') || (of === 'node' && what.endsWith(' 504'))) && begunMs < untilMs && endedMs > atMs,
     );
   const [excused = [], wrong = []] = [true, false].map((is) => report.failures.filter((one) => isExcused(one) === is));
   for (const [how, all] of Object.entries({ excused, error: wrong })) {
@@ -126,9 +126,9 @@ async function disturb(untilMs: number): Promise<{ name: string; atMs: number }[
     ['new certificates', setCertificate],
     ['deleted pods', async () => lab.ok(['delete', 'pod', '--wait=false', await aPod()])],
     ['crashes', crash],
-    ['machines cut off', cutOff],
+    ['nodes cut off', cutOff],
     ['changes of scale', () => lab.ok(['scale', 'deployment/load', '--replicas=3'])],
-    ['drained machines', () => lab.ok(['drain', 'peer-2', '--ignore-daemonsets', '--delete-emptydir-data', '--timeout=60s'])],
+    ['drained nodes', () => lab.ok(['drain', 'peer-2', '--ignore-daemonsets', '--delete-emptydir-data', '--timeout=60s'])],
     ['rollouts', () => lab.ok(['uncordon', 'peer-2']).then(() => lab.ok(['rollout', 'restart', 'deployment/load']))],
   ];
   const done: { name: string; atMs: number }[] = [];
@@ -153,7 +153,7 @@ async function cutOff(): Promise<void> {
   const atMs = Date.now();
   await lab.kontiki('dev', 'cut', '3');
   await lab.ok(['wait', 'node/peer-3', '--for=condition=Ready=Unknown', '--timeout=60s']);
-  losses.push({ of: 'machine', atMs, untilMs: Date.now() });
+  losses.push({ of: 'node', atMs, untilMs: Date.now() });
   await lab.ok(['rollout', 'status', 'deployment/load', '--timeout=90s']);
   await lab.kontiki('dev', 'heal');
   await lab.ok(['wait', 'node/peer-3', '--for=condition=Ready', '--timeout=60s']);

@@ -78,7 +78,7 @@ async function measured(count: number): Promise<Tally[]> {
 }
 
 try {
-  const columns = ['log', 'LevelDB'].map((name) => `${name} p50 / p99 / processor, disk`);
+  const columns = ['log', 'LevelDB'].map((name) => `${name} p50 / p99 / CPU, disk`);
   console.log(`| entries of 1 KiB in a batch | ${columns.join(' | ')} |\n|---|---|---|`);
   for (const count of [1, 100]) {
     const cells = (await measured(count)).map(({ samplesMs, cpuMs, diskBytes }) => {

@@ -45,7 +45,7 @@ async function measureIdle(): Promise<void> {
   await delay(systemClock, idle.seconds * 1_000);
   for (const [index, pid] of pids.entries()) {
     const part = (cpuNs(pid) - used[index]!) / (idle.seconds * 1e9);
-    const where = index === 0 ? 'where they are used' : 'on the other machine';
+    const where = index === 0 ? 'where they are used' : 'on the other node';
     console.log(
       `process with ${idle.volumes} idle volumes ${where}: ${Math.round(memoryMb(pid))} MB, ${(part * 100).toFixed(1)} % of a core`,
     );

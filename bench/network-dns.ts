@@ -46,7 +46,7 @@ export async function measureDns({ netnsFile, dir, row, save }: DnsBench): Promi
     ['kontiki', [process.execPath, ...nodeFlags, server, String(port)]],
     ['unbound', ['unbound', '-c', join(dir, 'unbound.conf')]],
   ] as const;
-  row('DNS on one processor', 'answers a second', 'at 10,000 a second: mean', 'p99', 'most', 'lost');
+  row('DNS on one CPU', 'answers a second', 'at 10,000 a second: mean', 'p99', 'most', 'lost');
   row('---', '---', '---', '---', '---', '---');
   for (const [name, command] of contestants) {
     const child = spawn('nsenter', [`--net=${netnsFile}`, 'taskset', '-c', '0', ...command], {

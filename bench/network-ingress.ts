@@ -72,7 +72,7 @@ async function compare(netnsFile: string, row: Row, bench: IngressBench): Promis
     );
     await start(podPorts[0]!, 1, ['nginx', '-c', `${dir}/pods.conf`]);
     const table: string[][] = [
-      ['proxy', 'hosts', 'requests a second', 'processor time of one', 'beside an Ingress', 'one client: p50', 'p99'],
+      ['proxy', 'hosts', 'requests a second', 'CPU time of one', 'beside an Ingress', 'one client: p50', 'p99'],
       ['---', '---', '---', '---', '---', '---', '---'],
     ];
     for (const hosts of [1, 5_000]) {

@@ -97,7 +97,7 @@ export async function measureNames(row: (...cells: string[]) => void, count = 20
       samples.map((sample) => sample.listed),
     );
     printFigures(
-      'to a connection by name from another machine',
+      'to a connection by name from another node',
       samples.map((sample) => sample.connected),
     );
   } finally {

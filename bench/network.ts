@@ -115,12 +115,12 @@ async function measurePaths(members: readonly TestNode[]): Promise<void> {
   row('way', 'one stream', 'round trip', 'new connection with an answer');
   row('---', '---', '---', '---');
   await path('plain veth pair', left, right, '192.0.2.2');
-  await path('pod to pod on one machine', a.netnsFile, b.netnsFile, b.ip);
-  await path('plain VXLAN between machines', one.netnsFile, two.netnsFile, '198.51.100.2');
-  await path('pod to pod of another machine, through the tunnel', a.netnsFile, c.netnsFile, c.ip);
+  await path('pod to pod on one node', a.netnsFile, b.netnsFile, b.ip);
+  await path('plain VXLAN between nodes', one.netnsFile, two.netnsFile, '198.51.100.2');
+  await path('pod to pod of another node, through the tunnel', a.netnsFile, c.netnsFile, c.ip);
   const service = { ip: '10.43.0.9', protocol: 'tcp', port: 7, backends: [{ ip: b.ip, port: 7 }] } as const;
   await one.network.setServices([service, ...frontends(1_000)], ranges);
-  await path('pod to a service on one machine, one of 1,000', a.netnsFile, '', service.ip);
+  await path('pod to a service on one node, one of 1,000', a.netnsFile, '', service.ip);
 }
 
 const ranges = ['10.43.0.0/16'];

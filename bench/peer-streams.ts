@@ -57,7 +57,7 @@ async function measure(megabytes: number): Promise<void> {
   };
   const waits: number[] = [];
   transport.onFrame('consensus', (_from, frame) => waits.push(performance.now() - Buffer.from(frame).readDoubleBE()));
-  console.log('| streams | MB/s | processor time per GB | a frame there and back, p50 / p99 |\n|---|---|---|---|');
+  console.log('| streams | MB/s | CPU time per GB | a frame there and back, p50 / p99 |\n|---|---|---|---|');
   for (const streams of [0, 1, 1, 4, 32]) {
     waits.length = 0;
     const timer = setInterval(() => {

@@ -1,6 +1,6 @@
 /**
  * Scheduling throughput and its cost to the leader. cluster.ts runs it in the network of a one-peer local cluster whose directory
- * is the first argument; each further argument is a round of `pods/machines`. Prints Markdown rows.
+ * is the first argument; each further argument is a round of `pods/nodes`. Prints Markdown rows.
  * 16 clients create the pods; with `/replicaset`, one ReplicaSet does. With `/waiting` all pods exist and are unschedulable
  * because one pod excludes them; timing starts at its deletion, and so covers only decisions and bindings.
  */
@@ -145,10 +145,10 @@ async function measureScheduling(podCount: number, nodeCount: number, mode: Crea
   const after = cpuMs(pid, threads);
   const used = [...after].map(([name, ms]) => `${name} ${((ms - (before.get(name) ?? 0)) / podCount).toFixed(2)}`);
   const rate = (ms: number) => `${((podCount * 1000) / ms).toFixed(0)} per s`;
-  const what = `${podCount} pods ${modeLabels[mode]}on ${nodeCount} machines`;
+  const what = `${podCount} pods ${modeLabels[mode]}on ${nodeCount} nodes`;
   if (mode === 'waiting') console.log(`| ${what}: bound | ${rate(boundMs)} |`);
   else console.log(`| ${what}: created / bound | ${rate(createdMs)} / ${rate(boundMs)} |`);
-  console.log(`| processor time of the leader for each, ms | ${used.join(', ')} |`);
+  console.log(`| CPU time of the leader for each, ms | ${used.join(', ')} |`);
   console.log(`| its memory, MB | ${memoryMb(pid).toFixed(0)} |`);
   if (mode === 'replicaset') await send('DELETE', `${replicaSets}/many?propagationPolicy=Orphan`);
   await send('DELETE', `${path}?gracePeriodSeconds=0`);

@@ -252,7 +252,7 @@ async function measureAtOnce(): Promise<void> {
   }
   row(`start, ${atOnce} at once`, ...figures);
   row('the same to the first HTTP answer', ...answered);
-  row('processor time for each of them', ...spent);
+  row('CPU time for each of them', ...spent);
 }
 
 async function measureIdle(): Promise<void> {
@@ -277,7 +277,7 @@ async function measureIdle(): Promise<void> {
   const live = monitors();
   const monitorMb = live.reduce((sum, { pid }) => sum + pssMb(pid), 0) / live.length;
   const after = pssMb(parts.agent);
-  row(`processor with ${idleCount} idle pods, half exec and half HTTP probes each 10 s, of one core`, share.join(', '), '–', '–');
+  row(`CPU with ${idleCount} idle pods, half exec and half HTTP probes each 10 s, of one core`, share.join(', '), '–', '–');
   row(`agent with ${idleCount} pods, PSS (with none: ${before.toFixed(0)} MB)`, `${after.toFixed(0)} MB`, '–', '–');
   row(
     'memory of one more pod, PSS of its monitor and growth of the agent',

@@ -48,7 +48,7 @@ async function measure(name: string, peers: number): Promise<void> {
   }
 }
 
-const columns = ['program', 'machines', 'create, one client: p50, p99', '32 clients', 'processor time of a create, all machines'];
+const columns = ['program', 'nodes', 'create, one client: p50, p99', '32 clients', 'CPU time of a create, all nodes'];
 columns.push('of a core, idle', 'MB idle', `MB with ${objects} objects`);
 console.log(`| ${columns.join(' | ')} |\n|${columns.map(() => '---|').join('')}`);
 for (let round = 0; round < Number(values.rounds); round++) {

@@ -55,7 +55,7 @@ for (let index = 0; index < podCount; index++) {
   cache.assume(needsOf(pod), `node-${(index * 7) % nodeCount}`);
 }
 
-console.log('| a decision on one pod | processor time, mean |\n| --- | --- |');
+console.log('| a decision on one pod | CPU time, mean |\n| --- | --- |');
 for (const [what, spec] of [
   ['that asks for CPU and memory', {}],
   ['required far from its siblings', apart(7)],

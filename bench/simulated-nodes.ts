@@ -21,7 +21,7 @@ export class SimulatedNodes {
 
   /** Resolves when there are `count` schedulable nodes. */
   async growTo(count: number): Promise<void> {
-    if (count < this.#names.length) throw new Error('machines are only added: give the rounds with fewer machines first');
+    if (count < this.#names.length) throw new Error('nodes are only added: give the rounds with fewer nodes first');
     const added = Array.from({ length: count - this.#names.length }, (_, index) => `sim-${this.#names.length + index}`);
     await inBatches(added, (name) => this.#add(name));
     this.#names.push(...added);

@@ -36,7 +36,7 @@ async function measured<T>(what: string, work: () => Promise<T>): Promise<T> {
   watch();
   watching = false;
   console.log(
-    `${what}: longest turn ${longest.toFixed(1)} ms of processor time, ${((performance.now() - beganMs) / 1000).toFixed(1)} s in all`,
+    `${what}: longest turn ${longest.toFixed(1)} ms of CPU time, ${((performance.now() - beganMs) / 1000).toFixed(1)} s in all`,
   );
   await turn();
   return result;

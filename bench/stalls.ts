@@ -46,9 +46,9 @@ export class Stalls {
     this.#readings = [];
     const own = all.filter((one) => !this.#stops.some((stop) => stop.fromMs < one.toMs && stop.toMs > one.fromMs));
     const most = (kind: 'clock' | 'cpu') => Math.max(...own.map((one) => one[kind])).toFixed(0);
-    const figures = own.length > 0 ? `${most('clock')} ms, in processor time ${most('cpu')} ms` : 'not measured';
+    const figures = own.length > 0 ? `${most('clock')} ms, in CPU time ${most('cpu')} ms` : 'not measured';
     const left = all.length - own.length;
-    return left > 0 ? `${figures} (without ${left} of ${all.length} readings: the machine stood still)` : figures;
+    return left > 0 ? `${figures} (without ${left} of ${all.length} readings: the host stood still)` : figures;
   }
 
   close(): void {

@@ -39,9 +39,9 @@ for (let round = 0; round <= Number(values.rounds); round++) {
       await delay(systemClock, warmMs);
       continue;
     }
-    take('the first start of a machine', firstMs);
+    take('the first start of a node', firstMs);
     waits.push(waitedMs);
-    take(byClock('the first start of a machine'), firstAgeMs);
+    take(byClock('the first start of a node'), firstAgeMs);
     const config = lab.state.peers[0]!.configFile;
     for (const words of [['--version'], ['version', '--config', config], ['dev', 'status', '--dir', lab.dir]])
       await measureCommand(...words);
@@ -58,8 +58,8 @@ const median = (all: number[]) =>
     all.sort((a, b) => a - b),
     0.5,
   );
-console.log('| until a cluster of one machine | time |\n|---|---|');
+console.log('| until a cluster of one node | time |\n|---|---|');
 console.log(`| is Ready, by \`kontiki dev up\` | ${(median(waits) / 1_000).toFixed(1)} s |`);
 console.log(`| answers, by \`kind create cluster\` | ${kindSeconds} s |`);
-console.log('\n| what | processor time, or by the clock |\n|---|---|');
+console.log('\n| what | CPU time, or by the clock |\n|---|---|');
 for (const [what, all] of samples) console.log(`| ${what} | ${median(all).toFixed(0)} ms |`);

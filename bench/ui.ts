@@ -230,7 +230,7 @@ async function measureDaemon(context: BrowserContext, load: Load, origin: string
   }
   const open = [await share(false), await share(true)];
   for (const page of pages) await page.close();
-  row(`processor of the daemon with ${pagesOpen} first pages open; with none`, `${open[0]}; ${without[0]}`);
+  row(`CPU of the daemon with ${pagesOpen} first pages open; with none`, `${open[0]}; ${without[0]}`);
   row(`the same while ${changesPerSecond} pods change each second`, `${open[1]}; ${without[1]}`);
 }
 

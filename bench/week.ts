@@ -75,7 +75,7 @@ async function live(templates: { rollout: Template; run: Template }, dir: string
     disk: { state: { low: false, totalBytes: 2 ** 40, freeBytes: 2 ** 39, lowBytes: 0, reserveBytes: 0 } },
     isTrusted: () => true,
     status: () => ({ id: 'a', membership: { voters: ['a'], votersOutgoing: [], learners: [] } }) as unknown as ConsensusStatus,
-    open: () => ({ files: async () => [], read: () => Promise.reject(new Error('there is no other machine')) }),
+    open: () => ({ files: async () => [], read: () => Promise.reject(new Error('there is no other node')) }),
   });
   const write = async (writes: readonly (readonly [key: string, text: string | undefined])[]) => {
     const operations = writes.map(([key, text]) => {
@@ -157,7 +157,7 @@ try {
   const pods = (deployments * replicas) / nodes;
   const jobsEach5Minutes = cronJobs / nodes;
   await writeUsage(usage, { pods, jobsEach5Minutes, minutes: (days * dayMs) / minuteMs, startMs: Date.now() - days * dayMs });
-  console.log(`\nUsage files of a machine with ${pods} pods: ${mib(await sizeOf(usage))}`);
+  console.log(`\nUsage files of a node with ${pods} pods: ${mib(await sizeOf(usage))}`);
 } finally {
   await rm(directory, { recursive: true });
 }

@@ -1,4 +1,4 @@
-# Sourced by scripts that test in emulated machines: builds disks with Debian and its kernel. Needs debootstrap and kmod.
+# Sourced by scripts that test in emulated VMs: builds disks with Debian and its kernel. Needs debootstrap and kmod.
 cache=/var/cache/kontiki-emulator
 # The Debian release: 12 or 13. Of 11 only the kernel is used.
 debian=12

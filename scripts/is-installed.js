@@ -1,5 +1,5 @@
 /**
- * Ends with 0 when node_modules holds what the lock file wants on this machine. `npm ci` would take minutes to install the same again. Runs with
+ * Ends with 0 when node_modules holds what the lock file wants on this host. `npm ci` would take minutes to install the same again. Runs with
  * any Node.js, before ours is installed.
  */
 import { readFileSync } from 'node:fs';

@@ -16,7 +16,7 @@ export interface CsiDriverOptions {
   nodeId: string;
   /** The local path of the kubelet's directory. */
   kubelet: string;
-  /** Where its volumes are stored. Drivers on several nodes may share it, and `books`. */
+  /** Where its volumes are stored. Drivers on several nodes may share it, and `state`. */
   store: string;
   state?: BackendState;
   /** Default: all known capabilities. */

@@ -28,13 +28,13 @@ export async function countChecks(
       if (line === lastLine) ended = true;
     });
   } catch (error) {
-    console.log(`FAIL the machine: ${errorMessage(error)}`);
+    console.log(`FAIL the VM: ${errorMessage(error)}`);
     failed++;
   } finally {
     rmSync(dir, { recursive: true });
   }
   if (!ended && failed === 0) {
-    console.log('FAIL the machine did not come to the end of its checks');
+    console.log('FAIL the VM did not come to the end of its checks');
     failed++;
   }
   console.log(`${passed} passed, ${failed} failed`);

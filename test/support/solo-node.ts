@@ -114,7 +114,7 @@ export class SoloNode {
     const left = (JSON.parse(links) as { ifname: string }[]).filter(({ ifname }) => /^(kontiki|ktk)/.test(ifname));
     execFileSync('ip', ['netns', 'delete', this.#namespace]);
     rmSync(this.dir, { recursive: true });
-    if (code !== 0 || left.length > 0) throw new Error(`the machine was not cleaned up: ${stderr}${JSON.stringify(left)}`);
+    if (code !== 0 || left.length > 0) throw new Error(`the node was not cleaned up: ${stderr}${JSON.stringify(left)}`);
   }
 
   #run(...words: string[]): Promise<Outcome> {

@@ -194,12 +194,12 @@ test('a container that cannot start reports the reason', async () => {
 });
 
 test('containers share a PID namespace if the pod requests it, and get the stop signal', async () => {
-  const reportDir = mkdtempSync(join(dir, 'told-'));
+  const reportDir = mkdtempSync(join(dir, 'report-'));
   const main = {
-    ...shell('trap "echo bye > /told/last; exit" TERM; echo set; while :; do sleep 0.1; done'),
-    volumeMounts: [{ name: 'told', mountPath: '/told' }],
+    ...shell('trap "echo bye > /report/last; exit" TERM; echo set; while :; do sleep 0.1; done'),
+    volumeMounts: [{ name: 'report', mountPath: '/report' }],
   };
-  const volumes = [{ name: 'told', hostPath: { path: reportDir } }];
+  const volumes = [{ name: 'report', hostPath: { path: reportDir } }];
   const other = { ...shell('exec sleep 1234'), name: 'other' };
   await lab.createPod('shared', { shareProcessNamespace: true, containers: [main, other], volumes });
   await lab.trapped('shared');

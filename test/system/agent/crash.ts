@@ -188,7 +188,7 @@ test('a node whose processes are killed repeatedly converges to the state in the
   let last: string[] = [];
   await lab
     .eventually(
-      'the machine holds what the API says',
+      'the node holds what the API says',
       async () => {
         last = difference(wantedOnHost(host, await list(), unwatched), foundOnHost(host, unwatched));
         return last.length === 0 || undefined;

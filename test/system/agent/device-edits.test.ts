@@ -12,7 +12,7 @@ const hook = `#!/bin/sh
 read -r state
 bundle=$(echo "$state" | sed 's/.*"bundle":"\\([^"]*\\)".*/\\1/')
 root=$(sed 's/.*"root":{"path":"\\([^"]*\\)".*/\\1/' "$bundle/config.json")
-echo "$1 $ABOUT" >> "$(dirname "$0")/told"
+echo "$1 $ABOUT" >> "$(dirname "$0")/report"
 [ "$1" != createContainer ] || ln -s gpu.so "$root/usr/lib/libgpu.so.1"
 `;
 
@@ -55,7 +55,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     await lab.startAgent();
     write('gpu', edits);
     write('plain', { env: edits.env, mounts: edits.mounts });
-    await until('the machine has them', async () => {
+    await until('the node has them', async () => {
       const { allocatable = {} } = (await lab.api.get(nodes, lab.options.nodeName)).status ?? {};
       return names.every((name) => allocatable[name] === '1');
     });
@@ -78,7 +78,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     const seen = '0\nof the driver\ninside\n2\ncharacter special file 1:7';
     assert.is(await lab.shell('gpu', inspectScript), `${seen} 1000\n`);
     await lab.deletePod('gpu');
-    const hookLog = () => readFileSync(join(dir, 'told'), 'utf8');
+    const hookLog = () => readFileSync(join(dir, 'report'), 'utf8');
     await until('the last hook has run', () => hookLog().includes('poststop'));
     assert.is(hookLog(), onHost.map((stage) => `${stage} gpu\n`).join(''));
 

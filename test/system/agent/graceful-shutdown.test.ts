@@ -19,7 +19,7 @@ test('a pod moves if its owner replaces it and a node can take it; one that must
     );
   assert.is(outcomeOf('Always', 'ReplicaSet'), 'moves');
   assert.is(outcomeOf('Always', 'StatefulSet'), 'moves');
-  assert.is(outcomeOf('Always', 'ReplicaSet', false), 'returns', 'a cluster of one machine');
+  assert.is(outcomeOf('Always', 'ReplicaSet', false), 'returns', 'a cluster of one node');
   assert.is(outcomeOf('Always', 'DaemonSet'), 'returns');
   assert.is(outcomeOf('Always', undefined), 'returns');
   assert.is(outcomeOf('OnFailure', undefined), 'returns');
@@ -28,18 +28,18 @@ test('a pod moves if its owner replaces it and a node can take it; one that must
 
 test('hooks and signals come first, critical pods end last, and who ignores the signal ends within the bound', async () => {
   const lab = await Lab.open({ switchOffGrace: { totalMs: 4_000, criticalMs: 2_000 } });
-  const reportDir = mkdtempSync(join(tmpdir(), 'kontiki-told-'));
+  const reportDir = mkdtempSync(join(tmpdir(), 'kontiki-report-'));
   try {
     const reportingSpec = (name: string): Pick<PodSpec, 'containers' | 'volumes'> & { containers: [Container] } => ({
       containers: [
         {
           ...{ name: 'main', image },
-          command: ['sh', '-c', `trap 'echo ${name} ends >> /told/all; exit 0' TERM; echo set; sleep 1000 & wait`],
-          lifecycle: { preStop: { exec: { command: ['sh', '-c', `echo ${name} is warned >> /told/all`] } } },
-          volumeMounts: [{ name: 'told', mountPath: '/told' }],
+          command: ['sh', '-c', `trap 'echo ${name} ends >> /report/all; exit 0' TERM; echo set; sleep 1000 & wait`],
+          lifecycle: { preStop: { exec: { command: ['sh', '-c', `echo ${name} is warned >> /report/all`] } } },
+          volumeMounts: [{ name: 'report', mountPath: '/report' }],
         },
       ],
-      volumes: [{ name: 'told', hostPath: { path: reportDir } }],
+      volumes: [{ name: 'report', hostPath: { path: reportDir } }],
     });
     const deaf = { name: 'main', image, command: ['sh', '-c', "trap '' TERM; echo set; sleep 1000 & wait; wait"] };
     await lab.api.create(nodes, {

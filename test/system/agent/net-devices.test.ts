@@ -29,7 +29,7 @@ test.before(async () => {
   const { executor } = one;
   lab.parts = { executor, network: createNodeNetwork({ executor, dataDir: lab.dataDir, logger: silentLogger }) };
   await lab.startAgent();
-  await until('the machine has the device', async () => {
+  await until('the node has the device', async () => {
     return (await lab.api.get(nodes, lab.options.nodeName)).status?.allocatable?.[name] === '2';
   });
 });
@@ -69,7 +69,7 @@ test('a pod waits for its interface, keeps it while containers and agents restar
   });
   assert.is(await net1Address(), 'inet 10.93.0.9/24\n');
   await lab.deletePod('a');
-  await until('the machine has it back', () => one.run('ip', '-o', 'address').includes('10.93.0.9/24'));
+  await until('the node has it back', () => one.run('ip', '-o', 'address').includes('10.93.0.9/24'));
   assert.match(one.run('ip', '-o', 'address', 'show', 'dev', 'wan'), '10.93.0.9/24');
   assert.equal((await lab.api.list(pods)).items, []);
 });

@@ -97,7 +97,7 @@ test('without restarts the phase is the outcome, and nothing but the log is kept
   assert.is((await getText(lab.options.agentSocket, '/logs/default/good/main')).text, 'done\n');
   assert.not.ok((await lab.cgroups.list()).includes(good.metadata.uid!));
   const { dir } = podPaths(lab.dataDir, good.metadata.uid!);
-  await until('the folder is what it will be', () => readdirSync(dir).length === 3);
+  await until('the directory is what it will be', () => readdirSync(dir).length === 3);
   assert.equal(readdirSync(dir).sort(), ['_run', 'main', 'state.json']);
   assert.equal(mountsOf(dir), []);
 });

@@ -136,7 +136,7 @@ test('infeasible and deferred resizes are reported; a new agent continues them',
   await lab.running('grows');
   await lab.running('other');
   await resize('grows', { requests: { cpu: '5' } });
-  const never = await lab.podUntil('grows', 'is told', (_status, pod) => conditionOf(pod, 'PodResizePending'));
+  const never = await lab.podUntil('grows', 'is reported', (_status, pod) => conditionOf(pod, 'PodResizePending'));
   const condition = conditionOf(never, 'PodResizePending')!;
   assert.is(condition.reason, 'Infeasible');
   assert.is(condition.message, "Node didn't have enough capacity: cpu, requested: 5000, capacity: 4000");

@@ -68,7 +68,7 @@ test('a pod waits for its driver and reports that, then each container gets the 
 
 test('the health of devices stands in the status of their containers', async () => {
   driver.reportHealth({ a: 'Healthy', b: 'Unhealthy' });
-  const { status } = await lab.podUntil('first', 'tells of the ill device', ({ containerStatuses = [] }) =>
+  const { status } = await lab.podUntil('first', 'reports the ill device', ({ containerStatuses = [] }) =>
     JSON.stringify(containerStatuses).includes('Unhealthy'),
   );
   const [all, one] = status!.containerStatuses!.map(({ allocatedResourcesStatus }) => allocatedResourcesStatus);

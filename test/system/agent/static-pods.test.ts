@@ -84,7 +84,7 @@ test('without the API a changed file is another pod, and a broken one changes no
   await waitForLog('two');
   put('kind: {');
   lab.api.setAway(false);
-  await until('the Node tells of the broken file', async () =>
+  await until('the Node reports the broken file', async () =>
     lab.events.some(
       ({ pod, reason, message }) => pod === 'test-node' && reason === 'InvalidStaticPod' && message.startsWith(`${file}: yaml: `),
     ),
@@ -124,7 +124,7 @@ test('a mirror pod that the API rejects is reported, and does not block the othe
   };
   const refused = join(dir, 'a.yaml');
   writeFileSync(refused, manifest('one').replace('name: own', 'name: a-refused'));
-  await until('the Node tells of it', async () =>
+  await until('the Node reports it', async () =>
     lab.events.some(({ pod, reason, message }) => pod === 'test-node' && reason === 'FailedMirrorPod' && /spec\.x/.test(message)),
   );
   await lab.deletePod(name, 30);

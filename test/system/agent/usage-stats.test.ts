@@ -173,7 +173,7 @@ test('a slow directory scan is not awaited, and is reported once it finishes', a
   assert.equal(later.get('/a'), { usedBytes: 4_096, inodesUsed: 2 });
   nowMs += 14_000;
   await stats.counts(['/a']);
-  assert.is(counts, 2, 'what was counted a moment ago is told again');
+  assert.is(counts, 2, 'what was counted a moment ago is reported again');
   await stats.counts(['/a', '/b']);
   assert.is(counts, 4, 'what is new is counted');
 });
@@ -234,7 +234,7 @@ test('the summary reports the usage of each container, pod, volume and the node'
   const ask = async (query = '') => JSON.parse((await getText(agentSocket, `/stats/summary${query}`)).text) as Summary;
   await until('the files are written', async () => (await getText(agentSocket, '/logs/default/busy/app')).text.includes('said'));
   // Directories are scanned in the background, and a response waits only briefly for that.
-  const { node, pods, windowMs } = await until('the folders are counted', async () => {
+  const { node, pods, windowMs } = await until('the directories are counted', async () => {
     const summary = await ask();
     return summary.pods[0]?.volume && summary;
   });
@@ -251,7 +251,7 @@ test('the summary reports the usage of each container, pod, volume and the node'
   assert.equal(
     pod?.volume?.map(({ name }) => name),
     ['data'],
-    'not what lies elsewhere on the machine',
+    'not what lies elsewhere on the node',
   );
   assert.ok(pod!['ephemeral-storage']!.usedBytes! > 5 * mi);
   assert.ok(pod!.process_stats!.process_count >= 2);

@@ -31,7 +31,7 @@ async function firstIdOf(pod: Pod): Promise<number> {
 
 test('root in such a pod is unprivileged on the host, and still owns its files and volumes', async () => {
   const host = mkdtempSync(join(tmpdir(), 'kontiki-own-users-'));
-  writeFileSync(join(host, 'page'), 'of the machine');
+  writeFileSync(join(host, 'page'), 'of the node');
   chownSync(join(host, 'page'), 7, 8);
   const namespace = 'default';
   await lab.api.create(configMaps, { metadata: { name: 'own', namespace }, data: { a: 'config' } });
@@ -77,7 +77,7 @@ test('root in such a pod is unprivileged on the host, and still owns its files a
       'touch /bin/new /disk/mine /memory/mine; stat -c "%u:%g %n" /bin/sleep /bin/new /disk/mine /host/page',
     );
     assert.is(owners, '0:0 /bin/sleep\n0:0 /bin/new\n0:9 /disk/mine\n7:8 /host/page\n');
-    assert.is(await run('own', 'cat /config/a /secret/b /all/name /host/page'), 'confighushownof the machine');
+    assert.is(await run('own', 'cat /config/a /secret/b /all/name /host/page'), 'confighushownof the node');
     assert.is(await run('own', 'touch /disk/of-web; stat -c %u:%g /disk/of-web; cat /secret/b', 'web'), '101:9\nhush');
     const onDisk = statSync(join(podPaths(lab.dataDir, pod.metadata.uid!).volumes, 'disk', 'of-web'));
     assert.equal([onDisk.uid, onDisk.gid], [101, 9]);
@@ -105,7 +105,7 @@ test('two pods have no id in common; a pod keeps its ids when the agent comes ba
   assert.ok(Math.abs(ids[0]! - ids[1]!) >= 65_536);
   assert.match(await run('second', 'cat /proc/1/status'), /Name:\tpause/);
   const another = new UserRanges({ seed: lab.dataDir });
-  assert.not.ok(ids.includes(await another.take('pod of another agent of this machine')));
+  assert.not.ok(ids.includes(await another.take('pod of another agent of this node')));
   await lab.stopAgent();
   await lab.startAgent();
   assert.is(await run('first', 'sed "s/ \\+/ /g" /proc/self/uid_map'), ` 0 ${ids[0]} 65536\n`);

@@ -15,7 +15,7 @@ import { errorCode } from '../../../src/lib/errors.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { execute, Lab } from '../../support/lab.ts';
 
-const test = suite('volumes and machines that crash');
+const test = suite('volumes and nodes that crash');
 /** One round takes as long as three of volume-crashes.ts. */
 const rounds = Math.ceil(Number(process.env.VOLUME_ROUNDS ?? 1) / 3);
 const seed = Number(process.env.VOLUME_SEED ?? 1);

@@ -128,7 +128,7 @@ export class SingleBinaryCluster {
 
   /** Runs a script on the first host. `files` are copied into root's home. */
   run(script: string, ...files: string[]): Promise<string> {
-    if (!this.#first) throw new Error('there is no machine yet');
+    if (!this.#first) throw new Error('there is no node yet');
     for (const file of files) this.#first.give(file);
     return this.#first.run(script);
   }

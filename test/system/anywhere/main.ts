@@ -16,7 +16,7 @@ const program = 'packages/amd64/kontiki';
 const cluster = new SingleBinaryCluster(program, openRcPackages);
 try {
   await cluster.add('musl', join(cache, 'musl/root'));
-  console.log('ok   a machine with musl and busybox alone founds a cluster');
+  console.log('ok   a node with musl and busybox alone bootstraps a cluster');
   for (const release of ['bullseye', 'sid']) {
     await cluster.add(release, join(cache, release, 'root'));
     console.log(`ok   Debian ${release} joins`);
@@ -24,7 +24,7 @@ try {
   await cluster.add('trixie', join(cache, 'trixie/root'), startOpenRc);
   console.log('ok   Debian trixie with OpenRC joins');
   await cluster.add('read-only', join(cache, 'trixie/root'), 'mount --bind /usr /usr && mount -o remount,ro,bind /usr');
-  console.log('ok   a machine whose /usr is read-only joins');
+  console.log('ok   a node whose /usr is read-only joins');
   makeBusyboxRoot(join(dir, 'busybox'));
   // Its name makes it the first to be upgraded.
   await cluster.addWitness('arbiter', join(dir, 'busybox'));

@@ -51,7 +51,7 @@ export async function runFailureScenario(lab: Lab, scenario: FailureScenario): P
     await Promise.all(users.map((user) => user.succeeds(uses(user), untilMs).then(() => user.rest())));
   };
   const victim = String(scenario.victim);
-  await after(async () => undefined, 'all machines are there', true);
+  await after(async () => undefined, 'all nodes are there', true);
   await after(() => lab.dev('kill', victim), `peer-${victim} is dead`, false);
   await after(() => lab.startPeer(victim), `peer-${victim} is back`, true);
   for (const user of users) {

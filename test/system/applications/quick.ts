@@ -23,7 +23,7 @@ export function addQuickApplications(test: Test, lab: Lab): void {
   let outcomes: Promise<Outcomes> | undefined;
 
   for (const { name } of applications) {
-    test(`${name} serves its clients while a machine dies, and keeps its data`, async () => {
+    test(`${name} serves its clients while a node dies, and keeps its data`, async () => {
       outcomes ??= runFailureScenario(lab, { applications, usesMin: 3, phaseMs: 0, victim: 2, say: () => undefined });
       const outcome = (await outcomes).get(name);
       if (!outcome || 'error' in outcome) throw outcome?.error ?? new Error('it was not tried');

@@ -73,7 +73,7 @@ try {
       const { status, stdout } = spawnSync(node, words, { encoding: 'utf8', timeout: 30 * minute });
       assert.is(status, 0, stdout);
     });
-  check('a machine founds a cluster and runs a pod', () => {
+  check('a node bootstraps a cluster and runs a pod', () => {
     for (const name of ownPrograms) {
       const own = realpathSync(run('sh', ['-c', `command -v ${name}`]).trim());
       copyFileSync(own, join(tree, 'tools/bin', `${name}.own`));

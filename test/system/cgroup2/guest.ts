@@ -134,7 +134,7 @@ const checks: Record<string, () => Promise<void>> = {
       assert.is(output, `${64 * mi}\nno change\nno terminal\nnothing opened\nheld back\n`);
     },
 
-  'usage and what is left of memory are told': async () => {
+  'usage and what is left of memory are reported': async () => {
     const pod = await podNamed('guaranteed');
     const before = (await lab.cgroups.containerMemory(pod.metadata.uid!, idOf(pod)))!;
     await exec('guaranteed', 'dd if=/dev/zero of=/dev/shm/held bs=1048576 count=24 2>/dev/null');
@@ -237,7 +237,7 @@ const checks: Record<string, () => Promise<void>> = {
     for (const name of ['paged', 'more']) await lab.deletePod(name);
   },
 
-  'runc holds a container to its limits too, changes them, and tells of its end': async () => {
+  'runc holds a container to its limits too, changes them, and reports its end': async () => {
     await lab.api.create(runtimeClasses, { metadata: { name: 'plain' }, handler: 'runc' });
     const spec = { runtimeClassName: 'plain', restartPolicy: 'Never' };
     await lab.createPod('runc', { ...spec, containers: [shell('exec sleep 1000', amounts('200m', '64Mi'))] });
@@ -324,7 +324,7 @@ const checks: Record<string, () => Promise<void>> = {
     await killedForMemory('family');
   },
 
-  'a container gets a processor that no other may use, until the configuration changes': async () => {
+  'a container gets a CPU that no other may use, until the configuration changes': async () => {
     const cpusOf = async (pod: string) => (await exec(pod, 'grep Cpus_allowed_list /proc/self/status')).split(':')[1]!.trim();
     const restartWith = async (cpuManager: 'none' | 'static') => {
       await lab.stopAgent();

@@ -242,7 +242,7 @@ function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; d
 /** Firing and pending alerts. */
 async function alertsOf(lab: Lab): Promise<string[]> {
   const ask = async () => (await statusOf(lab.state.peers[0]!, 10_000)) as { alerts?: AlertRecord } | undefined;
-  const { alerts } = await lab.eventually('the status of a machine', ask, timeoutMs);
+  const { alerts } = await lab.eventually('the status of a node', ask, timeoutMs);
   const waiting = (alerts?.waiting ?? []).map(({ id }) => `${id} (soon)`);
   return [...(alerts?.alerts ?? []).filter(({ endedMs }) => !endedMs).map(({ cause }) => cause), ...waiting];
 }

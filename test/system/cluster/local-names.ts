@@ -32,7 +32,7 @@ export function addLocalNameTests(test: AddTest, lab: Lab): void {
     const desktop = new AvahiNode({ name: 'desktop', netnsFile: new LabNetwork(lab.state.id).bridgeFile }, dir);
     /** The number of the node to which the name resolves. */
     const nodeAt = (name: string, except?: string) =>
-      lab.eventually(`${name} at a machine`, async () => {
+      lab.eventually(`${name} at a node`, async () => {
         const found = /\t10\.77\.0\.(\d)$/m.exec(await desktop.run(`avahi-resolve -4 -n ${name}`))?.[1];
         return found === except ? undefined : found;
       });

@@ -18,7 +18,7 @@ const items = [
 export function addNodeLabelTests(test: AddTest, lab: Lab): void {
   test('a node starts and stops serving a GatewayClass when its labels change', async () => {
     const listens = (peer: string, wanted: boolean) =>
-      lab.eventually(`machine ${peer} ${wanted ? 'at' : 'gone from'} the port`, async () => {
+      lab.eventually(`node ${peer} ${wanted ? 'at' : 'gone from'} the port`, async () => {
         return (await lab.on(peer, 'ss', '-Hltn', `sport = :${port}`)).includes(`:${port}`) === wanted ? true : undefined;
       });
     const [first = '', second = ''] = lab.state.peers.map(({ name }) => name);

@@ -101,7 +101,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
         const { node, ended } = await next(former, brokenMs);
         assert.ok(ended - brokenMs < movedMsMax, `after ${ended - brokenMs} ms`);
         await fix();
-        await lab.eventually('all machines ready', async () =>
+        await lab.eventually('all nodes ready', async () =>
           (await lab.status()).every(({ alive, role }) => alive && role !== undefined) ? true : undefined,
         );
         holder = node;

@@ -10,11 +10,11 @@ import { BackendState, CsiDriver } from '../../support/csi-driver.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
-const name = 'folders.example.com';
+const name = 'directories.example.com';
 const storage = `apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
-  name: folders
+  name: directories
 provisioner: ${name}
 allowVolumeExpansion: true
 ---
@@ -31,7 +31,7 @@ kind: PersistentVolumeClaim
 metadata:
   name: moving
 spec:
-  storageClassName: folders
+  storageClassName: directories
   accessModes: [ReadWriteOnce]
   resources:
     requests:
@@ -89,7 +89,7 @@ export function addStorageDriverTests(test: AddTest, lab: Lab): void {
     await patch({ volumeAttributesClassName: 'gold' });
     const changed = await claimWhen((claim) => claim?.status?.currentVolumeAttributesClassName === 'gold');
     assert.equal([...backendState.volumes.values()][0]?.mutable, { iops: '4000' });
-    await lab.ok(['delete', 'pod/on-peer-2', 'pvc/moving', 'storageclass/folders', 'vac/gold']);
+    await lab.ok(['delete', 'pod/on-peer-2', 'pvc/moving', 'storageclass/directories', 'vac/gold']);
     await when(lab, persistentVolumes, changed?.spec?.volumeName ?? '', (volume) => !volume);
     assert.equal(readdirSync(store), []);
     for (const driver of drivers) await driver.stop();

@@ -142,7 +142,7 @@ async function buildInitialState() {
 let initialState: ReturnType<typeof buildInitialState> | undefined;
 
 async function furnished(client: Client): Promise<void> {
-  await until('the controllers have furnished the namespace and seen the machine', async () => {
+  await until('the controllers have furnished the namespace and seen the node', async () => {
     const lists = [r.serviceAccounts, r.configMaps, r.events].map((resource) =>
       client.list(resource as r.Resource, { namespace }),
     );
@@ -194,7 +194,7 @@ export async function startCluster(podDir: string) {
       await Promise.all(ended);
       await it.close();
       await agents.close();
-      if (failures.length > 0) throw new AggregateError(failures, 'the played machine could not report');
+      if (failures.length > 0) throw new AggregateError(failures, 'the played node could not report');
     },
   };
 }

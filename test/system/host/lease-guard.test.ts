@@ -114,7 +114,7 @@ test('while no other node can decide anything, pods keep running without a lease
   const joinedMs = systemClock.monotonicMs();
   rmSync(aloneFile);
   await exited;
-  assert.ok(systemClock.monotonicMs() - joinedMs > 2_000, 'the machine has the time of a lease to get one');
+  assert.ok(systemClock.monotonicMs() - joinedMs > 2_000, 'the node has the time of a lease to get one');
 });
 
 test('a daemon that was stopped openly has its pods go on as long as the others expect', async () => {
@@ -185,7 +185,7 @@ test('a guard whose directory was force-removed still pauses between polls', asy
   await delay(systemClock, 1_500);
   await lease.asked();
   const pollsMax = (systemClock.monotonicMs() - startMs) / 250 + 2;
-  assert.ok(polls <= pollsMax, `${polls} looks`);
+  assert.ok(polls <= pollsMax, `${polls} polls`);
 });
 
 test.run();

@@ -67,7 +67,7 @@ async function refused(content: Buffer, packed = content): Promise<string> {
   } catch (error) {
     assert.instance(error, AgentError);
     assert.is((error as AgentError).code, 'ImagePull');
-    assert.equal(readdirSync(store.temporaryDir), [], 'no half-unpacked folder is left');
+    assert.equal(readdirSync(store.temporaryDir), [], 'no half-unpacked directory is left');
     assert.not(store.has(`sha256:${sha256(content)}`));
     return (error as AgentError).message;
   }
@@ -142,7 +142,7 @@ test('a huge file with holes has them again, in every form that tar gives it', a
     const root = await unpack(content);
     const { size, blocks } = statSync(join(root, 'large'));
     assert.is(size, 41 * gib, form);
-    assert.ok(blocks * 512 < 10 * 2 ** 20, 'the holes take no room');
+    assert.ok(blocks * 512 < 10 * 2 ** 20, 'the holes take no space');
     const copy = openSync(join(root, 'large'), 'r');
     const text = (at: number) => {
       const buffer = Buffer.alloc(20);

@@ -108,7 +108,7 @@ test('who knows that a tag has moved takes no older image', async () => {
   registry.before = () => false;
   await pull(one);
   answersOnly(429);
-  assert.is((await pull(two)).id, newer.id, 'of two machines that vote the newer one counts');
+  assert.is((await pull(two)).id, newer.id, 'of two nodes that vote the newer one counts');
 });
 
 test('a worker without a link serves what its Node lists, and everything else too while the registry is unreachable', async () => {

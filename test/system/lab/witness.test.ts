@@ -16,7 +16,7 @@ import { configMaps, nodes } from '../../../src/machinery/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { delayMs, delays } from '../chaos/conditions.ts';
 
-const test = suite('two machines and a witness');
+const test = suite('two nodes and a witness');
 const lab = new Lab();
 const witness = 3;
 const memoryMbMax = 70;

@@ -120,7 +120,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
     const file = `${lab.dir}/caller.tar`;
     writeImageArchive(file, busyboxImage(image, { files: programFiles('/usr/bin/curl') }));
     // A node that is promoted or demoted restarts its agent, which interrupts an import.
-    await lab.eventually('the image on all machines', () => lab.dev('image', 'import', file).then(() => true));
+    await lab.eventually('the image on all nodes', () => lab.dev('image', 'import', file).then(() => true));
     const at = await leader();
     // Later tests use the first node.
     const voters = (await lab.members(at)).filter(({ role }) => role === 'voter').map((member) => member.name);
@@ -198,7 +198,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
     // The owner has recovered the node.
     await lab.startPeer(String(number), JSON.parse(await ok(at, 'member', 'add', '-o', 'json')));
     await lab.ask((client) => client.delete(pods, 'caller', { namespace: 'default' }));
-    await lab.eventually('four machines, of which three vote', async () => {
+    await lab.eventually('four nodes, of which three vote', async () => {
       const found = await lab.members(at);
       const workers = found.filter(({ role }) => role === 'client');
       const isWell = found.length === 4 && workers.length === 1 && found.every(({ verdict }) => verdict === 'alive');

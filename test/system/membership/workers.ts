@@ -210,7 +210,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
         got += chunk;
       });
       await new Promise((resolve) => stream.once('close', resolve));
-      assert.is(got, '', `the ${service} of another machine`);
+      assert.is(got, '', `the ${service} of another node`);
     }
     await refused(callDaemon(controlSocket, 'POST /tokens', { ttlMs: 60_000 }), /is a worker node and may not make this request/);
   });

@@ -57,7 +57,7 @@ export class AvahiNode {
     const outputLines: string[] = [];
     for (;;) {
       const { value, done } = await this.#lines.next();
-      if (done) throw new Error(`avahi's machine has ended: ${outputLines.join('\n')}`);
+      if (done) throw new Error(`avahi's node has ended: ${outputLines.join('\n')}`);
       if (value === '=done=') return outputLines.join('\n');
       outputLines.push(value);
     }

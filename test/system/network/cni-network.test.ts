@@ -70,7 +70,7 @@ test('pods wait for the configuration; then plugins connect them, and services, 
     await new Promise((resolve) => setTimeout(resolve, 20));
   assert.is(asks(a, '10.97.0.5', 80), 'hello', 'a pod reaches a service');
   assert.is(asks(b, '10.97.0.5', 80), 'hello', 'also if it is its own');
-  assert.is(asks(one!.netnsFile, '10.97.0.5', 80), 'hello', 'the machine does');
+  assert.is(asks(one!.netnsFile, '10.97.0.5', 80), 'hello', 'the node does');
   assert.is(asks(one!.netnsFile, '127.0.0.1', 30_080), 'hello', 'a node port at 127.0.0.1');
   assert.is(asks(client!.netnsFile, one!.nodeIp, 30_080), 'hello', 'a node port from outside');
   assert.is(asks(client!.netnsFile, one!.nodeIp, 8080), 'hello', 'a host port');

@@ -64,7 +64,7 @@ test('a cluster of one family gets the second: new pods have both, old ones go o
   ] as const) {
     for (const [index, ip] of to!.ips.entries()) assert.is(await ask(from!.netnsFile, ip), `${to!.name} ${from!.ips[index]}`);
   }
-  assert.is((await ask(two!.netnsFile, a!.ips[1]!)).split(' ')[0], 'a', 'a machine reaches pods of another');
+  assert.is((await ask(two!.netnsFile, a!.ips[1]!)).split(' ')[0], 'a', 'a node reaches pods of another');
 });
 
 /** Sends a router advertisement on this device. */
@@ -133,7 +133,7 @@ const serve = (text, address, port) => new Promise((resolve) => {
       resolve({ address, udp: udp.address().port, tcp: tcp.address().port, metrics: tcp.address().port }));
   });
 });
-Promise.all([serve('machine', '0.0.0.0', 53), serve('machine', '::', 53)])
+Promise.all([serve('node', '0.0.0.0', 53), serve('node', '::', 53)])
   .then(() => Promise.all(process.argv.slice(1).map((address) => serve('cluster', address, 0))))
   .then((places) => console.log(JSON.stringify(places)));`;
 
@@ -154,7 +154,7 @@ test('DNS is served on port 53, which a host process may use as well; policies a
   const all = (text: string) => [text, text, text, text];
   assert.equal(await answers(a!.netnsFile), all('cluster'));
   assert.equal(await answers(one!.netnsFile), all('cluster'));
-  assert.equal(await answers(outside!.netnsFile, [one!.nodeIp, v6(one!)]), all('machine'));
+  assert.equal(await answers(outside!.netnsFile, [one!.nodeIp, v6(one!)]), all('node'));
   await network.setPolicies(a!.ips.map((ip) => ({ ip, egress: [] })));
   // Each protocol's error for "prohibited".
   assert.equal(await answers(a!.netnsFile), ['EHOSTUNREACH', 'ECONNREFUSED', 'EACCES', 'ECONNREFUSED']);

@@ -66,7 +66,7 @@ const add = 'ip link add a type veth peer name b && ip link add link a name c ty
 const ifKernelHas = (type: string) =>
   spawnSync('unshare', ['--net', 'sh', '-c', `${add} ${type}`]).status === 0 ? test : test.skip;
 
-ifKernelHas('ipvlan')('ipvlan: in the network of the card, and behind the machine as a router', async () => {
+ifKernelHas('ipvlan')('ipvlan: in the network of the card, and behind the node as a router', async () => {
   const near = await connect('l2', { type: 'ipvlan', master: 'eth0', ipam: fixed }, { ips: ['10.99.0.51/24'] });
   ping(near, router!.nodeIp);
   ping(router!, '10.99.0.51');

@@ -412,7 +412,7 @@ const cases: Case[] = [
   ],
   ['GatewayFrontendClientCertificateValidation: none', { port: 8443, host: 'x.test', tls: 'x.test' }, seen, '0 - -'],
   [
-    'GatewayFrontendClientCertificateValidation: another authority',
+    'GatewayFrontendClientCertificateValidation: another CA',
     { port: 8443, host: 'x.test', tls: 'x.test', identity: untrustedIdentity },
     seen,
     '0 - -',

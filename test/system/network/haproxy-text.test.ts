@@ -111,7 +111,7 @@ for (const [name, annotations] of annotated) {
   });
 }
 
-test('clients need a certificate at the hosts of an Ingress that names authorities, and only there', async () => {
+test('clients need a certificate at the hosts of an Ingress that names CAs, and only there', async () => {
   const { ca } = await testCa();
   const secrets: Record<string, object> = {
     ca: { data: encoded({ 'ca.crt': ca }) },

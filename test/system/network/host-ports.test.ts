@@ -40,7 +40,7 @@ test('other hosts, neighbors, the node and the pod itself reach it; once it is r
   for (const client of [two!.netnsFile, far, near, one!.netnsFile, web]) {
     assert.is(ask(web, client, one!.nodeIp, 8080), 'hello', client);
   }
-  assert.is(ask(web, one!.netnsFile, '127.0.0.1', 8080), 'hello', 'the machine at its loopback address');
+  assert.is(ask(web, one!.netnsFile, '127.0.0.1', 8080), 'hello', 'the node at its loopback address');
   assert.is(ask(web, one!.netnsFile, '127.0.0.2', 8080), '', 'this one belongs to programs');
   assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8081), '', 'other ports lead nowhere');
   await one!.network.setHostPorts([{ ...forward, hostIp: '192.0.2.1' }]);
@@ -57,7 +57,7 @@ test("node ports respond on 127.0.0.1; external connections to services on the h
   const { ip } = await two!.network.attach('far', far);
   const backends = [{ ip, port: 80 }];
   await one!.network.setServices([{ protocol: 'tcp', port: 30_080, public: true, backends }], ['10.97.0.0/16']);
-  assert.is(ask(far, one!.netnsFile, '127.0.0.1', 30_080), 'hello', 'a pod of another machine');
+  assert.is(ask(far, one!.netnsFile, '127.0.0.1', 30_080), 'hello', 'a pod of another node');
   // A neighbor that sends packets for 127.0.0.1 to this node.
   run('nsenter', `--net=${near}`, 'ip', 'address', 'flush', 'dev', 'lo');
   run('nsenter', `--net=${near}`, 'ip', 'route', 'add', '127.0.0.1', 'via', '10.98.1.1', 'dev', 'eth0');

@@ -53,14 +53,14 @@ test('pods reach each other on one node and across nodes, with their own address
   assert.equal([first!.ip, second!.ip].toSorted(), ['10.98.1.2', '10.98.1.3']);
   assert.is(far!.ip, '10.98.3.2');
   assert.match(inPod(a, 'ip', '-o', 'link', 'show', 'eth0'), `0a:58:0a:62:01:0${first!.ip.at(-1)}`);
-  assert.ok(reaches(a, second!.ip), 'same machine');
-  assert.ok(reaches(a, far!.ip), 'another machine');
+  assert.ok(reaches(a, second!.ip), 'same node');
+  assert.ok(reaches(a, far!.ip), 'another node');
   assert.ok(reaches(c, first!.ip), 'and back');
   assert.ok(reaches(a, '127.0.0.1') && reaches(a, first!.ip), 'itself');
-  assert.ok(reaches(two!.netnsFile, far!.ip), 'a machine reaches pods of another');
-  assert.ok(reaches(a, two!.nodeIp), 'a pod reaches machines');
+  assert.ok(reaches(two!.netnsFile, far!.ip), 'a node reaches pods of another');
+  assert.ok(reaches(a, two!.nodeIp), 'a pod reaches nodes');
   assert.match(three!.run('nft', 'list', 'table', 'ip', 'kontiki'), 'packets 0', 'pods among themselves are not masqueraded');
-  assert.not.match(one!.run('nft', 'list', 'table', 'ip', 'kontiki'), 'packets 0 ', 'towards machines they are');
+  assert.not.match(one!.run('nft', 'list', 'table', 'ip', 'kontiki'), 'packets 0 ', 'towards nodes they are');
 });
 
 test('attach again, also after a restart, changes nothing for the pod', async () => {

@@ -121,7 +121,7 @@ test("a node's address routes to pods on that node only, unless a host process l
   const on = ({ nodeIp }: TestNode, port: number) =>
     ({ ip: nodeIp, protocol: 'tcp', port, public: true, backends: backends('ac') }) as const;
   await setServices([on(one!, 8080), on(two!, 8080), on(one!, 22), on(two!, 22)]);
-  const listen = `require('node:net').createServer((socket) => socket.end('machine')).listen(22, '0.0.0.0', () => console.log('up'))`;
+  const listen = `require('node:net').createServer((socket) => socket.end('node')).listen(22, '0.0.0.0', () => console.log('up'))`;
   const program = spawn('nsenter', [`--net=${two!.netnsFile}`, process.execPath, '-e', listen], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -129,7 +129,7 @@ test("a node's address routes to pods on that node only, unless a host process l
   await once(program.stdout!, 'data');
   for (const { netnsFile } of [outside!, one!, two!, pods[0]!])
     assert.is(names(await ask(netnsFile, two!.nodeIp, 8080, 20)), 'ac');
-  for (const { netnsFile } of [outside!, one!, pods[0]!]) assert.equal(await ask(netnsFile, two!.nodeIp, 22), ['machine']);
+  for (const { netnsFile } of [outside!, one!, pods[0]!]) assert.equal(await ask(netnsFile, two!.nodeIp, 22), ['node']);
   assert.is(names(await ask(outside!.netnsFile, one!.nodeIp, 22, 20)), 'ac', 'where nobody listens');
 });
 
@@ -148,7 +148,7 @@ test('one node answers for a pool address; when another takes it over, the neigh
 
   await first.set(ips);
   assert.is(names(await ask(outside!.netnsFile, ips[0]!, 80, 20)), 'ac');
-  assert.not.equal(await askBriefly(outside!.netnsFile, ips[0]!, 22), ['machine'], 'no program of the machine is reached there');
+  assert.not.equal(await askBriefly(outside!.netnsFile, ips[0]!, 22), ['node'], 'no program of the node is reached there');
   for (let tries = 0; tries < 30 && !holder(ips[1]!); tries++) await askBriefly(outside!.netnsFile, ips[1]!, 80);
   for (const ip of ips) assert.is(holder(ip), macOf(one!));
 

@@ -57,7 +57,7 @@ test('forged packets of the pod tunnel arrive nowhere: only other members reach 
   const before = arrived();
   send(stranger!.netnsFile);
   send(inside);
-  assert.is(arrived(), before, 'from a machine that is no member, and from a pod');
+  assert.is(arrived(), before, 'from a node that is no member, and from a pod');
   send(one!.netnsFile);
   // The kernel may deliver it after the sender has exited.
   for (let polls = 0; polls < 1_000 && arrived() === before; polls++);

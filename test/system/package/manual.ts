@@ -88,7 +88,7 @@ await countChecks(30, async (dir, signal, say) => {
     const first = await newNode('machine-1');
     first.give(kubectl, 'kubectl');
     await first.run('install kubectl /usr/local/bin; ln -s /usr/local/bin/kubectl /usr/bin');
-    await check('the first machine founds a cluster', async () => {
+    await check('the first node bootstraps a cluster', async () => {
       assert.match(await first.run(block('Install the first node')), /^machine-1 +(Not)?Ready /m);
     });
     let untouched = '';
@@ -129,7 +129,7 @@ await countChecks(30, async (dir, signal, say) => {
         'kontiki image\nkontiki image import\nkontiki up --join\nkontiki config check /etc/kontiki/config.yaml\n',
       );
     });
-    await check('a machine that is switched off ends its pods in order, and others run them', async () => {
+    await check('a node that is switched off ends its pods in order, and others run them', async () => {
       const second = hostPool.hosts[1] as NamespaceHost;
       await first.run(`kubectl create -f - <<< '${JSON.stringify(reportingPod('machine-2'))}'
         kubectl wait --for=condition=Ready pod/telling --timeout=120s`);
@@ -139,7 +139,7 @@ await countChecks(30, async (dir, signal, say) => {
         kubectl rollout status deployment web --timeout=120s`);
     });
     const last = hostPool.hosts[2] as NamespaceHost;
-    await check('purged, the package leaves the machine as it was', async () => {
+    await check('purged, the package leaves the node as it was', async () => {
       await last.run('apt-get -y purge kontiki; ! command -v kontiki');
       const [before, now] = [untouched, await last.run(traces)].map((text) => text.split('\n')) as [string[], string[]];
       const changes = [

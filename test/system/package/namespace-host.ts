@@ -77,7 +77,7 @@ export class NamespaceHost {
     const timeout = AbortSignal.timeout(startMs);
     for (;;) {
       if (outside.exitCode !== null || timeout.aborted)
-        throw new Error(`the machine ${this.name} does not start: ${contentOf(join(this.#dir, 'console'))}`);
+        throw new Error(`the node ${this.name} does not start: ${contentOf(join(this.#dir, 'console'))}`);
       // Other children precede init for a moment.
       const child = Number.parseInt(contentOf(`/proc/${outside.pid}/task/${outside.pid}/children`), 10);
       if (contentOf(`/proc/${child}/comm`) === `${first}\n`) this.#init = child;

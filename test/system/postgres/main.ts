@@ -83,7 +83,7 @@ async function upgrade(): Promise<string> {
     await lab.eventually(`peer-${peer} runs ${running}`, isRunning, 300_000);
     await lab.ok(['wait', '--for=condition=Ready', `node/peer-${peer}`, '--timeout=300s'], { timeoutMs: 310_000 });
   }
-  return `all machines run ${running} now`;
+  return `all nodes run ${running} now`;
 }
 
 async function move(name: string): Promise<string> {

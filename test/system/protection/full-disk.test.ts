@@ -72,7 +72,7 @@ test('creates and growing updates are rejected, deletes and status reports work,
   assert.not.ok(existsSync(join(lab.state.peers[0]!.dataDir, 'reserve')));
 
   rmSync(join(lab.dir, 'filling'));
-  await whenDisk('room and a reserve again', ({ state, reserveBytes }) => state === 'ok' && reserveBytes > 0);
+  await whenDisk('space and a reserve again', ({ state, reserveBytes }) => state === 'ok' && reserveBytes > 0);
   await lab.ok(['create', 'configmap', 'new', '--from-literal=a=b']);
 });
 

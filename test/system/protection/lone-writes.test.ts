@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { configMaps } from '../../../src/machinery/resources.ts';
 import { Lab } from '../../support/lab.ts';
 
-const test = suite('the writes of a machine that is alone');
+const test = suite('the writes of a node that is alone');
 const lab = new Lab();
 const namespace = 'default';
 

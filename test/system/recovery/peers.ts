@@ -268,7 +268,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     await readyNodes(['fresh', 'further']);
     assert.equal(missing(before, await configMapNames(another.number)), []);
     // Pods of removed nodes are garbage-collected every 20 s, and only then replaced.
-    const pod = await lab.eventually('a pod of the deployment on the new machine', async () => {
+    const pod = await lab.eventually('a pod of the deployment on the new node', async () => {
       const { items } = await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
       return items.find(({ spec, status }) => spec?.nodeName === 'fresh' && status?.phase === 'Running')?.metadata.name;
     });

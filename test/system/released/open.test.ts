@@ -72,7 +72,7 @@ async function demandAll(node: SoloNode, release: string): Promise<void> {
 }
 
 for (const release of releases) {
-  test(`the data folder of ${release} is opened whole`, async () => {
+  test(`the data directory of ${release} is opened whole`, async () => {
     const node = new SoloNode('kontiki');
     try {
       execFileSync('tar', ['-C', node.dir, '--zstd', '-xf', join(here, release, 'data.tar.zst')]);

@@ -43,7 +43,7 @@ test.after(async () => {
 /** Waits until the agent has registered the driver's current state. */
 const registered = (drivers: number) =>
   until(
-    'the machine tells its drivers',
+    'the node reports its drivers',
     async () => (await lab.api.get(r.csiNodes, lab.options.nodeName)).spec.drivers.length === drivers,
   );
 const podsHere = () => (existsSync(join(kubelet, 'pods')) ? readdirSync(join(kubelet, 'pods')) : []);
@@ -94,7 +94,7 @@ const pod = (claimName: string, more: object = {}) => ({
 
 async function end(name: string): Promise<void> {
   await lab.deletePod(name);
-  await until('its folder is gone', () => !readdirSync(join(lab.dataDir, 'pods')).includes(name) && podsHere().length === 0);
+  await until('its directory is gone', () => !readdirSync(join(lab.dataDir, 'pods')).includes(name) && podsHere().length === 0);
 }
 
 test('a driver is known by the cluster as by a kubelet', async () => {
@@ -116,7 +116,7 @@ test('a volume is staged once for all pods, waits for its attachment, and outliv
   assert.is(await lab.shell('one', 'stat -c %g /data; echo kept > /data/file'), '3000\n');
   const used = 'kubelet_volume_stats_used_bytes{namespace="default",persistentvolumeclaim="shared"} 4096\n';
   // A driver that responds late is omitted.
-  await until('its use is told', async () => (await getText(lab.options.agentSocket, '/metrics')).text.includes(used));
+  await until('its use is reported', async () => (await getText(lab.options.agentSocket, '/metrics')).text.includes(used));
   await lab.createPod('two', pod('shared'));
   await lab.running('two');
   await lab.stopAgent();
@@ -177,7 +177,7 @@ test("an inline volume passes the pod's identity to its driver, and is deleted w
   const handle = await bound('persistent');
   await attach(handle);
   await lab.createPod('refused', pod('persistent'));
-  const reported = await until('told of', () =>
+  const reported = await until('reported', () =>
     lab.events.find((event) => event.pod === 'refused' && event.reason === 'FailedMount'),
   );
   assert.match(reported.message, `volume mode "Persistent" not supported by driver ${name} (only supports ["Ephemeral"])`);
@@ -217,7 +217,7 @@ test('only its own pods wait for a driver that hangs or fails, and it may restar
   await driver.stop();
   await driver.start();
   const why = 'rpc error: code = Internal desc = the shelf is jammed';
-  await until('told of', () => lab.events.find(({ pod: of, message }) => of === 'waits' && message.includes(why)));
+  await until('reported', () => lab.events.find(({ pod: of, message }) => of === 'waits' && message.includes(why)));
   driver.before = () => {};
   await lab.running('waits');
   await lab.deletePod('other');

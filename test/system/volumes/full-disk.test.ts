@@ -49,7 +49,7 @@ async function mounted<T>(inspect: (target: string) => Promise<T> | T): Promise<
 
 async function refused(work: Promise<unknown>): Promise<void> {
   await work.then(
-    () => assert.unreachable('there is no room'),
+    () => assert.unreachable('there is no space'),
     (error) => assert.equal([error.code, error.message], ['Volume', 'the disk is full']),
   );
   assert.equal(

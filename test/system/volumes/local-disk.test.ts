@@ -199,12 +199,12 @@ test('how much a volume holds is written to it, when that has changed', async ()
     nodeName: 'one',
   };
   const ended = new LocalVolumes({ ...volumes, ...parts }).start(stop.signal);
-  await clock.until(() => reportedUsage() === '3Mi', 'told', 90_000);
+  await clock.until(() => reportedUsage() === '3Mi', 'reported', 90_000);
   used = 5 * mebibyte;
   await clock.advance(90_000);
   assert.is(reportedUsage(), '3Mi', 'less than a hundredth');
   used = 300 * mebibyte;
-  await clock.until(() => reportedUsage() === '300Mi', 'told again', 90_000);
+  await clock.until(() => reportedUsage() === '300Mi', 'reported again', 90_000);
   stop.abort(new Error('end of test'));
   await ended;
 });

@@ -145,7 +145,7 @@ test("writes during a volume's copy arrive, and a half-moved volume is never mou
   const there = await mounted('two', 'db');
   assert.is(readFileSync(join(there, 'log'), 'utf8'), numbers(count));
   await removeTree(there, executor);
-  await until('the room is given back', () => filesOf('one').length === 0);
+  await until('the space is given back', () => filesOf('one').length === 0);
   assert.is(filesOf('two').join(), 'db.ext4');
 });
 

@@ -68,7 +68,7 @@ async function run(pod: string, claimName: string, more: Partial<PodSpec> = {}, 
 
 async function end(pod: string): Promise<void> {
   await lab.deletePod(pod);
-  await until('its folder is gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
+  await until('its directory is gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
 }
 
 /** Deletes the PV after its PVC; it then waits for its finalizers. */
@@ -81,7 +81,7 @@ const letGo = (name: string) =>
 
 test('a file outlives its pod, in a volume of the declared size', async () => {
   await made('db');
-  assert.is(statSync(fileOf('db')).blocks * 512 >= 32 * mebibyte, true, 'its room is taken from the disk');
+  assert.is(statSync(fileOf('db')).blocks * 512 >= 32 * mebibyte, true, 'its space is taken from the disk');
   await run('first', 'db');
   assert.is(await lab.shell('first', 'ls -A /data; echo kept > /data/file; stat -c %a /data'), '777\n');
   assert.match(await lab.shell('first', 'dd if=/dev/zero of=/data/large bs=1M count=40; rm /data/large'), 'No space left');
@@ -112,7 +112,7 @@ test('it grows under a running pod and at rest', async () => {
   if (!(await readBoundingSet()).has('CAP_SYS_RESOURCE')) {
     // Then it grows only offline: the next pod finds it larger.
     const resizeFailedEvent = () => lab.events.find(({ reason }) => reason === 'VolumeResizeFailed');
-    assert.match((await until('told of', resizeFailedEvent)).message, /^the volume will be expanded when no pod uses it: /);
+    assert.match((await until('reported', resizeFailedEvent)).message, /^the volume will be expanded when no pod uses it: /);
     await end('user');
     await run('user', 'growing');
   }
@@ -172,7 +172,7 @@ test('an agent takes up what the one before has left half done, and never replac
     volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'half' } }],
     containers: [{ name: 'main', image }],
   });
-  const event = await until('told of', () => lab.events.find(({ pod, reason }) => pod === 'widow' && reason === 'FailedMount'));
+  const event = await until('reported', () => lab.events.find(({ pod, reason }) => pod === 'widow' && reason === 'FailedMount'));
   assert.match(event.message, "volume half not found on this node's disk");
   assert.is(existsSync(fileOf('half')), false);
   await end('widow');
@@ -213,7 +213,7 @@ test('an ephemeral volume uses its own PVC, never one that something else has cr
   await made('web-data', '16Mi');
   const { metadata } = await lab.createPod('web', { volumes, containers: [container] });
   const refused = () => lab.events.find(({ pod, reason }) => pod === 'web' && reason === 'FailedMount');
-  assert.match((await until('told of', refused)).message, 'was not created for pod default/web (pod is not owner)');
+  assert.match((await until('reported', refused)).message, 'was not created for pod default/web (pod is not owner)');
   const owner = { apiVersion: 'v1', kind: 'Pod', name: 'web', uid: metadata.uid, controller: true };
   const patch = { metadata: { ownerReferences: [owner] } };
   await lab.api.patch(persistentVolumeClaims, 'web-data', 'merge', patch, { namespace });
@@ -230,7 +230,7 @@ test('a volume that belongs to another claim is not given out', async () => {
     volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'thief' } }],
     containers: [{ name: 'main', image }],
   });
-  const event = await until('told of', () => lab.events.find(({ pod, reason }) => pod === 'thief' && reason === 'FailedMount'));
+  const event = await until('reported', () => lab.events.find(({ pod, reason }) => pod === 'thief' && reason === 'FailedMount'));
   assert.match(event.message, 'error processing PVC default/thief: PVC is not bound');
   await end('thief');
 });

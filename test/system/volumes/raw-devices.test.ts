@@ -71,7 +71,7 @@ for (const runtime of ['crun', 'runc'] as const) {
 
   async function end(...names: string[]): Promise<void> {
     for (const name of names) await lab.deletePod(name);
-    await until('their folders are gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
+    await until('their directories are gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
   }
 
   const write = (text: string, device = '/dev/xvda') =>
@@ -137,7 +137,7 @@ for (const runtime of ['crun', 'runc'] as const) {
       await lab.createPod('wrong', pod('folder'));
       const failedMountEvent = () => lab.events.find((event) => event.pod === 'wrong' && event.reason === 'FailedMount');
       const why = `MapVolume.SetUpDevice failed for volume "data" : path "${host}" is not a block device`;
-      assert.is((await until('told of', failedMountEvent)).message, why);
+      assert.is((await until('reported', failedMountEvent)).message, why);
       await end('wrong');
     } finally {
       execFileSync('losetup', ['--detach', device]);
@@ -152,7 +152,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     await lab.createPod('as-folder', pod('device', mounted));
     await lab.createPod('as-device', pod('files'));
     const failedMountEvent = (name: string) =>
-      until('told of', () => lab.events.find((event) => event.pod === name && event.reason === 'FailedMount'));
+      until('reported', () => lab.events.find((event) => event.pod === name && event.reason === 'FailedMount'));
     assert.match(
       (await failedMountEvent('as-folder')).message,
       'volume data has volumeMode Block, but is specified in volumeMounts',

@@ -18,7 +18,7 @@ import { createLogger } from '../../../src/lib/logger.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../agent/support/lab.ts';
 
-const test = suite('shared room');
+const test = suite('shared space');
 const mebibyte = 1 << 20;
 const logger = createLogger('test', 'error');
 /** Mebibytes of the disk that volumes leave free. */
@@ -193,7 +193,7 @@ test('others fill the disk to the last byte while no agent runs: the volumes are
 test('the space of deleted files is reclaimed', async () => {
   const before = freeOf(root);
   rmSync(join(pointOf('two'), 'fill'));
-  await until('the disk has room again', () => freeOf(root) > before + 20 * mebibyte);
+  await until('the disk has space again', () => freeOf(root) > before + 20 * mebibyte);
   await until('another volume can have it', () => freeOf(pointOf('three')) > 10 * mebibyte);
   await stopAgent();
   // A last change may still be in flight.

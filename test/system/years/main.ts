@@ -71,7 +71,7 @@ try {
   await owner.begin(diskMiB);
   await owner.install(applications);
   await owner.allIsWell();
-  console.log(`${dateOf(0)}   ${nodes} machines with ${applications.map(({ name }) => name).join(', ')} (${seconds(startMs)})`);
+  console.log(`${dateOf(0)}   ${nodes} nodes with ${applications.map(({ name }) => name).join(', ')} (${seconds(startMs)})`);
   for (const { number, day, event, nodeIndex, seed: own } of chosen) {
     if (performance.now() - startMs > minutes * 60_000) break;
     current = number;

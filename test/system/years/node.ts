@@ -98,7 +98,7 @@ export class Node {
   async join(command: string): Promise<void> {
     const [, input, typed = ''] = /^echo (\S+) \| (.*)$/.exec(command.trim()) ?? [];
     const [program, install, ...options] = typed.split(' ');
-    if (program !== 'kontiki' || install !== 'install') throw new Error(`this is no command for a new machine: ${command}`);
+    if (program !== 'kontiki' || install !== 'install') throw new Error(`this is no command for a new node: ${command}`);
     this.options = options;
     this.#input = input;
     await this.start();

@@ -198,7 +198,7 @@ export class Owner {
 
   /** Resolves when all nodes and pods are ready, every application serves, and all acknowledged data exists. */
   async allIsWell(): Promise<void> {
-    await this.lab.eventually('all machines and pods ready', () => this.#health(), healingMs);
+    await this.lab.eventually('all nodes and pods ready', () => this.#health(), healingMs);
     await Promise.all(this.users.map((user) => user.succeeds(2)));
     await this.compareLedgers();
   }

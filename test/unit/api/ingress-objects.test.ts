@@ -68,7 +68,7 @@ test('owners learn why all requests are denied, and agents read only the Secrets
         .filter(({ reason }) => reason === 'AccessClosed')
         .map(({ involvedObject }) => `${involvedObject.kind}/${involvedObject.name}`)
         .sort();
-    await waitUntil(async () => (await closed()).length >= 2, 'owners are told');
+    await waitUntil(async () => (await closed()).length >= 2, 'owners are notified');
     assert.equal(await closed(), ['Ingress/missing', 'IngressRoute/route']);
 
     for (const { group, version: name, kind, resource: plural } of [kongPlugins, kongConsumers]) {
@@ -85,7 +85,7 @@ test('owners learn why all requests are denied, and agents read only the Secrets
     await ingress('shop', { 'konghq.com/plugins': 'auth' });
     assert.is(await reads('other'), true);
     const events = async () => (await client.list(r.events)).items.map(({ reason }) => reason);
-    await waitUntil(async () => (await events()).includes('UsersMissing'), 'owners are told that the Secret has no password');
+    await waitUntil(async () => (await events()).includes('UsersMissing'), 'owners are notified that the Secret has no password');
 
     await client.delete(r.ingresses, 'shop', into);
     assert.is(await reads('other'), false);

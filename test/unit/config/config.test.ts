@@ -132,7 +132,7 @@ test("the data directory is resolved to its real path, as in the kernel's mount 
     mkdirSync(join(dir, 'disk/kontiki'), { recursive: true });
     assert.is(dataDirOf(`${dir}/link/`), `${dir}/disk/kontiki`);
     symlinkSync('a'.repeat(90), join(dir, 'far'));
-    assert.is(dataDirOf(`${dir}/far`), `${dir}/far`, 'sockets have no room at that place');
+    assert.is(dataDirOf(`${dir}/far`), `${dir}/far`, 'sockets have no space at that place');
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -270,7 +270,7 @@ asRoot(test)('a full disk stops the log only when a new file is really needed', 
     mkdirSync(log);
     writeFileSync(filling, Buffer.alloc(48 << 10));
     await written(log, ...nine.slice(0, 7));
-    assert.equal(readdirSync(log), ['0000000001.log'], 'a file made ahead does not take the last room from others');
+    assert.equal(readdirSync(log), ['0000000001.log'], 'a file made ahead does not take the last space from others');
     writeFileSync(filling, Buffer.alloc(60 << 10));
     assert.is(await codeOf(written(log, nine[7]!)), 'StorageFailed');
     assert.equal(readdirSync(log), ['0000000001.log'], 'none is left half made');

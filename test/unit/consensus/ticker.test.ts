@@ -82,7 +82,7 @@ test('each frame puts an election off, and the timer is not set anew for it', as
     onPassed: pass,
     onDue: (ticks) => {
       pass(ticks);
-      seen.push(elapsed < 12 ? 'look' : 'election');
+      seen.push(elapsed < 12 ? 'poll' : 'election');
     },
   });
   ticker.start();
@@ -91,7 +91,7 @@ test('each frame puts an election off, and the timer is not set anew for it', as
     ticker.catchUp();
     elapsed = 0;
   }
-  assert.ok(seen.length > 0 && seen.every((what) => what === 'look'), 'what it looks after is looked after');
+  assert.ok(seen.length > 0 && seen.every((what) => what === 'poll'), 'its periodic checks still run');
   assert.ok(timers <= 5, `${timers} timers for ten frames`);
   seen.length = 0;
   await clock.advance(119);

@@ -185,7 +185,7 @@ test('after a rotation of the cluster’s keys, published credentials are update
     const { rootCertificate: both, tokenKey } = await replaceKeys();
     await eventually('a token of the new key', async () => signingKeyOf(await text('token')) === tokenKey);
     assert.is.not(await text('token'), first);
-    await eventually('both authorities in the Secret', async () => (await text('ca.crt')) === both);
+    await eventually('both CAs in the Secret', async () => (await text('ca.crt')) === both);
     await eventually('both in the namespace', async () => {
       return (await client.get(r.configMaps, 'kube-root-ca.crt', inDefault)).data?.['ca.crt'] === both;
     });

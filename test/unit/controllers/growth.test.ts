@@ -47,7 +47,7 @@ async function objectsRead(work: () => Promise<void>): Promise<Map<string, numbe
 }
 
 for (const [title, { before = [], each }] of Object.entries(cases)) {
-  test(`${title}: one more costs no look at the others`, () =>
+  test(`${title}: one more causes no scan of the others`, () =>
     withWholeCluster(async ({ client, clock }) => {
       for (const { metadata } of (await client.list(r.nodes, {})).items)
         await client.patch(r.nodes, metadata.name, 'merge', { metadata: { labels: { simulated: 'yes' } } });

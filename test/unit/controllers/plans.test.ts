@@ -123,7 +123,7 @@ test('topology-mode assigns endpoints to zones by their CPUs, or reports why it 
     ['one in each', three, 'abc', 'abc'],
     ['zones without give nothing away', three, 'aaabbbccc', 'aaabbbccc'],
     ['all in one zone are shared', three, 'aaa', 'cba'],
-    ['by processors', [node('a', '8'), node('b', '4')], 'bbbaaa', 'abbaaa'],
+    ['by CPUs', [node('a', '8'), node('b', '4')], 'bbbaaa', 'abbaaa'],
     ['fewer than zones', three, 'ab', few(2, 3)],
     ['too unequal zones', [node('a', '1'), node('b', '9')], 'abb', few(3, 2)],
     ['one zone', [node('a', '4'), node('b', '4', { ready: 'False' })], 'aa', 'the ready nodes do not span multiple zones'],

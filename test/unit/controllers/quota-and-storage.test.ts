@@ -129,7 +129,7 @@ test('a claim that a pod uses stays until the pod is over', () =>
     await run(using('a', 'used', { nodeName: 'one' }));
     await run(using('b', 'waited-for'));
     for (const name of ['used', 'waited-for', 'free']) await client.delete(r.persistentVolumeClaims, name, { namespace });
-    await check(async () => !(await exists('free')) && !(await exists('waited-for')), 'claims that no pod on a machine uses go');
+    await check(async () => !(await exists('free')) && !(await exists('waited-for')), 'claims that no pod on a node uses go');
     await clock.advance(10_000);
     assert.ok(await exists('used'));
     await client.patch<Pod>(r.pods, 'a', 'merge', { status: { phase: 'Failed' } }, { namespace, subresource: 'status' });
@@ -149,7 +149,7 @@ test('a PVC with storage reports since when no pod references it', () =>
     await check(async () => (await unused())?.reason === 'NoPodsUsingPVC', 'nobody uses it');
     await clock.advance(10_000);
     await run(using('a', 'data'));
-    await check(async () => (await unused())?.status === 'False', 'a pod that still waits for a machine names it');
+    await check(async () => (await unused())?.status === 'False', 'a pod that still waits for a node names it');
     await client.patch<Pod>(r.pods, 'a', 'merge', { status: { phase: 'Failed' } }, { namespace, subresource: 'status' });
     await check(async () => (await unused())?.status === 'True', 'the pod is over');
   }));

@@ -111,7 +111,7 @@ test('the reserve is a real file that occupies its space', () => {
   }
 });
 
-asRoot(test)('on a disk that logs have filled to the last byte, the daemon makes the room that its start needs', () => {
+asRoot(test)('on a disk that logs have filled to the last byte, the daemon makes the space that its start needs', () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-full-'));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=32m', 'tmpfs', dir]);
   try {

@@ -10,7 +10,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { testCa } from '../api/certificates.ts';
 
-const test = suite("the machine's authorities");
+const test = suite("the host's CAs");
 const ca = await testCa();
 const server = https.createServer(await ca.issue('CN=localhost'), (_request, response) => response.end('welcome'));
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-trust-'));

@@ -39,7 +39,7 @@ async function answeredMs({ clock, all }: ReturnType<typeof nodes>, signal = new
   void asked.then(() => {
     doneMs = clock.monotonicMs();
   });
-  await clock.until(() => doneMs !== undefined, 'all machines have answered');
+  await clock.until(() => doneMs !== undefined, 'all nodes have answered');
   return doneMs!;
 }
 
@@ -79,7 +79,7 @@ test('however many pods terminate, each node has one request in flight, for the 
   const { signal } = new AbortController();
   let done = 0;
   for (let revision = 1; revision <= 100; revision++) void syncBarrier.everywhere(revision, signal).then(() => done++);
-  await clock.until(() => done === 100, 'all are told');
+  await clock.until(() => done === 100, 'all are notified');
   assert.equal(asked, [1, 100]);
 });
 

@@ -79,8 +79,8 @@ test('an error on one side breaks the other, and is reported', async () => {
   await connected(async (client, socket) => {
     const [here] = duplexPair();
     const broken = new Promise<Error>((resolve) => join(socket, here, resolve));
-    here.destroy(new Error('the machine is lost'));
-    assert.is((await broken).message, 'the machine is lost');
+    here.destroy(new Error('the node is lost'));
+    assert.is((await broken).message, 'the node is lost');
     await once(client.resume(), 'close');
   });
 });

@@ -202,7 +202,7 @@ test('a high-priority pod preempts a lower one, which shows why', async () => {
       [condition?.status, condition?.reason, condition?.message],
       ['True', 'PreemptionByScheduler', 'default-scheduler: preempting to accommodate a higher priority pod'],
     );
-    await clock.until(() => pod('high')?.status?.nominatedNodeName === 'a', 'the room is kept');
+    await clock.until(() => pod('high')?.status?.nominatedNodeName === 'a', 'the space is kept');
     await add('late', 5);
     await clock.until(() => pod('high')?.spec?.nodeName === 'a', 'placed');
     assert.is(pod('low'), undefined);
@@ -232,7 +232,7 @@ test('freed resources that no pod waits for any more go to others', async () => 
     await clock.until(() => pod('low')?.status?.phase === 'Running', 'the first runs');
     cluster.silent.add('a');
     await add('high', 10);
-    await clock.until(() => pod('high')?.status?.nominatedNodeName === 'a', 'room is made');
+    await clock.until(() => pod('high')?.status?.nominatedNodeName === 'a', 'space is made');
     await add('late', 5);
     await client.delete(r.pods, 'low', { namespace: 'default', gracePeriodSeconds: 0 });
     await client.delete(r.pods, 'high', { namespace: 'default', gracePeriodSeconds: 0 });

@@ -37,19 +37,19 @@ const table: [what: string, placed: [Pod, string][], expected: string][] = [
   ['one that is not ready', [...trio().slice(0, 2), [podOf('web3', {}, 'web'), 'b']], 'unsettled'],
   ['of a StatefulSet', trio(owned('StatefulSet')), 'undefined'],
   ['of a DaemonSet', trio(owned('DaemonSet')), 'undefined'],
-  ['with files on the machine', trio(undefined, { volumes: [{ name: 'v', emptyDir: {} }] }), 'undefined'],
+  ['with files on the node', trio(undefined, { volumes: [{ name: 'v', emptyDir: {} }] }), 'undefined'],
   ['that others must not move', trio(noted), 'undefined'],
   ['of the system', trio(undefined, { priority: 2_000_001_000 }), 'undefined'],
   ['that must not go there', trio(undefined, { nodeSelector: { disk: 'ssd' } }), 'undefined'],
   [
-    'a full machine, each pod with its sibling elsewhere',
+    'a full node, each pod with its sibling elsewhere',
     ['x', 'y'].flatMap((owner): [Pod, string][] => [
       [ready(`${owner}1`, owner, asking('1500m')), 'a'],
       [ready(`${owner}2`, owner, asking('1500m')), 'b'],
     ]),
     'x1 to new: pod requests are at 75 % on node a and 0 % on node new',
   ],
-  ['a full machine of pods without siblings', [[ready('x1', 'x', asking('3')), 'a']], 'undefined'],
+  ['a full node of pods without siblings', [[ready('x1', 'x', asking('3')), 'a']], 'undefined'],
   ['pods without a controller', [1, 2, 3].map((each): [Pod, string] => [ready(`p${each}`), 'a']), 'undefined'],
 ];
 for (const [what, placed, expected] of table) test(what, () => assert.is(move(placed), expected));

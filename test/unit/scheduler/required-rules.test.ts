@@ -124,7 +124,7 @@ for (let seed = 1; seed <= 60; seed++) {
           cache.removePod(victim.metadata.uid ?? '');
         }
         const node = nodes.find(({ metadata }) => metadata.name === goesTo) as Node;
-        assert.ok(mayGo(pod, node, nodes, placed), 'the room that was made is enough');
+        assert.ok(mayGo(pod, node, nodes, placed), 'the space that was made is enough');
       }
       cache.assume(needsOf(pod), goesTo);
       placed.push([pod, goesTo]);

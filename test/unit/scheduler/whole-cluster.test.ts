@@ -23,7 +23,7 @@ test('a pod of a higher class preempts another; anti-affine replicas wait for a 
     const low = () => nodes.map((name) => pod(`low-${name}`));
     await clock.until(() => low().every((each) => each?.status?.phase === 'Running'), 'one runs on each node');
     await add(podOf('urgent', '3', { priorityClassName: 'high' }));
-    await clock.until(() => pod('urgent')?.status?.nominatedNodeName !== undefined, 'room is made');
+    await clock.until(() => pod('urgent')?.status?.nominatedNodeName !== undefined, 'space is made');
     assert.match(
       scheduled('urgent')?.message ?? '',
       /^0\/3 nodes are available: 3 Insufficient cpu\. preemption: found a potential placement/,
@@ -54,7 +54,7 @@ test('after a node has returned, pods move there one at a time, as their budget 
       const budget = { metadata: { name: 'web' }, spec: { selector: { matchLabels: labels }, minAvailable: 5 } };
       await client.create(r.podDisruptionBudgets, budget as never, { namespace: 'default' });
       const on = (node: string) => pods.list('default').filter((pod) => pod.spec?.nodeName === node && isReady(pod)).length;
-      await clock.until(() => on('one') + on('two') === 6, 'all run on two machines');
+      await clock.until(() => on('one') + on('two') === 6, 'all run on two nodes');
       let fewest = 6;
       pods.onChange(() => {
         fewest = Math.min(fewest, pods.list('default').filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp).length);
@@ -80,7 +80,7 @@ test('nothing is moved to a node that has joined unless that is configured', () 
       const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'web:1' }] } };
       const spec = { replicas: 6, selector: { matchLabels: labels }, template };
       await client.create(r.deployments, { metadata: { name: 'web' }, spec } as never, { namespace: 'default' });
-      await clock.until(() => pods.list('default').filter(isReady).length === 6, 'all run on two machines');
+      await clock.until(() => pods.list('default').filter(isReady).length === 6, 'all run on two nodes');
       const before = pods.list('default').map(({ metadata }) => metadata.uid);
       await client.patch(r.nodes, 'three', 'merge', { spec: { unschedulable: false } });
       await clock.advance(300_000);

@@ -80,7 +80,7 @@ export class ObjectHistories {
         const revision = revisions[random.int(revisions.length)]!;
         if (revision < reader.first!.revision) continue;
         const state = shown((await reader.stateAt(revision)).list('').records);
-        if (state !== this.#seen.get(revision)) throw new Violation(`${id} tells another past at revision ${revision}`);
+        if (state !== this.#seen.get(revision)) throw new Violation(`${id} has a different history at revision ${revision}`);
         compared++;
       }
     }

@@ -20,7 +20,7 @@ export function isMember({ voters, learners }: Membership, peer: PeerId): boolea
 }
 
 /**
- * The next step towards `next` in the place of `former`, a member whose log was corrupted, in any order that a keeper may choose.
+ * The next step towards `next` in the place of `former`, a member whose log was corrupted, in any order that the membership reconciler may choose.
  * Nobody waits for a `next` that was lost in turn.
  */
 export function nextReplacement(
@@ -40,7 +40,7 @@ export function nextReplacement(
   return voters.length > 1 || voters[0] !== former ? { type: 'remove', peer: former } : undefined;
 }
 
-/** One joint change, as the keeper makes it: nothing hangs on the newcomer. */
+/** One joint change, as the membership reconciler makes it: nothing hangs on the newcomer. */
 function exchanged(
   { voters, learners }: Pick<Membership, 'voters' | 'learners'>,
   enter: PeerId,

@@ -33,7 +33,7 @@ export interface SimulationOptions {
   diskLies?: boolean;
   /** A peer whose log was corrupted comes back under its old name, as if it had never promised anything: that must be noticed too. */
   forgets?: boolean;
-  /** Each peer must know so many random moments of the past at the end, as they were. */
+  /** Each peer must know so many random earlier revisions at the end, as they were. */
   historyMoments?: number;
   /** Keep the latest lines of what happened. */
   keepsLines?: boolean;
@@ -48,7 +48,7 @@ export interface SimulationResult {
   counts: Counts;
   /** How often the witness was the leader. */
   witnessLed: number;
-  /** How many moments of the past were compared. */
+  /** How many earlier revisions were compared. */
   moments: number;
   lines: readonly string[];
 }

@@ -1,5 +1,5 @@
 /**
- * A running hash of all that happens in a simulation: two runs are the same if and only if (nearly) their hashes are. On wish it
+ * A running hash of all that happens in a simulation: two runs are the same if and only if (nearly) their hashes are. On request it
  * keeps what happened as text too, the latest lines.
  */
 const linesMax = 200;

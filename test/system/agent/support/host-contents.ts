@@ -52,7 +52,7 @@ export function wantedOnHost(host: Host, pods: readonly Pod[], unwatched: Readon
     const uid = pod.metadata.uid!;
     const dir = join(host.dataDir, 'pods', uid);
     const { hostNetwork, shareProcessNamespace, volumes = [] } = pod.spec!;
-    lines.push(`folder ${uid}`, `cgroup pod${uid}`, `mount ${dir}/_ns/ipc`, `mount ${dir}/_shm`);
+    lines.push(`directory ${uid}`, `cgroup pod${uid}`, `mount ${dir}/_ns/ipc`, `mount ${dir}/_shm`);
     if (!hostNetwork) {
       lines.push(`mount ${dir}/_ns/net`, `mount ${dir}/_ns/uts`, `device ${deviceOf(uid)}`);
       lines.push(`address ${uid} ${pod.status?.podIP}`);
@@ -87,7 +87,7 @@ export function foundOnHost(host: Host, unwatched: ReadonlySet<string> = new Set
   const inside = (...words: string[]) => execFileSync('nsenter', [`--net=${netnsFile}`, ...words], { encoding: 'utf8' });
   const names = (dir: string) => (existsSync(dir) ? readdirSync(dir) : []);
   const lines: string[] = [];
-  for (const uid of names(join(dataDir, 'pods'))) lines.push(`folder ${uid}`);
+  for (const uid of names(join(dataDir, 'pods'))) lines.push(`directory ${uid}`);
   for (const dir of stateDirs) for (const id of names(join(dataDir, dir)).filter(isContainer)) lines.push(`state ${id}`);
   for (const id of names(join(dataDir, 'images', 'containers'))) lines.push(`root ${id}`);
   for (const name of names(join(dataDir, 'images', 'tmp'))) lines.push(`unfinished ${name}`);

@@ -18,6 +18,6 @@ export const dnsmasq: Application = {
   },
   check: async (site) => {
     for (const address of site.nodes) await ask(site, address);
-    return `answers of ${site.nodes.length} machines`;
+    return `answers of ${site.nodes.length} nodes`;
   },
 };

@@ -7,7 +7,7 @@ set -e
 mkdir -p /run/sshd /var/lib/git/ssh
 [ -e /var/lib/git/ssh/ssh_host_ed25519_key ] || ssh-keygen -q -t ed25519 -N '' -f /var/lib/git/ssh/ssh_host_ed25519_key
 chown git:git /var/lib/git
-# SSH trusts no keys in a folder that others may write to.
+# SSH trusts no keys in a directory that others may write to.
 chmod 755 /var/lib/git
 [ -d /var/lib/git/repositories ] || { cp /admin/admin.pub /tmp/admin.pub; HOME=/var/lib/git setpriv --reuid git --regid git --init-groups gitolite setup -pk /tmp/admin.pub; }
 exec /usr/sbin/sshd -D -e -o UsePAM=no -o HostKey=/var/lib/git/ssh/ssh_host_ed25519_key

@@ -1,4 +1,4 @@
-# The home's own DNS server on each machine, with the home's names; clients ask any machine.
+# The home's own DNS server on each node, with the home's names; clients ask any node.
 apiVersion: v1
 kind: ConfigMap
 metadata: { name: dnsmasq }

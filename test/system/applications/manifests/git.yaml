@@ -1,4 +1,4 @@
-# A Git server of which people clone and push by SSH, at port 22 of the machines.
+# A Git server of which people clone and push by SSH, at port 22 of the nodes.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: git }

@@ -1,4 +1,4 @@
-# A registry for images of one's own, at port 32000 of each machine.
+# A registry for images of one's own, at port 32000 of each node.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: registry }

@@ -11,7 +11,7 @@ const directory = (bench: Bench) => {
 };
 
 const projected: SeedCase = {
-  title: 'two secrets from files are projected into one folder, follow their change, and stand in a list',
+  title: 'two secrets from files are projected into one directory, follow their change, and stand in a list',
   of: ['000 Pod test-projected-volume'],
   async run(bench) {
     const dir = directory(bench);
@@ -66,7 +66,7 @@ spec:
 };
 
 const secretKeys: SeedCase = {
-  title: 'a secret in base64 is plain in the pod; as environment and through subPath it does not follow, as a folder it does',
+  title: 'a secret in base64 is plain in the pod; as environment and through subPath it does not follow, as a directory it does',
   of: [],
   async run(bench) {
     await bench.apply(

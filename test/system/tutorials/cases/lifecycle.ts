@@ -19,7 +19,7 @@ ${more}`;
 
 const hooks: SeedCase = {
   title:
-    'postStart runs beside the entrypoint, preStop tells nginx to end in order before anything is killed; a postStart that fails is told',
+    'postStart runs beside the entrypoint, preStop tells nginx to end in order before anything is killed; a postStart that fails is reported',
   of: ['000 Pod lifecycle-demo', '003 Pod lifecycle-demo'],
   async run(bench) {
     const manifest = (name: string, message: string) => `
@@ -56,7 +56,7 @@ spec:
 const exec = `    livenessProbe: {exec: {command: [cat, /tmp/healthy]}, initialDelaySeconds: 1, periodSeconds: 1, timeoutSeconds: 30}`;
 
 const liveness: SeedCase = {
-  title: 'a container whose liveness probe fails is restarted in its pod, on its machine, while the pod stays Running',
+  title: 'a container whose liveness probe fails is restarted in its pod, on its node, while the pod stays Running',
   of: ['003 Pod test-liveness-exec'],
   because: 'it falls ill when told so, not after 30 s, and is asked every second',
   async run(bench) {
@@ -191,7 +191,7 @@ spec: {restartPolicy: Never, containers: [{name: a, image: "seeds/entry:1"${more
 };
 
 const pulling: SeedCase = {
-  title: 'the pull policy follows the tag; Never does not pull, and what cannot be pulled is told',
+  title: 'the pull policy follows the tag; Never does not pull, and what cannot be pulled is reported',
   of: [],
   because: 'with a tag other than latest the default is IfNotPresent, whatever 003 says',
   async run(bench) {

@@ -145,7 +145,7 @@ const toleration: SeedCase = {
 };
 
 const claim: SeedCase = {
-  title: 'a pod waits for its claim, the claim for its volume, and a machine without a client for Ceph says so',
+  title: 'a pod waits for its claim, the claim for its volume, and a node without a client for Ceph says so',
   of: ['000 Pod pv-pod'],
   because:
     'its volume is a Ceph RBD: a kubelet without that plugin, as all are since 1.31, leaves the pod Pending too; the volume needs ' +

@@ -6,9 +6,9 @@ import { execute } from '../../../support/lab.ts';
 import { type SeedCase, shows } from '../bench.ts';
 
 const shared: SeedCase = {
-  title: 'two containers share a folder of the machine, and the network: what debian writes, nginx serves',
+  title: 'two containers share a directory of the node, and the network: what debian writes, nginx serves',
   of: ['003 Pod two-containers'],
-  because: 'the folder is not /data of the machine that runs this; it does not exist before, as there',
+  because: 'the directory is not /data of the node that runs this; it does not exist before, as there',
   async run(bench) {
     const data = `${bench.lab.dir}/data`;
     assert.is(existsSync(data), false);
@@ -56,7 +56,7 @@ spec:
 };
 
 const ofTheNode: SeedCase = {
-  title: 'a pod in the namespaces of its machine has its address, its processes and its IPC; one attaches to its shell',
+  title: 'a pod in the namespaces of its node has its address, its processes and its IPC; one attaches to its shell',
   of: ['003 Pod nginx'],
   async run(bench) {
     await bench.apply(`

@@ -148,10 +148,10 @@ const scaling: SeedCase = {
 };
 
 const initialized: SeedCase = {
-  title: 'a Deployment in kube-public prepares its folder and the kernel by privileged init containers',
+  title: 'a Deployment in kube-public prepares its directory and the kernel by privileged init containers',
   of: ['001 Deployment test-init'],
   because:
-    'as it stands it is no YAML (tabs), and privileged stands beside securityContext; the kernel is given the value that it has, since it is that of the machine',
+    'as it stands it is no YAML (tabs), and privileged stands beside securityContext; the kernel is given the value that it has, since it is that of the node',
   namespace: 'kube-public',
   async run(bench) {
     const step = (name: string, command: string, mounts = '') =>

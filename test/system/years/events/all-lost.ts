@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import type { YearEvent } from '../event.ts';
 
 export const allLost: YearEvent = {
-  name: 'a fire: all machines are lost, and new ones are bought',
+  name: 'a fire: all nodes are lost, and new ones are bought',
   manual: 'recovery.md: Restore a cluster from a snapshot; storage.md: Lost volumes',
   needsBackup: true,
   happen: async (owner, first) => {

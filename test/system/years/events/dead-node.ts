@@ -4,7 +4,7 @@ import type { YearEvent } from '../event.ts';
 const repairMs = 15_000;
 
 export const deadNode: YearEvent = {
-  name: 'a machine dies and is repaired',
+  name: 'a node dies and is repaired',
   manual: 'recovery.md: fewer than half of the voters are down',
   happen: async (owner, victim) => {
     await victim.switchOff();

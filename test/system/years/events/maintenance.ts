@@ -1,7 +1,7 @@
 import type { YearEvent } from '../event.ts';
 
 export const maintenance: YearEvent = {
-  name: 'a machine gets more memory',
+  name: 'a node gets more memory',
   manual: 'nodes.md: Drain a node for maintenance',
   happen: async (owner, victim) => {
     await owner.kubectl('drain', victim.name, '--ignore-daemonsets', '--delete-emptydir-data');

@@ -2,7 +2,7 @@ import { peerPort } from '../../../../src/cli/lab-state/state.ts';
 import type { YearEvent } from '../event.ts';
 
 export const newAddresses: YearEvent = {
-  name: 'a new router gives all machines new addresses',
+  name: 'a new router gives all nodes new addresses',
   manual: 'nodes.md: Change IP addresses; nodes.md: On every node: `systemctl stop kontiki`',
   happen: async (owner) => {
     await Promise.all(owner.nodes.map((node) => node.stop()));

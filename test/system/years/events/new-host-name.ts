@@ -1,7 +1,7 @@
 import type { YearEvent } from '../event.ts';
 
 export const newHostName: YearEvent = {
-  name: 'somebody renames a machine',
+  name: 'somebody renames a node',
   manual: 'nodes.md: Change the hostname',
   happen: async (_owner, victim) => {
     const old = victim.name;

@@ -6,7 +6,7 @@ import type { YearEvent } from '../event.ts';
 const parts = ['raft', 'store', 'identity.json', 'members.json'];
 
 export const oldImage: YearEvent = {
-  name: "a machine's system disk is put back to the image of last week",
+  name: "a node's system disk is put back to the image of last week",
   manual: 'recovery.md: a disk with an older state',
   happen: async (owner, victim) => {
     const image = `${owner.safe}/image-of-${victim.name}`;

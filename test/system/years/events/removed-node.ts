@@ -1,7 +1,7 @@
 import type { YearEvent } from '../event.ts';
 
 export const removedNode: YearEvent = {
-  name: 'a machine is sold, and later a new one comes under its name',
+  name: 'a node is sold, and later a new one comes under its name',
   manual: 'nodes.md: Remove a node',
   happen: async (owner, victim) => {
     const another = owner.another(victim);

@@ -1,7 +1,7 @@
 import type { YearEvent } from '../event.ts';
 
 export const resetByMistake: YearEvent = {
-  name: 'somebody types reset on the wrong machine',
+  name: 'somebody types reset on the wrong node',
   manual: 'nodes.md: Rejoin after an accidental reset',
   happen: async (owner, victim) => {
     await victim.stop();

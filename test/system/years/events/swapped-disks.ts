@@ -1,7 +1,7 @@
 import type { YearEvent } from '../event.ts';
 
 export const swappedDisks: YearEvent = {
-  name: 'two disks are put back into the wrong machines',
+  name: 'two disks are put back into the wrong nodes',
   manual: 'troubleshooting.md: belongs to node …, but nodeName is …',
   happen: async (owner, victim) => {
     const other = owner.another(victim);

@@ -1,7 +1,7 @@
 import type { YearEvent } from '../event.ts';
 
 export const wipedDisk: YearEvent = {
-  name: 'a data folder is deleted',
+  name: 'a data directory is deleted',
   manual: 'recovery.md: or a wiped data directory; storage.md: Lost volumes',
   needsBackup: true,
   happen: async (owner, victim) => {

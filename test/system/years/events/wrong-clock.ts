@@ -8,7 +8,7 @@ const offsetsHours = [-72_000, -2, 0.025, 3, 9_600];
 
 /** The daemon and its agent get their time from set-clock.ts. */
 export const wrongClock: YearEvent = {
-  name: 'a machine starts with a wrong clock, which is right again only after a while',
+  name: 'a node starts with a wrong clock, which is right again only after a while',
   manual: 'nothing to do',
   happen: async (owner, victim, random) => {
     const clock = `${owner.safe}/clock-of-${victim.name}`;

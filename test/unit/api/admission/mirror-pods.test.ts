@@ -35,7 +35,7 @@ test('a mirror has no account and no token, and is bound from the start', async 
 
 const rows: [why: string, change: Change, said: string][] = [
   ['no mirror', ({ metadata }) => delete metadata.annotations, 'node "n1" can only create mirror pods'],
-  ['another machine', ({ spec }) => (spec!.nodeName = 'n2'), 'can only create pods with spec.nodeName set to itself'],
+  ['another node', ({ spec }) => (spec!.nodeName = 'n2'), 'can only create pods with spec.nodeName set to itself'],
   ['no owner', ({ metadata }) => delete metadata.ownerReferences, 'can only create pods with an owner reference set to itself'],
   [
     'another owner',

@@ -145,7 +145,7 @@ const tolerations: [string, Fields[], Fields[]][] = [
 ];
 
 for (const [what, given, expected] of tolerations) {
-  test(`a machine that is not ready or gone is tolerated for a while by a pod that tolerates ${what}`, async () => {
+  test(`a node that is not ready or gone is tolerated for a while by a pod that tolerates ${what}`, async () => {
     const { client, run } = await admissionWorld();
     const made = await run(podOf('a', {}, { tolerations: given }));
     assert.equal(made.spec?.tolerations, expected);

@@ -126,14 +126,14 @@ const taking: Taking[] = [
     },
   },
   {
-    what: 'a service for a port of each machine',
+    what: 'a service for a port of each node',
     hard: { services: '5', 'services.nodeports': '5', 'services.loadbalancers': '5' },
     kind: 'Service',
     object: service('a', { type: 'NodePort' }),
     used: { services: '1', 'services.nodeports': '1', 'services.loadbalancers': '0' },
   },
   {
-    what: 'a service behind a load balancer that wants no ports of machines',
+    what: 'a service behind a load balancer that wants no ports of nodes',
     hard: { 'services.nodeports': '5', 'services.loadbalancers': '5' },
     kind: 'Service',
     object: service('a', { type: 'LoadBalancer', allocateLoadBalancerNodePorts: false }),

@@ -15,7 +15,7 @@ import {
 } from '../../../../src/machinery/volumes/replica-record.ts';
 import { failureOf, testRegistry } from '../widgets.ts';
 
-const test = suite('machines and mirrored volumes');
+const test = suite('nodes and mirrored volumes');
 const at = '2026-12-23T12:00:00Z';
 /** `a` is the writer, `b` is in sync, `c` is out of sync. */
 const used: ReplicaRecord = {

@@ -77,7 +77,7 @@ export const limits: BadInput[] = [
     ),
   ],
   [
-    'a quota of processors for pods that ask for none',
+    'a quota of CPUs for pods that ask for none',
     quota({ hard: { pods: '1', cpu: '1' }, scopes: ['BestEffort'] }),
     refusedQuota('spec.scopes: Invalid value: ["BestEffort"]: unsupported scope applied to resource'),
   ],

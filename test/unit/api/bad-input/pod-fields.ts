@@ -87,7 +87,7 @@ const rows: Row[] = [
     'spec.securityContext.seccompProfile.type: Unsupported value: "Mine": supported values: "Localhost", "RuntimeDefault", "Unconfined"',
   ],
   [
-    'a seccomp profile of the machine without a path',
+    'a seccomp profile of the node without a path',
     container({}, { securityContext: { seccompProfile: { type: 'Localhost' } } }),
     'spec.securityContext.seccompProfile.localhostProfile: Required value: must be set when seccomp type is Localhost',
   ],
@@ -127,12 +127,12 @@ const rows: Row[] = [
     'spec.containers[0].securityContext: Invalid value: {"privileged":true,"allowPrivilegeEscalation":false}: cannot set `allowPrivilegeEscalation` to false and `privileged` to true',
   ],
   [
-    'a port of the machine that differs on its network',
+    'a port of the node that differs on its network',
     container({ ports: [{ containerPort: 80, hostPort: 81 }] }, { hostNetwork: true }),
     'spec.containers[0].ports[0].hostPort: Invalid value: 81: must match `containerPort` when `hostNetwork` is true',
   ],
   [
-    'a port of the machine twice',
+    'a port of the node twice',
     container({
       ports: [
         { containerPort: 80, hostPort: 81 },
@@ -213,7 +213,7 @@ const rows: Row[] = [
     'spec.topologySpreadConstraints[0].maxSkew: Invalid value: 0: must be greater than zero',
   ],
   [
-    'domains of a wish',
+    'domains of a preferred term',
     container({}, spread({ whenUnsatisfiable: 'ScheduleAnyway', minDomains: 2 })),
     'spec.topologySpreadConstraints[0].minDomains: Invalid value: 2: can only use minDomains if whenUnsatisfiable=DoNotSchedule, not ScheduleAnyway',
   ],
@@ -267,7 +267,7 @@ const rows: Row[] = [
     'spec.containers[0].resources.requests[hugepages-2Mi]: Invalid value: "3Mi": 3Mi is not positive integer multiple of hugepages-2Mi',
   ],
   [
-    'a working directory of the machine that is relative',
+    'a working directory of the node that is relative',
     container({}, { volumes: [{ name: 'v', hostPath: { path: '/a/../b' } }] }),
     `spec.volumes[0].hostPath.path: Invalid value: "/a/../b": must not contain '..'`,
   ],

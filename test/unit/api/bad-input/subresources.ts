@@ -178,12 +178,12 @@ export const subresources: BadInput[] = [
     ],
   ],
   [
-    'logs of an unknown container of a pod that no machine has',
+    'logs of an unknown container of a pod that no node has',
     get(`${at.pods}/p/log?container=z`),
     [400, 'BadRequest', 'container z is not valid for pod p'],
   ],
   [
-    'less than no lines of a pod that no machine has',
+    'less than no lines of a pod that no node has',
     get(`${at.pods}/p/log?tailLines=-1`),
     [
       422,

@@ -288,7 +288,7 @@ export const workloads: BadInput[] = [
     ],
   ],
   [
-    'no room to roll',
+    'no space to roll',
     post(at.deployments, deployment({ strategy: { rollingUpdate: { maxSurge: 0, maxUnavailable: 0 } } })),
     [
       422,

@@ -51,7 +51,7 @@ test('a changed result arrives within half a second, and an unchanged one is not
   const before = asked.length;
   await put('events/default/a');
   await clock.advance(1_000);
-  assert.is(asked.length, before, 'nobody looks again for an event');
+  assert.is(asked.length, before, 'nothing is polled again for an event');
   await clock.advance(10_000);
   assert.ok(asked.length > before, 'some answers change by themselves');
   assert.is(page.received.length, 2);

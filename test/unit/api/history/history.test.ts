@@ -24,7 +24,7 @@ import { type ListeningApi, listeningApi } from '../listening.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 import { recordedHistory } from './recorded-history.ts';
 
-const test = suite<{ it: ListeningApi }>('past');
+const test = suite<{ it: ListeningApi }>('object history');
 
 test.before.each(async (context) => {
   const store = await MemoryCluster.open();

@@ -13,7 +13,7 @@ import { listeningApi } from '../listening.ts';
 const user = { name: 'system:node:far', groups: ['system:nodes', 'system:authenticated'] };
 
 for (const whose of ['its own', 'a client’s']) {
-  test(`a watch ends when the machine that has brought it is lost: ${whose}`, async () => {
+  test(`a watch ends when the node that has brought it is lost: ${whose}`, async () => {
     const it = await listeningApi();
     const dir = mkdtempSync(join(tmpdir(), 'door-'));
     const listener = createServer({ allowHalfOpen: true }).listen(join(dir, 'socket'));

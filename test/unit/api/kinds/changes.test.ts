@@ -85,7 +85,7 @@ const changes: Change[] = [
     `${termsPath}: Invalid value: [{"matchExpressions":[{"key":"a","operator":"Exists"}]},{"matchExpressions":[{"key":"b","operator":"Exists"}]}]: no additions/deletions to non-empty NodeSelectorTerms list are allowed`,
   ],
   ['a claim asks for more, though less than its volume has', 'PersistentVolumeClaim', claim('1Gi', '10Gi'), claim('2Gi', '10Gi')],
-  ['a claim takes back a wish that did not come true', 'PersistentVolumeClaim', claim('9Gi', '1Gi'), claim('2Gi', '1Gi')],
+  ['a claim takes back a request that was not met', 'PersistentVolumeClaim', claim('9Gi', '1Gi'), claim('2Gi', '1Gi')],
   [
     'a claim shrinks to what it has',
     'PersistentVolumeClaim',

@@ -196,7 +196,7 @@ test('a deployment gets its strategy, history and deadline', () => {
   assert.is(spec?.progressDeadlineSeconds, 600);
 });
 
-test('zero replicas are a wish, not a gap', () => {
+test('zero replicas are a value, not a missing field', () => {
   const { spec } = created('Deployment', deploymentFields({ replicas: 0 })) as Deployment;
   assert.is(spec?.replicas, 0);
 });

@@ -89,13 +89,13 @@ const wrongSlices: typeof wrongClaims = [
     'spec.devices[0].attributes[c].version: Invalid value: "1.2": must be a string compatible with semver.org spec 2.0.0',
   ],
   [
-    'machines chosen twice',
+    'nodes chosen twice',
     slice({ allNodes: true }),
     'spec: Invalid value: "{`nodeName`, `allNodes`}": exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required, but multiple fields are set',
   ],
-  ['devices that choose their machines', device({ allNodes: true }, { nodeName: undefined, perDeviceNodeSelection: true })],
+  ['devices that choose their nodes', device({ allNodes: true }, { nodeName: undefined, perDeviceNodeSelection: true })],
   [
-    'a device that chooses its machine, though the slice does',
+    'a device that chooses its node, though the slice does',
     device({ nodeName: 'two' }),
     'spec.devices[0]: Invalid value: null: `nodeName`, `nodeSelector` and `allNodes` can only be set if `perDeviceNodeSelection` is set to true in the ResourceSlice spec',
   ],

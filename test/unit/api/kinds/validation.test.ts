@@ -57,7 +57,7 @@ const cases: Case[] = [
     ['spec.containers[0].ports[1].name: Duplicate value: "http"'],
   ],
   [
-    "a pod with user ids of its own that shares what is the machine's",
+    "a pod with user ids of its own that shares what is the node's",
     'Pod',
     { spec: podSpec({ hostUsers: false, hostNetwork: true, hostPID: true, hostIPC: true }) },
     [

@@ -58,7 +58,7 @@ test.before.each(async (context) => {
   const sockets = new Set<Socket>();
   const relay = createRelay({
     connect: async () => {
-      if (to === undefined) throw new Error('no control-plane machine can be reached');
+      if (to === undefined) throw new Error('no control-plane node can be reached');
       const socket = connect(await (typeof to === 'function' ? to() : to));
       sockets.add(socket);
       await once(socket, 'connect');
@@ -211,7 +211,7 @@ test('without a serving node the response is 503 at once, and later requests suc
   lead(undefined);
   const refused = await ask(context, path, { method: 'POST', headers: json, body: configMap('late') });
   assert.is(refused.code, 503);
-  assert.match(messageOf(refused), /no control-plane machine can be reached/);
+  assert.match(messageOf(refused), /no control-plane node can be reached/);
   lead(`${dir}/entry`);
   assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('late') })).code, 201);
 });

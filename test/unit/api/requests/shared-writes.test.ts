@@ -19,7 +19,7 @@ async function world(capacity: number) {
     key: shared,
     apply(_, value) {
       const next = Number(text(value)) + 1;
-      if (next > capacity) throw badRequest('no room');
+      if (next > capacity) throw badRequest('no space');
       return Buffer.from(String(next));
     },
   };
@@ -56,7 +56,7 @@ test('those that come together go together', async () => {
 test('a write over the limit is refused, and the others pass', async () => {
   const { write, kindOf, counter } = await world(3);
   const outcomes = await Promise.all(['a', 'b', 'c', 'd', 'e'].map((name) => kindOf(write(name))));
-  assert.equal(outcomes, [true, true, true, 'no room', 'no room']);
+  assert.equal(outcomes, [true, true, true, 'no space', 'no space']);
   assert.is(counter(), '3');
 });
 
@@ -81,7 +81,7 @@ test('what has ids of its own goes alone, and a second time has no second effect
   assert.is(store.revision, revision);
   assert.is(await kindOf(relayed('x', '2')), false);
   assert.equal(await Promise.all([kindOf(write('a')), kindOf(relayed('b', '3'))]), [true, true]);
-  assert.is(await kindOf(relayed('c', '4')), 'no room');
+  assert.is(await kindOf(relayed('c', '4')), 'no space');
 });
 
 test('of two writes to one key the second fails', async () => {

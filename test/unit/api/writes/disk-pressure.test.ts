@@ -11,13 +11,13 @@ test('while disks are full, creations and growing updates get 507, and writes th
   const { client, registry } = await testRegistry();
   await client.create(configMaps, { metadata: { name: 'a', namespace: 'default' }, data: { large } } as never, inDefault);
   await client.create(widgets, { metadata: { name: 'w', finalizers: ['test/hold'] } }, inDefault);
-  let refusal: string | undefined = 'too little room';
+  let refusal: string | undefined = 'too little space';
   registry.context.diskPressure = () => refusal;
 
   const created = await failureOf(client.create(widgets, { metadata: { name: 'b' } }, inDefault));
   assert.is(created.code, 507);
   assert.is(created.reason, 'ServiceUnavailable');
-  assert.is(created.message, 'too little room: new data is rejected until disk space is freed; deletes still work');
+  assert.is(created.message, 'too little space: new data is rejected until disk space is freed; deletes still work');
   const grown = { data: { large: large + large } };
   assert.is((await failureOf(client.patch(configMaps, 'a', 'merge', grown, inDefault))).code, 507);
 

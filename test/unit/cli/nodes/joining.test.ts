@@ -10,7 +10,7 @@ test('the token comes from an option or the environment, and the option counts',
   assert.equal(joiningOf({ join, token: 'typed' }, environment), { address: join, token: 'typed' });
   assert.equal(joiningOf({ join, tokenFile: '-' }, environment), { address: join, tokenFile: '-' });
   assert.equal(joiningOf({ join }, {}), { address: join }, 'a member needs none');
-  assert.is(joiningOf({}, environment), undefined, 'a machine that founds a cluster may have it too');
+  assert.is(joiningOf({}, environment), undefined, 'a node that bootstraps a cluster may have it too');
 });
 
 test('what cannot be meant is refused', () => {

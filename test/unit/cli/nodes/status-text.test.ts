@@ -66,7 +66,7 @@ test('with two nodes: whose failure would block all writes, and how to prevent t
   const pair = [node('a', 'leader'), node('b', 'learner')];
   assert.equal(neededOfTwo(pair), ['a']);
   assert.equal(neededOfTwo([node('a', 'leader'), node('b', 'voter')]), ['a', 'b']);
-  assert.equal(neededOfTwo([node('a', 'leader')]), [], 'one machine has nobody beside it');
+  assert.equal(neededOfTwo([node('a', 'leader')]), [], 'one node has nobody beside it');
   assert.equal(neededOfTwo([...pair, node('c', 'voter', { witness: true })]), []);
   assert.equal(neededOfTwo([...pair, node('c', 'voter', { wanted: 'gone' })]), ['a']);
   assert.is(

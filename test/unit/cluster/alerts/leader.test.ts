@@ -24,7 +24,7 @@ import { MemoryCluster } from '../../api/memory-cluster.ts';
 const test = suite('alerts');
 const minute = 60_000;
 const problem: Problem = {
-  ...{ id: 'machines/b', name: 'MachineLost', about: 'machine b', cause: 'b does not answer', cure: 'switch it on' },
+  ...{ id: 'machines/b', name: 'MachineLost', about: 'node b', cause: 'b does not answer', cure: 'switch it on' },
   afterMs: 2 * minute,
 };
 
@@ -217,7 +217,7 @@ test('each alert is a group of its own for a webhook: the end of one ends no oth
   const post = async ({ body }: { body: string }) => void bodies.push(JSON.parse(body));
   const store = await MemoryCluster.open();
   const clock = new ManualClock();
-  const other = { ...problem, id: 'machines/c', about: 'machine c' };
+  const other = { ...problem, id: 'machines/c', about: 'node c' };
   let nodes = [problem, other];
   const notifier = new AlertReconciler({
     ...{ nodeName: 'a', store, clock, logger: silentLogger },

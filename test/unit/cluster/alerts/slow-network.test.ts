@@ -41,14 +41,14 @@ test('the disk is named that takes long for writes', () => {
 
 test('nodes know the active alerts about them', () => {
   const alert = (id: string, endedMs?: number) => ({
-    ...{ id, name: 'X', about: '', cause: id, cure: 'mend it', sinceMs: 0, told: [], toldEnd: [] },
+    ...{ id, name: 'X', about: '', cause: id, cure: 'fix it', sinceMs: 0, told: [], toldEnd: [] },
     ...(endedMs && { endedMs }),
   });
   const alerts = ['network/all', 'network/a/b', 'slow-disks/a', 'machines/a'].map((id) => alert(id));
   assert.equal(nodeProblems({ alerts: [...alerts, alert('network/c', 5)] }), [
-    { nodes: 'all', cause: 'network/all', fix: 'mend it' },
-    { nodes: ['a', 'b'], cause: 'network/a/b', fix: 'mend it' },
-    { nodes: ['a'], cause: 'slow-disks/a', fix: 'mend it' },
+    { nodes: 'all', cause: 'network/all', fix: 'fix it' },
+    { nodes: ['a', 'b'], cause: 'network/a/b', fix: 'fix it' },
+    { nodes: ['a'], cause: 'slow-disks/a', fix: 'fix it' },
   ]);
 });
 

@@ -103,7 +103,7 @@ test('a partitioned node gives up before another takes over, and removes nothing
   await clock.until(() => busy.size > 0, 'the first backup is begun');
   const [first = ''] = busy;
   cut.add(first);
-  await clock.until(() => saved.length > 0, 'another machine has made it', 20 * minute);
+  await clock.until(() => saved.length > 0, 'another node has made it', 20 * minute);
   assert.not.equal(saved, [first]);
   await clock.advance(minute);
   assert.equal([overlaps, pruned.includes(first)], [[], false]);
@@ -113,7 +113,7 @@ test('a partitioned node gives up before another takes over, and removes nothing
 test('when one node fails the next tries at once; the status shows why, and what is overdue', async () => {
   const { clock, fails, saved, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
   fails.set('one', 'not mounted').set('two', 'not mounted');
-  await clock.until(() => saved.length > 0, 'the third machine has made one');
+  await clock.until(() => saved.length > 0, 'the third node has made one');
   assert.equal(saved, ['three']);
   fails.set('three', 'full');
   const text = async () => {
@@ -277,7 +277,7 @@ test('volumes without a backup are reported, with the reason if their node makes
   assert.equal(
     shared.map(({ claim }) => claim),
     ['default/old', 'default/new'],
-    'the cluster says where all machines make backups',
+    'the cluster says where all nodes make backups',
   );
   const overdue = overdueVolumes(volumes as object as PersistentVolume[], makers, 10 * hour);
   const status = { ...backupStatus({ makers: [] }, 0), overdueVolumes: overdue };

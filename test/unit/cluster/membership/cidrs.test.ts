@@ -22,7 +22,7 @@ test('only a second family is added, never anything changed', () => {
   });
   const wide = { ...settings, podCidr: '10.42.0.0/16,fd42::/56' };
   const narrow = { podCidr: '10.42.0.0/16', serviceCidr: '10.43.0.0/16' };
-  assert.is(withSecondFamily(wide, narrow), undefined, 'a machine with the old configuration');
+  assert.is(withSecondFamily(wide, narrow), undefined, 'a node with the old configuration');
 });
 
 test('a cluster has at most one CIDR per family, and overlaps are reported with the numbers', () => {

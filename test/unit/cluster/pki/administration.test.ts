@@ -84,7 +84,7 @@ test('a worker knew the Secrets of its pods and of Ingresses, a control-plane no
   const { store, orders } = await cluster({ followsKeys: true }, { followsKeys: true, log: 'none' });
   const worker = await orders.removeStolen('m1', undefined, signal);
   assert.equal([worker.heldState, worker.secrets], [false, ['shop/db', 'shop/site']]);
-  assert.equal(worker.ended, ['bob', 'thief'], 'issued there, or first seen since the machine was last heard');
+  assert.equal(worker.ended, ['bob', 'thief'], 'issued there, or first seen since the node was last heard');
   assert.equal(rotationRecord.get(store)?.lost, { nodeName: 'm1', peer: 'm1', sinceMs: 1_000 });
   const voter = await orders.removeStolen('m0', 2_000, signal);
   assert.equal([voter.heldState, voter.secrets], [true, ['shop/db', 'shop/mail', 'shop/site']]);

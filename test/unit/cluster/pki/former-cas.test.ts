@@ -17,7 +17,7 @@ import { hostWith } from '../../../support/host.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 
-const test = suite('former authorities');
+const test = suite('former CAs');
 const { signal } = new AbortController();
 const clientOf = (ca: CaRecord, commonName: string) =>
   issueCertificate(ca, { commonName, organizations: [], usage: 'client', days: 30 }, linuxHost());
@@ -67,9 +67,9 @@ test('a thief who signs certificates is refused, whatever comes with them; those
     registry.refuses(await seenBy(present, client, more));
   assert.equal([await refuses(issued), await refuses(seen), await refuses(forged)], [false, false, true]);
   assert.ok(await refuses(await clientOf(old, 'thief')), 'one that was signed since');
-  assert.ok(await refuses(await clientOf(old, 'thief'), present.cert), 'the new authority is sent along');
+  assert.ok(await refuses(await clientOf(old, 'thief'), present.cert), 'the new CA is sent along');
   const own = await replaceCa(old, hostWith(clock));
-  assert.ok(await refuses(await clientOf(own, 'thief')), 'an authority below the old one has signed');
+  assert.ok(await refuses(await clientOf(own, 'thief')), 'a CA below the old one has signed');
   assert.not.ok(await refuses(await clientOf(present, 'carl')));
   const { certificate: _facts, ...relayed } = await seenBy(present, await clientOf(old, 'thief'));
   assert.ok(registry.refuses(relayed), 'the kubelet port names only the certificate');

@@ -52,7 +52,7 @@ test('a second of decisions is one write; a repeated decision is counted, and re
   await clock.advance(3_600_000);
   record(r.pods, named('a'), refused('no'));
   await clock.advance(1_000);
-  await until('it is told again after an hour', async () => (await found(other, 'pods/default/a')).length === 2);
+  await until('it is reported again after an hour', async () => (await found(other, 'pods/default/a')).length === 2);
   assert.is((await found(other, 'pods/default/a')).at(-1)?.times, 6);
 });
 

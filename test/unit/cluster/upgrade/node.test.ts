@@ -13,7 +13,7 @@ import { createLogger } from '../../../../src/lib/logger.ts';
 import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
 import type { UpgradeSpec } from '../../../../src/rpc/messages/upgrade.ts';
 
-const test = suite('upgrade of a machine');
+const test = suite('upgrade of a node');
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
 test.after(() => rmSync(dir, { recursive: true }));
 
@@ -135,7 +135,7 @@ test('a version on trial is confirmed when its turn is over, or there is another
 test('what is damaged, or does not run here, is refused, and the daemon runs on', async () => {
   for (const [content, fileOverrides, why] of [
     [programOf('2'), { sha256: 'f'.repeat(64) }, /checksum mismatch/],
-    [programOf('2', 'echo this machine has no room >&2; exit 1'), {}, /no room/],
+    [programOf('2', 'echo this node has no space >&2; exit 1'), {}, /no space/],
     [programOf('2', 'echo 3'), {}, /the binary reports 3/],
   ] as const) {
     const { part, seen, binaryPath } = await node(content, fileOverrides);

@@ -97,7 +97,7 @@ test('an Ingress that requests a certificate gets one, or a reason why not', asy
   const inDays = (days: number, wanted = hosts, { directory } = ca) =>
     (dueInMs(found, wanted, directory, Date.now() + days * dayMs) ?? Number.NaN) > 0;
   assert.equal([inDays(0), inDays(59), inDays(61), inDays(0, ['a.test'])], [true, true, false, false], 'renewed in time');
-  assert.not(inDays(0, hosts, { ...ca, directory: 'http://127.0.0.1:1/' }), 'the class names another authority');
+  assert.not(inDays(0, hosts, { ...ca, directory: 'http://127.0.0.1:1/' }), 'the class names another CA');
   await client.delete(r.secrets, 'good', { namespace: 'default' });
   ca.forgetAccounts();
   for (const callback of soon) callback();

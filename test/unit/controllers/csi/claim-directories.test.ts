@@ -42,7 +42,7 @@ test('a directory that two PVCs came to share stays until both are gone', () =>
     const [shared = ''] = readdirSync(storage.store);
     const kept = volumeOf(storage, 'second');
     await storage.client.delete(r.persistentVolumeClaims, 'first', { namespace });
-    await storage.until(() => storage.events('VolumeFailedDelete').length > 0, 'it is told of');
+    await storage.until(() => storage.events('VolumeFailedDelete').length > 0, 'it is reported');
     const why = `the driver stores it in the same directory as volume "${kept}", which is still needed`;
     assert.equal(storage.events('VolumeFailedDelete'), [why]);
     assert.ok(existsSync(join(storage.store, shared)));
@@ -60,7 +60,7 @@ test('a driver that rejects PVC metadata is retried without it, unless its direc
     await storage.client.delete(r.storageClasses, 'folders');
     await storage.storageClass({ parameters });
     await storage.claim('other');
-    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
+    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is reported');
     assert.match(storage.events('ProvisioningFailed')[0]!, 'invalid parameter "csi.storage.k8s.io/pvc/name"');
     assert.is(storage.state.volumes.size, 1);
   }));

@@ -79,7 +79,7 @@ test("a volume can grow again after a driver's side-car has grown it: nothing is
       { spec: { resources: { requests: grown } } },
       { namespace },
     );
-    await storage.until(() => storage.found('db')?.status?.capacity?.storage === '2Gi', 'the machine has done its part');
+    await storage.until(() => storage.found('db')?.status?.capacity?.storage === '2Gi', 'the node has done its part');
     assert.is(storage.found('db')?.status?.allocatedResourceStatuses, undefined);
   }));
 
@@ -166,7 +166,7 @@ test('a volume that is smaller than requested is released, and its PVC shows why
     };
     await storage.claim('db');
     const why = 'created volume capacity 5 less than requested capacity 1073741824';
-    await storage.until(() => storage.events('ProvisioningFailed').some((message) => message.endsWith(why)), 'it is told');
+    await storage.until(() => storage.events('ProvisioningFailed').some((message) => message.endsWith(why)), 'it is reported');
     assert.equal([storage.state.volumes.size, storage.client.all(r.persistentVolumes)], [0, []]);
     bytes = 2 ** 30;
     await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
@@ -233,7 +233,7 @@ test('a volume moves with its pod, and is detached only when the node has releas
     assert.equal(storage.attachments()[0]?.status?.attachmentMetadata, { device: `${id}@id-one` });
     storage.mounted.set('one', new Set([id]));
     await storage.pod('second', 'db', 'two');
-    await storage.until(() => storage.events('FailedAttachVolume').length > 0, 'it is told of');
+    await storage.until(() => storage.events('FailedAttachVolume').length > 0, 'it is reported');
     assert.match(storage.events('FailedAttachVolume')[0]!, 'Volume is already used by pod(s) first');
     await storage.client.delete(r.pods, 'first', { namespace });
     await storage.clock.advance(10_000);
@@ -346,7 +346,7 @@ test('a volume has the attributes of its class, and gets those of another one wh
     await storage.until(() => classes().join() === 'gold', 'the one in use stays');
 
     await change('platinum');
-    await storage.until(() => storage.events('VolumeModifyFailed').length === 1, 'it is told of');
+    await storage.until(() => storage.events('VolumeModifyFailed').length === 1, 'it is reported');
     assert.equal(storage.events('VolumeModifyFailed'), ['VAC platinum does not exist.']);
     const state = () => storage.found('db')?.status?.modifyVolumeStatus;
     assert.equal(state(), { status: 'Pending', targetVolumeAttributesClassName: 'platinum' });
@@ -382,7 +382,7 @@ test('a change of attributes that was never confirmed is made again', () =>
     };
     const spec = { volumeAttributesClassName: 'gold' };
     await storage.client.patch(r.persistentVolumeClaims, 'db', 'merge', { spec }, { namespace });
-    await storage.until(() => storage.events('VolumeModifyFailed').length > 0, 'it is told of');
+    await storage.until(() => storage.events('VolumeModifyFailed').length > 0, 'it is reported');
     assert.is(storage.found('db')?.status?.modifyVolumeStatus?.status, 'InProgress');
     driver.after = () => {};
     await storage.until(() => storage.found('db')?.status?.currentVolumeAttributesClassName === 'gold', 'it is gold');
@@ -417,7 +417,7 @@ test('a driver that hangs delays no other, and is asked again', () =>
       if (method.endsWith('CreateVolume')) throw new GrpcError('DeadlineExceeded', 'context deadline exceeded');
     };
     await storage.claim('db');
-    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
+    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is reported');
     const why =
       'failed to provision volume with StorageClass "folders": rpc error: code = DeadlineExceeded desc = context deadline exceeded';
     assert.is(storage.events('ProvisioningFailed')[0], why);
@@ -479,7 +479,7 @@ test('volumes are made where their pods run, and a node has no more than its dri
     await storage.until(() => storage.events('FailedScheduling').length > 0, 'the third waits');
     assert.match(storage.events('FailedScheduling')[0]!, '2 node(s) exceed max volume count');
     await storage.client.delete(r.pods, 'a', { namespace });
-    await storage.until(() => nodeOf('c'), 'there is room');
+    await storage.until(() => nodeOf('c'), 'there is space');
   }, true));
 
 test('a driver can keep pods from nodes on which it does not run', () =>
@@ -515,7 +515,7 @@ test('a driver that reports its capacity gets no PVCs that it cannot hold', () =
     await storage.addDriver('two', 5, 8 * 2 ** 30);
     await storage.storageClass({ volumeBindingMode: 'WaitForFirstConsumer' });
     await storage.client.create(r.csiDrivers, { metadata: { name }, spec: { storageCapacity: true } });
-    await storage.until(() => storage.client.all(r.csiStorageCapacities).length === 2, 'its room is known');
+    await storage.until(() => storage.client.all(r.csiStorageCapacities).length === 2, 'its space is known');
     await storage.claim('large', '5Gi');
     await storage.pod('large', 'large');
     await storage.until(() => storage.client.find(r.pods, 'large', namespace)?.spec?.nodeName === 'two', 'it is placed');

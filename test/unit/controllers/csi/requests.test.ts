@@ -23,7 +23,7 @@ test('a PVC with a selector gets no new volume, and shows why', () =>
     await storage.addDriver('one');
     await storage.storageClass();
     await storage.claim('db', '1Gi', { selector: { matchLabels: { disk: 'old' } } });
-    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
+    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is reported');
     const why = 'failed to provision volume with StorageClass "folders": claim Selector is not supported';
     assert.is(storage.events('ProvisioningFailed')[0], why);
     assert.is(storage.log('CreateVolume'), 0);
@@ -108,7 +108,7 @@ test('a volume that a driver has made without the content of the snapshot is giv
       return response;
     };
     await storage.claim('copy', '1Gi', { dataSource: { apiGroup: s.snapshotGroup, kind: 'VolumeSnapshot', name: 'old' } });
-    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
+    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is reported');
     assert.match(storage.events('ProvisioningFailed')[0]!, 'volume content source missing');
     assert.is(storage.state.volumes.size, 1);
     isSilent = false;

@@ -58,7 +58,7 @@ test('the work of a sidecar that is scaled to 0 is not taken over, and the PVC r
     await prepare(storage);
     await deploy(storage, [driver, { name: 'p', image: 'eks-distro/kubernetes-csi/external-provisioner:v5' }], 0);
     await storage.claim('db');
-    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
+    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is reported');
     const why = 'csi-provisioner is responsible for this, but Deployment default/controller is scaled to 0';
     assert.is(storage.events('ProvisioningFailed')[0], `failed to provision volume with StorageClass "folders": ${why}`);
     await storage.clock.advance(120_000);
@@ -79,7 +79,7 @@ test('a possible sidecar of the driver is left alone, until its CSIDriver declar
       1,
     );
     await storage.claim('db');
-    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is told of');
+    await storage.until(() => storage.events('ProvisioningFailed').length > 0, 'it is reported');
     assert.match(storage.events('ProvisioningFailed')[0]!, 'Deployment default/controller may contain csi-provisioner');
     assert.is(storage.log('CreateVolume'), 0);
     const metadata = { name, annotations: { 'kontiki.io/side-cars': 'none' } };

@@ -164,7 +164,7 @@ test('restarts with exit code and run time, evictions with their cause, a dead n
   assert.equal(change(evicted('DeletionByTaintManager')), [{ ...common, how: 'taint', taints: ['gone'] }]);
   assert.equal(change(evicted('TerminationByKubelet')), [{ ...common, how: 'machine' }]);
   for (const reason of ['PreemptionByScheduler', 'EvictionByEvictionAPI']) {
-    assert.equal(change(evicted(reason)), [], 'who evicts tells of it itself');
+    assert.equal(change(evicted(reason)), [], 'who evicts reports it itself');
   }
   assert.equal(change(pod({ phase: 'Failed', reason: 'Evicted', message: 'words' })), [{ ...common, how: 'machine' }]);
   assert.equal(podDecisions({ type: 'deleted', object: now, previous: now }, around), [

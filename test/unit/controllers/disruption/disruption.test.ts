@@ -141,7 +141,7 @@ test('draining nodes never takes a workload below its budget', () =>
     const left = () => pods.list(namespace).filter((pod) => drained.includes(pod.spec?.nodeName ?? ''));
     // Three concurrent administrators, each retrying.
     for (let round = 0; left().length > 0; round++) {
-      assert.ok(round < 300, 'the machines are empty in the end');
+      assert.ok(round < 300, 'the nodes are empty in the end');
       const evictions = left().map(({ metadata: { name } }) =>
         client.create(r.pods, { metadata: { name } } as never, { namespace, name, subresource: 'eviction' }).catch((error) => {
           if (isReason(error, 'TooManyRequests')) refusals++;

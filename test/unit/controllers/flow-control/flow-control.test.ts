@@ -12,7 +12,7 @@ const dangling = ({ status }: FlowSchema) => status?.conditions?.find(({ type })
 test('a new cluster has the levels and schemas of Kubernetes 1.33, and every schema finds its level', () =>
   withControllers(async ({ client, check }) => {
     const all = async () => (await client.list(r.flowSchemas)).items;
-    await check(async () => (await all()).length === 13 && (await all()).every((each) => dangling(each)), 'all told');
+    await check(async () => (await all()).length === 13 && (await all()).every((each) => dangling(each)), 'all reported');
     const summary = (await all()).map(({ metadata, spec }) => [
       ...[metadata.name, spec?.priorityLevelConfiguration.name, spec?.matchingPrecedence, spec?.distinguisherMethod?.type ?? '-'],
     ]);
@@ -68,7 +68,7 @@ test('a changed or deleted default is restored, unless its annotation marks it a
     await client.create(r.flowSchemas, { metadata: { name: 'own' }, spec });
     await check(async () => (await schema('service-accounts')).spec?.matchingPrecedence === 9000, 'put back');
     await check(async () => !(await has('old')), 'removed');
-    await check(async () => dangling(await schema('own')) !== undefined, 'looked at');
+    await check(async () => dangling(await schema('own')) !== undefined, 'reconciled');
     assert.is((await schema('global-default')).spec?.matchingPrecedence, 78);
   }));
 
@@ -90,7 +90,7 @@ test('the mandatory ones cannot be changed, apart from what others may borrow fr
     const lendingPatch = { spec: { exempt: { lendablePercent: 50 } } };
     await client.patch(r.priorityLevels, 'exempt', 'merge', lendingPatch);
     await client.delete(r.flowSchemas, 'exempt');
-    await check(async () => (await names()).includes('exempt'), 'made again, after the level was looked at');
+    await check(async () => (await names()).includes('exempt'), 'made again, after the level was reconciled');
     assert.is((await client.get(r.priorityLevels, 'exempt')).spec?.exempt?.lendablePercent, 50);
   }));
 
@@ -104,12 +104,12 @@ test('a schema reports that its level is missing, and when it appears', () =>
       spec: { priorityLevelConfiguration: { name: 'fast' }, rules },
     });
     const summary = async () => dangling(await client.get(r.flowSchemas, 'mine'));
-    await check(async () => (await summary())?.status === 'True', 'told that it dangles');
+    await check(async () => (await summary())?.status === 'True', 'reported that it dangles');
     const text = 'This FlowSchema references the PriorityLevelConfiguration object named "fast"';
     assert.is((await summary())?.message, `${text} but there is no such object`);
     const limited = { limitResponse: { type: 'Reject' } };
     await client.create(r.priorityLevels, { metadata: { name: 'fast' }, spec: { type: 'Limited', limited } });
-    await check(async () => (await summary())?.status === 'False', 'told that it does not');
+    await check(async () => (await summary())?.status === 'False', 'reported that it does not');
     assert.is((await summary())?.message, `${text} and it exists`);
   }));
 

@@ -6,7 +6,7 @@ import * as r from '../../../../src/machinery/resources.ts';
 import type { Node } from '../../../../src/machinery/types.ts';
 import { withControllers } from '../real-controllers.ts';
 
-const test = suite('what Ingresses are told');
+const test = suite('the status and Events of Ingresses');
 
 const nodeOf = (name: string, ready: string, addresses: Record<string, string>) => ({
   metadata: { name },
@@ -48,7 +48,7 @@ test('an Ingress gets the addresses, and events for what cannot be served; those
       'Service there has no port 81. Requests get HTTP 503',
       'Service missing does not exist. Requests get HTTP 503',
     ];
-    await check(async () => (await events()).length >= expected.length, 'people are told');
+    await check(async () => (await events()).length >= expected.length, 'people are notified');
     assert.equal((await events()).map(({ message }) => message).sort(), expected.sort());
     assert.ok((await events()).every(({ involvedObject }) => involvedObject.name === 'ours'));
     await make('Node', nodeOf('m1', 'True', { InternalIP: '10.0.0.2' }));
@@ -59,21 +59,21 @@ test('an Ingress gets the addresses, and events for what cannot be served; those
     const choose = (nodes: string) =>
       client.patch(r.ingressClasses, 'kontiki', 'merge', { metadata: { annotations: { 'kontiki.io/machines': nodes } } });
     await make('Node', nodeOf('m2', 'True', { InternalIP: '10.0.0.4' }));
-    await check(async () => (await served('ours')).length === 2, 'both machines serve it');
+    await check(async () => (await served('ours')).length === 2, 'both nodes serve it');
     await client.patch(r.nodes, 'm2', 'merge', { metadata: { labels: { role: 'edge' } } });
     await choose('role=edge');
-    await check(async () => (await served('ours'))[0]?.ip === '10.0.0.4', 'the class chooses machines');
+    await check(async () => (await served('ours'))[0]?.ip === '10.0.0.4', 'the class chooses nodes');
     const occupy = (ports: string | null) =>
       client.patch(r.nodes, 'm2', 'merge', { metadata: { annotations: { 'kontiki.io/taken-ports': ports } } } as never);
     await occupy('443');
     await check(async () => (await served('ours')).length === 0, 'another program has its port');
     const taken = 'Another process is using port 443 on m2. Ingresses are not served there';
-    await check(async () => (await events()).some(({ message }) => message === taken), 'people are told who');
+    await check(async () => (await events()).some(({ message }) => message === taken), 'people are notified of the holder');
     await occupy('80');
     await check(async () => (await served('ours')).length === 1, 'clients by HTTPS come in');
     await occupy(null);
     await choose('role=(edge');
-    await check(async () => (await events()).some(({ reason }) => reason === 'ClassNotServed'), 'people are told');
+    await check(async () => (await events()).some(({ reason }) => reason === 'ClassNotServed'), 'people are notified');
   }));
 
 test('an Ingress reports when the endpoints of its service belong to a port of another name', () =>
@@ -88,7 +88,7 @@ test('an Ingress reports when the endpoints of its service belong to a port of a
     });
     const why = 'port 8080 has no name, but its endpoint port is named http; the names must match';
     const message = `Service nas has no matching endpoints: ${why}. Requests get HTTP 503`;
-    await check(async () => (await client.list(r.events)).items.some((event) => event.message === message), 'people are told');
+    await check(async () => (await client.list(r.events)).items.some((event) => event.message === message), 'people are notified');
   }));
 
 test.run();

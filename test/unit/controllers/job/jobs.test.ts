@@ -296,7 +296,7 @@ test('a job with many indexes does not go through all its pods for each of them'
     const plan = planJob({ job: jobNamed('j', spec), pods, nowMs: Date.parse('2030-01-01T00:00:01Z') });
     assert.equal([plan.create.length, plan.againMs !== undefined], [0, true]);
   }
-  assert.ok(syncCount < 100, `${syncCount} looks at one pod`);
+  assert.ok(syncCount < 100, `${syncCount} syncs of one pod`);
 });
 
 test('the next pod of an index does not wait for the grace period of a deleted one', () => {

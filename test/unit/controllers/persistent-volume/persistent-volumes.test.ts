@@ -273,7 +273,7 @@ test('a raw block volume is created as one, and is not cloned from a file system
     const dataSource = { kind: 'PersistentVolumeClaim', name: 'disk' };
     await storage.claim('files', '1Gi', { storageClassName: 'local', dataSource }, { [selectedNode]: 'one' });
     const why = 'failed to provision volume with StorageClass "local": the data source disk has volumeMode Block';
-    await storage.shows(() => storage.events('ProvisioningFailed').includes(why), 'told why not');
+    await storage.shows(() => storage.events('ProvisioningFailed').includes(why), 'the reason is reported');
   }));
 
 test('a node without free space is deselected, so that another can be chosen', () =>
@@ -333,7 +333,7 @@ test('a class that is missing, foreign or unfit is named', () =>
     await storage.claim('c', '1Gi', wide, { [selectedNode]: 'one' });
     const tuned = { storageClassName: 'local', volumeAttributesClassName: 'fast' };
     await storage.claim('d', '1Gi', tuned, { [selectedNode]: 'one' });
-    await storage.shows(() => storage.events('ProvisioningFailed').length === 3, 'three are told of');
+    await storage.shows(() => storage.events('ProvisioningFailed').length === 3, 'three are reported');
     const messages = storage.events('ProvisioningFailed').sort();
     assert.match(messages[1] ?? '', /StorageClass "local": .* not ReadWriteMany$/);
     assert.match(messages[0] ?? '', /StorageClass "local": .* do not support VolumeAttributesClass$/);
@@ -502,7 +502,7 @@ test('a volume moves to another node: its pods stop when it is copied, and then 
       await storage.shows(() => storage.events('FailedScheduling').some((message) => message.includes(why)), 'no pod starts');
       assert.is(ready(), undefined);
       await annotate({ [moveStep]: 'verified' });
-      await storage.shows(() => ready()?.spec?.nodeName === to, 'it runs on the other machine');
+      await storage.shows(() => ready()?.spec?.nodeName === to, 'it runs on the other node');
       assert.is(left(), undefined);
       assert.is(storage.events('VolumeMoved')[0], `The volume was moved from node ${from} to ${to}`);
 
@@ -518,14 +518,14 @@ test('a volume moves to another node: its pods stop when it is copied, and then 
       await annotate({ [moveTarget]: from });
       storage.health.set(from ?? '', 'dead');
       await storage.clock.advance(30_000);
-      assert.is(left(), from, 'a machine may start anew while it copies');
+      assert.is(left(), from, 'a node may start anew while it copies');
       storage.health.set(from ?? '', 'alive');
       await storage.clock.advance(10_000);
       await annotate({ [moveStep]: 'copied' });
       storage.health.set(from ?? '', 'dead');
       await storage.shows(() => left() === undefined && ready()?.spec?.nodeName === to, 'it stays when the other is lost');
       const lost = `The volume stays on node ${to}: node ${from} is not ready`;
-      await storage.shows(() => storage.events('VolumeMoveFailed').includes(lost), 'told of');
+      await storage.shows(() => storage.events('VolumeMoveFailed').includes(lost), 'reported');
     },
     { scheduler: true },
   ));

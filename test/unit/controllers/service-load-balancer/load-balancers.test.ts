@@ -30,7 +30,7 @@ test('services get the nodes’ addresses, one service per port; other load bala
     await make('Service', serviceOf('foreign', { loadBalancerClass: 'example.com/other', ports: [{ port: 81 }] }));
     const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
     const taken = 'failed to ensure load balancer: host port 80/TCP is used by Service default/web';
-    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${taken}`), 'the rival is told why');
+    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${taken}`), 'the rival is given the reason');
     assert.is(await addresses('rival'), '');
     assert.ok((await eventMessages()).includes('Ensured load balancer'));
     await client.delete(r.services, 'web', inDefault);
@@ -46,7 +46,7 @@ test('services get the nodes’ addresses, one service per port; other load bala
     });
     await check(async () => (await addresses('local')) === '192.0.2.2', 'only where a pod is');
     await client.delete(r.nodes, 'two');
-    await check(async () => (await addresses('rival')) === '192.0.2.1', 'a machine that is gone serves nothing');
+    await check(async () => (await addresses('rival')) === '192.0.2.1', 'a node that is gone serves nothing');
   }));
 
 test('nodes that serve Ingresses on its port are not among its addresses; if none is left, that is reported', () =>
@@ -61,12 +61,12 @@ test('nodes that serve Ingresses on its port are not among its addresses; if non
       return (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).join(' ');
     };
     await serve('one', '80,443');
-    await check(async () => (await addresses()) === '192.0.2.2', 'the other machine is left');
+    await check(async () => (await addresses()) === '192.0.2.2', 'the other node is left');
     await serve('two', '80,443');
     await check(async () => (await addresses()) === '', 'none is left');
     const why = 'failed to ensure load balancer: host port 80/TCP is used by Ingresses or Gateways';
     const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
-    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${why}`), 'its owner is told why');
+    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${why}`), 'its owner is given the reason');
     for (const name of ['one', 'two']) await serve(name, null);
     await check(async () => (await addresses()) === '192.0.2.1 192.0.2.2', 'the port is free');
   }));
@@ -85,15 +85,15 @@ test('ports held by host processes and pods stay theirs, and the service reports
     const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
     await programs('one', '22,111');
     await make('Service', serviceOf('ssh', { ports: [{ port: 22, nodePort: 30_001 }], selector: { app: 'git' } }));
-    await check(async () => (await addresses('ssh')) === '192.0.2.2', 'the machine with an SSH server is left out');
+    await check(async () => (await addresses('ssh')) === '192.0.2.2', 'the node with an SSH server is left out');
     await check(
       async () => (await eventMessages()).includes('Another process is using port 22 on one. The Service is not served there'),
-      'told',
+      'reported',
     );
     await programs('two', '22,30001');
-    await check(async () => (await addresses('ssh')) === '', 'both machines have one');
+    await check(async () => (await addresses('ssh')) === '', 'both nodes have one');
     const none = 'Error syncing load balancer: failed to ensure load balancer: Another process is using port 22 on one, two';
-    await check(async () => (await eventMessages()).includes(none), 'its owner is told why');
+    await check(async () => (await eventMessages()).includes(none), 'its owner is given the reason');
     await check(
       async () => (await eventMessages()).includes('Another process is using port 30001 on two. The Service is not served there'),
       'node port',
@@ -116,7 +116,7 @@ test('ports held by host processes and pods stay theirs, and the service reports
     await check(
       async () =>
         (await eventMessages()).includes('The pod default/edge is using port 8080 on one. The Service is not served there'),
-      'told',
+      'reported',
     );
     for (const name of ['one', 'two']) await programs(name, null);
     await check(async () => (await addresses('ssh')) === '192.0.2.1 192.0.2.2', 'the servers have ended');
@@ -130,16 +130,16 @@ test('each service gets an address of the pool for itself, the one that it asks 
         (await client.get(r.services, name, inDefault)).status?.loadBalancer?.ingress?.[0]?.ip;
       const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
       await make('Service', serviceOf('asks', { ...noPorts, loadBalancerIP: '192.0.2.11' }));
-      await check(async () => (await address('asks')) === '192.0.2.11', 'its wish');
+      await check(async () => (await address('asks')) === '192.0.2.11', 'the requested address');
       await Promise.all(['a', 'b', 'late'].map((name) => make('Service', serviceOf(name, noPorts))));
       const given = async () => (await Promise.all(['a', 'b', 'late'].map(address))).filter(Boolean).sort().join(' ');
       await check(async () => (await given()) === '192.0.2.10 192.0.2.12', 'two of the three');
       const none = 'Error syncing load balancer: failed to ensure load balancer: no free IP address in loadBalancer.addresses';
-      await check(async () => (await eventMessages()).includes(none), 'the third is told why');
+      await check(async () => (await eventMessages()).includes(none), 'the third is given the reason');
       await make('Service', serviceOf('elsewhere', { ...noPorts, loadBalancerIP: '192.0.2.99' }));
       await check(
         async () => (await eventMessages()).some((text) => text?.includes('192.0.2.99 is not in loadBalancer.addresses')),
-        'told',
+        'reported',
       );
       await client.delete(r.services, 'asks', inDefault);
       await check(async () => (await given()) === '192.0.2.10 192.0.2.11 192.0.2.12', 'an address has become free');

@@ -106,7 +106,7 @@ export async function mirrored(cluster: Mirrored): Promise<[string, string]> {
 }
 
 export async function copied(cluster: Mirrored): Promise<[string, string]> {
-  await cluster.clock.until(() => Object.keys(cluster.copies()?.behind ?? {}).length === 1, 'a second machine');
+  await cluster.clock.until(() => Object.keys(cluster.copies()?.behind ?? {}).length === 1, 'a second node');
   const [writer = ''] = cluster.copies()?.current ?? [];
   const [other = ''] = Object.keys(cluster.copies()?.behind ?? {});
   await cluster.write({ type: 'begin', machine: writer, at: cluster.now() });

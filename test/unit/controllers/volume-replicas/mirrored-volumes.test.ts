@@ -25,7 +25,7 @@ test('a volume in a single-node cluster reports that, and gets its replica when 
     await cluster.clock.until(() => cluster.events('NoPlaceForCopy').length > 0, 'an event');
     assert.is(cluster.events('NoPlaceForCopy')[0], 'The volume has 1 of 2 replicas, and no other node can host one');
     await cluster.addNode('two');
-    await cluster.clock.until(() => cluster.copies()?.behind.two !== undefined, 'a copy on the new machine');
+    await cluster.clock.until(() => cluster.copies()?.behind.two !== undefined, 'a copy on the new node');
   }));
 
 test('a volume moves with its pod, and the old node gives up its replica', () =>
@@ -43,7 +43,7 @@ test('a volume moves with its pod, and the old node gives up its replica', () =>
     await cluster.write({ type: 'join', term: 1, machine: to });
     await cluster.clock.until(() => nodes().length === 0, 'no pod');
     await cluster.clock.advance(2_000);
-    assert.equal(nodes(), [], 'while the old machine has not ended its term');
+    assert.equal(nodes(), [], 'while the old node has not ended its term');
     await cluster.write({ type: 'end', term: 1, equal: true });
     await cluster.clock.until(() => nodes()[0] === to, `a pod on ${to}`);
     await cluster.write({ type: 'begin', machine: to, at: cluster.now() });
@@ -64,7 +64,7 @@ test('a move to a missing node ends with the reason', () =>
   }));
 
 for (const kind of ['StatefulSet', 'Deployment'] as const) {
-  test(`the pod of a ${kind} starts with the other copy when its machine has died, and not before it has certainly stopped`, () =>
+  test(`the pod of a ${kind} starts with the other copy when its node has died, and not before it has certainly stopped`, () =>
     withNodes(['one', 'two', 'three'], async (cluster) => {
       await cluster.claim();
       await cluster.workload(kind);

@@ -151,7 +151,7 @@ test('it reports its version, and installs the new binary in its turn', async ()
   await before.stop();
   assert.is(node.record().program?.build, '1-b');
   assert.is(node.record().log, 'witness');
-  assert.ok(node.asked.includes('h'), 'the file comes from the machine that has it');
+  assert.ok(node.asked.includes('h'), 'the file comes from the node that has it');
   assert.equal(readFileSync(`${binaryPath}.next`), content);
   // What its wrapper script does at startup.
   writeFileSync(`${binaryPath}.starts`, 'a start\n');

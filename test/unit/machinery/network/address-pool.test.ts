@@ -58,7 +58,7 @@ test('each address is announced by one eligible node, and stays when another nod
   const before = shares([node('a'), node('b'), node('c'), excluded]);
   assert.equal(Object.values(before).flat().length, 60);
   assert.equal(before.d, []);
-  assert.ok(before.c!.includes('10.0.0.0'), 'the only machine with a pod');
+  assert.ok(before.c!.includes('10.0.0.0'), 'the only node with a pod');
   for (const name of ['a', 'b', 'c']) assert.ok(before[name]!.length >= 10, name);
   const after = shares([node('a', false), node('b'), node('c')]);
   assert.equal(after.a, []);

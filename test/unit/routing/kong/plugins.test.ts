@@ -143,7 +143,7 @@ test('consumers of all namespaces log in with passwords and keys, by the group t
   assert.is.not(staff.list?.name, open.list?.name);
   assert.equal([...staff.list!.keys!], [['k-1', 'Ann']]);
   assert.match(found('keys,nobody', { plugins, consumers }).responseHeaders.join(), /^UsersMissing: No client can authenticate/);
-  assert.equal(found('', { plugins, consumers }).secrets, [], 'no machine reads credentials that nobody asks for');
+  assert.equal(found('', { plugins, consumers }).secrets, [], 'no node reads credentials that nobody asks for');
 });
 
 test('a name that two consumers have opens nothing, nor do consumers who are restricted, or of a class that others serve', () => {

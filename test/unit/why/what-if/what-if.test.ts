@@ -70,7 +70,7 @@ test('a node fails: quorum, which pods wait and why, and where and when the othe
   assert.match(
     text,
     /\n {2}on [bc], after 7 s: shop\/db\n/,
-    'a StatefulSet waits until its machine has certainly stopped the pod',
+    'a StatefulSet waits until its node has certainly stopped the pod',
   );
   assert.match(text, /\n {2}on [bc], after 5 s: shop\/web\n/);
   assert.ok(cures.length > 0 && text.includes(`To fix it: ${cures[0]}`));

@@ -70,7 +70,7 @@ test('certificates of earlier releases are good, get a record when they are used
   const { certificate, ...undated } = unseen.user;
   assert.ok(registry.refuses(undated), 'without its dates it counts as old');
   await clock.advance(1_000);
-  assert.not(registry.refuses((await made('ann')).user), 'a machine of an earlier release has made it since');
+  assert.not(registry.refuses((await made('ann')).user), 'a node of an earlier release has made it since');
 });
 
 test('a certificate whose name is revoked at the moment of its first use gets no record', async () => {
@@ -136,7 +136,7 @@ test('after a theft, it lists what a node has issued and what a CA has signed', 
     registry.live(id).map(({ name }) => name),
     ['ann', 'bob'],
   );
-  assert.is(caId((await renewCa(caCert, hostWith(clock))).cert), id, 'a renewed certificate is of the same authority');
+  assert.is(caId((await renewCa(caCert, hostWith(clock))).cert), id, 'a renewed certificate is of the same CA');
   assert.is(await registry.revokeIssuedOn('two'), 1);
   assert.equal(
     [here, there].map(({ user }) => registry.refuses(user)),

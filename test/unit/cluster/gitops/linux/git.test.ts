@@ -83,7 +83,7 @@ async function withHome(run: (root: string) => Promise<void>): Promise<void> {
 }
 
 async function readBy(access: Access, url: string, root: string): Promise<string> {
-  const git = new Git(join(root, 'own folder'), access);
+  const git = new Git(join(root, 'own directory'), access);
   try {
     const head = await latestHead(git, url, undefined, soon());
     const { files, branch } = await fetchCommit(git, url, head, soon());

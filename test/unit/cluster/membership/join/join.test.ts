@@ -128,7 +128,7 @@ test('a witness is admitted once, and only where all know what it is', async () 
 
   assert.match(await refusal(join(service, token, member('old', 'old'))), /older release without witness support/);
   for (const id of ['two', 'three']) await join(service, token, { ...member(id, id), knowsWitness: true });
-  assert.equal([recorded('two').log, recorded('three').log], ['held', 'held'], 'it takes the place of no machine');
+  assert.equal([recorded('two').log, recorded('three').log], ['held', 'held'], 'it takes the place of no node');
 });
 
 test('a witness asks a member of an earlier release for nothing', async () => {

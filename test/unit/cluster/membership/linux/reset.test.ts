@@ -26,7 +26,7 @@ import { asRoot } from '../../../../support/as-root.ts';
 import { parseLog } from '../../../../support/log-lines.ts';
 
 for (const command of ['up', 'restore', 'recover']) {
-  test(`a machine on which kontiki ${command} works is not reset, and is once that has ended`, async () => {
+  test(`a node on which kontiki ${command} works is not reset, and is once that has ended`, async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
     const config = parseConfig(`{dataDir: ${dataDir}, agent: {cgroupRoot: kontiki-reset-test-${process.pid}}}`, 'test');
     const { run, lock } = pathsOf(dataDir);
@@ -59,7 +59,7 @@ for (const command of ['up', 'restore', 'recover']) {
 const configOf = (dataDir: string) =>
   parseConfig(JSON.stringify({ dataDir, agent: { cgroupRoot: `kontiki-reset-test-${process.pid}` } }), 'test');
 
-asRoot(test)('what is mounted below the data folder stays, also when that is written with a slash at its end', async () => {
+asRoot(test)('what is mounted below the data directory stays, also when that is written with a slash at its end', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
   const [dataDir, volume, theirs] = ['data', 'data/run/volume', 'theirs'].map((name) => join(dir, name)) as [
     string,
@@ -80,7 +80,7 @@ asRoot(test)('what is mounted below the data folder stays, also when that is wri
 });
 
 asRoot(test)(
-  "the agent's folder may be a link: it works at the real place, and a reset removes that, but not what is mounted there",
+  "the agent's directory may be a link: it works at the real place, and a reset removes that, but not what is mounted there",
   async () => {
     const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
     const [agent, volume, theirs] = ['disk/agent', 'disk/agent/pods/volume', 'theirs'].map((name) => join(dir, name)) as [
@@ -214,7 +214,7 @@ asRoot(test)("a disk that is mounted as the agent's directory stays mounted, and
   }
 });
 
-asRoot(test)('a data folder that is a disk of its own is emptied and stays', async () => {
+asRoot(test)('a data directory that is a disk of its own is emptied and stays', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
   execFileSync('mount', ['-t', 'tmpfs', 'test', dataDir]);
   try {

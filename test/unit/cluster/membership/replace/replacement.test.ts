@@ -94,7 +94,7 @@ test('the new identity inherits the name and role, the old one is marked to leav
   await replace();
   const { id, folder } = identity.replacement!;
   assert.equal(recordIn(store, 'old')?.wanted, 'gone');
-  assert.is.not(recordIn(store, 'old')?.nodeName, 'one', 'the machine has one record under its name');
+  assert.is.not(recordIn(store, 'old')?.nodeName, 'one', 'the node has one record under its name');
   assert.equal(recordIn(store, id), {
     ...record(id, 'one', { wanted: 'voter', incarnation: 4, log: 'held' }),
     addresses: record('old', 'one').addresses,

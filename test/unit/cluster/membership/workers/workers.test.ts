@@ -142,7 +142,7 @@ test('a stream that one does not take is opened to another, and its bytes are th
   assert.is(
     String(await new Promise((resolve) => other.once('data', resolve))),
     'b',
-    'the machine that is excepted is not asked',
+    'the node that is excepted is not asked',
   );
 });
 

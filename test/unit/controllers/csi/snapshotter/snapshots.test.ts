@@ -180,7 +180,7 @@ test('a snapshot whose creation was never confirmed is not leaked, and a refused
     };
     await take('refused', { persistentVolumeClaimName: 'db' });
     const why = 'rpc error: code = ResourceExhausted desc = the shelf is full';
-    await storage.until(() => found('refused')?.status?.error?.message === why, 'told of');
+    await storage.until(() => found('refused')?.status?.error?.message === why, 'reported');
     one.before = () => {};
     await storage.until(() => found('refused')?.status?.readyToUse && !found('refused')?.status?.error, 'taken after all');
   }));

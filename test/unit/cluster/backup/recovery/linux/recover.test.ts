@@ -335,7 +335,7 @@ test('restore: encrypted secrets need the cluster key, which the new node then a
       assert.is(store.list('/registry/core/secrets/').records.length, 0);
       assert.is(store.get(encryptionKeysKey), undefined);
       const made = JSON.parse(Buffer.from(store.get('/kontiki/authority')?.value ?? []).toString());
-      assert.match(made.key, /PRIVATE KEY/, 'nobody knows the former authority any more: there is a new one');
+      assert.match(made.key, /PRIVATE KEY/, 'nobody knows the former CA any more: there is a new one');
       assert.is(store.list('/registry/core/configmaps/').records.length, 5);
     });
   });
