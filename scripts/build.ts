@@ -26,7 +26,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     },
     out,
     [
-      'machine-commands',
+      'node-commands',
       'member-commands',
       'reset-command',
       'reset',

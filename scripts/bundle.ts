@@ -157,6 +157,7 @@ export async function bundlePrograms(
   lines: SourceLineTable,
 ): Promise<{ late: Record<string, string>; files: string[] }> {
   const late: Record<string, string> = { 'run-program': 'src/lib/run-program.ts' };
+  const unusedParts = new Set(parts);
   const lateImports: Plugin = {
     name: 'late imports',
     setup({ onResolve }) {
@@ -164,6 +165,7 @@ export async function bundlePrograms(
         if (kind !== 'dynamic-import') return undefined;
         const name = basename(path, '.ts');
         const source = join(resolveDir, path);
+        unusedParts.delete(name);
         if (parts.includes(name)) return undefined;
         if (name in entryPoints) return { path: `./${name}.js`, external: true };
         if ((late[name] ?? source) !== source)
@@ -181,6 +183,8 @@ export async function bundlePrograms(
     define,
     plugins: [lateImports, ...plugins],
   });
+  // A renamed part would otherwise load without the code cache, and nothing would fail.
+  if (unusedParts.size > 0) throw new Error(`no program imports ${[...unusedParts].join(', ')} lazily: correct the list of parts`);
   for (const { script, sourceMap } of scriptsOf(outputFiles)) {
     const { path, text, hash } = script;
     const names: string[] = [];

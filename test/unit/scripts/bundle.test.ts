@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { bundle } from '../../../scripts/bundle.ts';
+import { bundle, bundlePrograms } from '../../../scripts/bundle.ts';
+import { SourceLineTable } from '../../../scripts/source-lines.ts';
 import { signingRequest } from '../../../src/machinery/access/signing-request.ts';
 
 test('the library for CSRs works from a chunk of its own', async () => {
@@ -16,6 +17,20 @@ test('the library for CSRs works from a chunk of its own', async () => {
     const { Pkcs10CertificateRequest } = await certificateLibrary();
     const { csr } = await signingRequest([]);
     assert.is(new Pkcs10CertificateRequest(csr).publicKey.algorithm.name, 'ECDSA');
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
+test('a lazy import that is listed as a part is inlined, and a part that nothing imports fails the build', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-bundle-'));
+  try {
+    writeFileSync(join(dir, 'main.ts'), "await import('./part.ts');");
+    writeFileSync(join(dir, 'part.ts'), 'console.log(1);');
+    const build = (parts: string[]) => bundlePrograms({ main: join(dir, 'main.ts') }, relative('.', dir), parts, new SourceLineTable());
+    assert.ok('part' in (await build([])).late);
+    assert.not('part' in (await build(['part'])).late);
+    assert.instance(await build(['renamed']).catch((error: unknown) => error), Error);
   } finally {
     rmSync(dir, { recursive: true });
   }
