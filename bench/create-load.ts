@@ -38,7 +38,7 @@ const create = async () => {
 const usedNs = () => lab.peers.reduce((sum, peer) => sum + cpuNs(pidOf(peer) as number), 0);
 
 /** Measures the creates that `work` makes, over all clients. */
-async function measured(work: () => Promise<unknown>): Promise<Pick<CreateFigures, 'ratePerSecond' | 'processorUs'>> {
+async function measured(work: () => Promise<unknown>): Promise<Pick<CreateFigures, 'ratePerSecond' | 'cpuUs'>> {
   const [createdBefore, usedBefore, startedMs] = [created, usedNs(), performance.now()];
   await work();
   const count = created - createdBefore;

@@ -41,8 +41,7 @@ async function lateMs(): Promise<number> {
 async function reportStalls(): Promise<void> {
   for (;;) {
     const ms = await lateMs();
-    if (ms > 1_000)
-      console.error(`${new Date().toISOString()} nodes ${first} to ${last} stood still for ${Math.round(ms)} ms`);
+    if (ms > 1_000) console.error(`${new Date().toISOString()} nodes ${first} to ${last} stood still for ${Math.round(ms)} ms`);
   }
 }
 

@@ -36,11 +36,7 @@ async function measure(name: string, peers: number): Promise<void> {
     const idle = usedNs().map((ns, index) => `${((ns - before[index]!) / idleMs / 1e4).toFixed(1)} %`);
     const idleMemory = daemons.map(memoryOf);
     const { p50, p99, ratePerSecond, cpuUs } = measureCreates(lab, '--fill', String(objects));
-    const creates = [
-      `${p50.toFixed(2)}, ${p99.toFixed(1)} ms`,
-      `${ratePerSecond.toFixed(0)} per s`,
-      `${cpuUs.toFixed(0)} µs`,
-    ];
+    const creates = [`${p50.toFixed(2)}, ${p99.toFixed(1)} ms`, `${ratePerSecond.toFixed(0)} per s`, `${cpuUs.toFixed(0)} µs`];
     const nodes = [idle, idleMemory, daemons.map(memoryOf)].map((each) => each.join(', '));
     console.log(`| ${[name, peers, ...creates, ...nodes].join(' | ')} |`);
   } finally {

@@ -184,7 +184,8 @@ export async function bundlePrograms(
     plugins: [lateImports, ...plugins],
   });
   // A renamed part would otherwise load without the code cache, and nothing would fail.
-  if (unusedParts.size > 0) throw new Error(`no program imports ${[...unusedParts].join(', ')} lazily: correct the list of parts`);
+  if (unusedParts.size > 0)
+    throw new Error(`no program imports ${[...unusedParts].join(', ')} lazily: correct the list of parts`);
   for (const { script, sourceMap } of scriptsOf(outputFiles)) {
     const { path, text, hash } = script;
     const names: string[] = [];

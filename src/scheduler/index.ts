@@ -34,7 +34,7 @@ import { replicaSites } from './replica-sites.ts';
 import { schedule } from './schedule.ts';
 import type { ClusterChange, DefaultSpread } from './types.ts';
 import { VolumeBinder } from './volume-binder.ts';
-import { filtersAffectedBy, differ, isOpen, nodeChanges } from './wake-ups.ts';
+import { differ, filtersAffectedBy, isOpen, nodeChanges } from './wake-ups.ts';
 
 export interface StartSchedulerOptions {
   readonly client: Client;

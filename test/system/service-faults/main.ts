@@ -22,9 +22,7 @@ const { values } = parseArgs({
 });
 const [minutes, seed, nodeCount] = [values.minutes, values.seed, values.nodes].map(Number) as [number, number, number];
 if (!(minutes > 0) || !Number.isInteger(seed) || !Number.isInteger(nodeCount) || nodeCount < 3) {
-  console.error(
-    'usage: npm run test:long -- service-faults [--minutes M] [--seed S] [--nodes N], with three nodes at least',
-  );
+  console.error('usage: npm run test:long -- service-faults [--minutes M] [--seed S] [--nodes N], with three nodes at least');
   process.exit(2);
 }
 
@@ -192,9 +190,7 @@ try {
   // The last attempts may still fail.
   await delay(systemClock, timeoutMs);
   const unexcused = failures.filter((each) => !isExcused(each, cuts));
-  console.log(
-    `${failures.length} connections failed, ${failures.length - unexcused.length} of them because a node was cut off`,
-  );
+  console.log(`${failures.length} connections failed, ${failures.length - unexcused.length} of them because a node was cut off`);
   for (const { nodeIndex, name, problem, fromMs, toMs } of unexcused) {
     problems.push(`peer-${nodeIndex}, ${name}: "${problem}" after ${toMs - fromMs} ms at ${new Date(fromMs).toISOString()}`);
   }

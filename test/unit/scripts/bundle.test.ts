@@ -27,7 +27,8 @@ test('a lazy import that is listed as a part is inlined, and a part that nothing
   try {
     writeFileSync(join(dir, 'main.ts'), "await import('./part.ts');");
     writeFileSync(join(dir, 'part.ts'), 'console.log(1);');
-    const build = (parts: string[]) => bundlePrograms({ main: join(dir, 'main.ts') }, relative('.', dir), parts, new SourceLineTable());
+    const build = (parts: string[]) =>
+      bundlePrograms({ main: join(dir, 'main.ts') }, relative('.', dir), parts, new SourceLineTable());
     assert.ok('part' in (await build([])).late);
     assert.not('part' in (await build(['part'])).late);
     assert.instance(await build(['renamed']).catch((error: unknown) => error), Error);

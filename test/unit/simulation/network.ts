@@ -3,8 +3,8 @@ import type { Message } from '../../../src/consensus/messages.ts';
 import type { Membership, PeerId } from '../../../src/consensus/types.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Faults } from './faults.ts';
-import type { Image } from './state-machine.ts';
 import { membershipsIn } from './memberships.ts';
+import type { Image } from './state-machine.ts';
 
 export interface Packet {
   dueTick: number;

@@ -11,9 +11,9 @@ import type { Entry, Membership, PeerId, SnapshotMeta } from '../../../src/conse
 import type { Random } from '../../../src/lib/random.ts';
 import type { TransactionResult } from '../../../src/store/index.ts';
 import { type Checker, contentOf, Violation } from './checker.ts';
-import { emptyImage, type Image, SimulatedStateMachine } from './state-machine.ts';
 import { membershipsIn } from './memberships.ts';
 import type { ObjectHistories } from './object-history.ts';
+import { emptyImage, type Image, SimulatedStateMachine } from './state-machine.ts';
 import type { Trace } from './trace.ts';
 
 /** The power fails at this step. */
@@ -160,7 +160,12 @@ export class SimulatedPeer {
     const expected = index === base.index ? base.term : entries[index - base.index - 1]?.term;
     if (expected !== term) throw new Violation(`${this.id}: the log on disk does not have ${index}/${term} of the state machine`);
     const { objectHistories } = this.#outside;
-    this.#stateMachine = await SimulatedStateMachine.open(this.id, image, checker, objectHistories && ((store) => objectHistories.open(this.id, store, entries)));
+    this.#stateMachine = await SimulatedStateMachine.open(
+      this.id,
+      image,
+      checker,
+      objectHistories && ((store) => objectHistories.open(this.id, store, entries)),
+    );
     const { isWitness = false } = this.#outside;
     const all = { ...limits, ...this.#outside.limits, isWitness };
     this.core = new RaftCore({ id: this.id, state: this.#disk.log, applied: index, random, ...all });

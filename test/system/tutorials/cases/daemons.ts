@@ -39,8 +39,7 @@ async function isOn(bench: Bench, ...nodes: string[]): Promise<void> {
 }
 
 const everywhere: SeedCase = {
-  title:
-    'a DaemonSet has one pod on every node, cordoned ones too, follows labels, rolls, goes back, and takes in what was left',
+  title: 'a DaemonSet has one pod on every node, cordoned ones too, follows labels, rolls, goes back, and takes in what was left',
   of: [
     '000 DaemonSet fluentd-elasticsearch',
     '001 DaemonSet fluentd-elasticsearch',

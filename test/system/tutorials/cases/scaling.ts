@@ -45,8 +45,7 @@ spec:
 const autoscaler: SeedCase = {
   title: 'a HorizontalPodAutoscaler adds pods when they use more of the CPU than they asked for',
   of: ['004 HorizontalPodAutoscaler php-apache'],
-  because:
-    'in the text the name of the target stands beside it, which is refused; 2 pods at most, which use a 20th of a CPU',
+  because: 'in the text the name of the target stands beside it, which is refused; 2 pods at most, which use a 20th of a CPU',
   async run(bench) {
     await bench.apply(`
 apiVersion: apps/v1

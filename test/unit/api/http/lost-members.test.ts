@@ -23,8 +23,7 @@ for (const whose of ['its own', 'a client’s']) {
       const isOwn = whose === 'its own';
       if (isOwn) it.api.takeMember(near, { user, namesUsers: false });
       else await it.api.takeClient(near, { names: ['far'], address: '10.0.0.9' });
-      const secure = () =>
-        tls.connect({ socket: far, servername: 'far', ALPNProtocols: ['h2'], ca: it.issuer.ca, ...it.admin });
+      const secure = () => tls.connect({ socket: far, servername: 'far', ALPNProtocols: ['h2'], ca: it.issuer.ca, ...it.admin });
       const session = http2.connect(`${isOwn ? 'http' : 'https'}://far`, { createConnection: () => (isOwn ? far : secure()) });
       session.on('error', () => undefined);
       const watch = session.request({ ':path': '/api/v1/services?watch=1' }).on('error', () => undefined);

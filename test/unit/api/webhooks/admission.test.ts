@@ -347,7 +347,8 @@ test('match conditions decide whether a webhook is called; a failing one is hand
   const named = (name: string, expression: string, rest: object = {}) =>
     configuration(name, hook(server, `${name}.example.com`, { matchConditions: [{ name: 'c', expression }], ...rest }));
   const make = (name: string) => own.api.client().create(configMaps, map(name), { namespace });
-  const failingCondition = "object.metadata.name == 'trouble' ? object.metadata.annotations['none'] == 'x' : request.name == 'asked'";
+  const failingCondition =
+    "object.metadata.name == 'trouble' ? object.metadata.annotations['none'] == 'x' : request.name == 'asked'";
   await own.api.client().create(validatingConfigurations, named('v', failingCondition));
   await make('other');
   assert.is(server.reviews.length, 0);

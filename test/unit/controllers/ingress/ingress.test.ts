@@ -88,7 +88,10 @@ test('an Ingress reports when the endpoints of its service belong to a port of a
     });
     const why = 'port 8080 has no name, but its endpoint port is named http; the names must match';
     const message = `Service nas has no matching endpoints: ${why}. Requests get HTTP 503`;
-    await check(async () => (await client.list(r.events)).items.some((event) => event.message === message), 'people are notified');
+    await check(
+      async () => (await client.list(r.events)).items.some((event) => event.message === message),
+      'people are notified',
+    );
   }));
 
 test.run();

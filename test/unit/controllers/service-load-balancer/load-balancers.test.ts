@@ -30,7 +30,10 @@ test('services get the nodes’ addresses, one service per port; other load bala
     await make('Service', serviceOf('foreign', { loadBalancerClass: 'example.com/other', ports: [{ port: 81 }] }));
     const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
     const taken = 'failed to ensure load balancer: host port 80/TCP is used by Service default/web';
-    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${taken}`), 'the rival is given the reason');
+    await check(
+      async () => (await eventMessages()).includes(`Error syncing load balancer: ${taken}`),
+      'the rival is given the reason',
+    );
     assert.is(await addresses('rival'), '');
     assert.ok((await eventMessages()).includes('Ensured load balancer'));
     await client.delete(r.services, 'web', inDefault);
@@ -66,7 +69,10 @@ test('nodes that serve Ingresses on its port are not among its addresses; if non
     await check(async () => (await addresses()) === '', 'none is left');
     const why = 'failed to ensure load balancer: host port 80/TCP is used by Ingresses or Gateways';
     const eventMessages = async () => (await client.list(r.events)).items.map(({ message }) => message);
-    await check(async () => (await eventMessages()).includes(`Error syncing load balancer: ${why}`), 'its owner is given the reason');
+    await check(
+      async () => (await eventMessages()).includes(`Error syncing load balancer: ${why}`),
+      'its owner is given the reason',
+    );
     for (const name of ['one', 'two']) await serve(name, null);
     await check(async () => (await addresses()) === '192.0.2.1 192.0.2.2', 'the port is free');
   }));

@@ -67,11 +67,7 @@ test('a node fails: quorum, which pods wait and why, and where and when the othe
   assert.match(gone ?? '', /^ {2}shop\/alone would not be recreated: no controller$/);
   assert.match(down ?? '', /^ {2}shop\/db would be down until rescheduled/);
   assert.is(rest[0], 'Pods would start:');
-  assert.match(
-    text,
-    /\n {2}on [bc], after 7 s: shop\/db\n/,
-    'a StatefulSet waits until its node has certainly stopped the pod',
-  );
+  assert.match(text, /\n {2}on [bc], after 7 s: shop\/db\n/, 'a StatefulSet waits until its node has certainly stopped the pod');
   assert.match(text, /\n {2}on [bc], after 5 s: shop\/web\n/);
   assert.ok(cures.length > 0 && text.includes(`To fix it: ${cures[0]}`));
   assert.equal(pods.map(({ fate, from }) => `${fate} ${from}`).sort(), ['ends a', 'moves a', 'moves a', 'waits a']);

@@ -139,11 +139,7 @@ test('a stream that one does not take is opened to another, and its bytes are th
     AbortSignal.timeout(240_000),
     'a',
   );
-  assert.is(
-    String(await new Promise((resolve) => other.once('data', resolve))),
-    'b',
-    'the node that is excepted is not asked',
-  );
+  assert.is(String(await new Promise((resolve) => other.once('data', resolve))), 'b', 'the node that is excepted is not asked');
 });
 
 test('open streams to a node end when it is cut off, and not before', async () => {
