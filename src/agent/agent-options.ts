@@ -5,13 +5,13 @@ import type { ConfiguredDevice } from './devices/configured-devices.ts';
 import type { EvictionSettings } from './eviction/types.ts';
 import type { RuntimeName } from './host/types.ts';
 import type { GarbagePolicy } from './images/garbage.ts';
-import type { RegistryMirrors } from './images/types.ts';
+import type { RegistrySettings } from './images/types.ts';
 import type { TrafficSettings } from './ingress/haproxy.ts';
 import type { PodRoutes } from './network/types.ts';
 import type { LxcfsSettings } from './runtime/lxcfs.ts';
 
 /** The agent's startup options, passed as JSON in its first argument. */
-export interface AgentOptions {
+export interface AgentOptions extends RegistrySettings {
   /** The agent is spawned while the daemon is still starting, and idles until the daemon sends `begin`. */
   waits?: boolean;
   nodeName: string;
@@ -47,10 +47,6 @@ export interface AgentOptions {
   runtime: RuntimeName;
   /** CRI endpoint, such as unix:///run/containerd/containerd.sock. Unset: the built-in runtime. */
   runtimeEndpoint?: string;
-  insecureRegistries: string[];
-  /** A path only: the file contains passwords, and every user can read these options. */
-  registriesFile?: string;
-  registryMirrors?: RegistryMirrors;
   /** Unset: images are not shared between nodes. */
   sharedImages?: SharedImages;
   /** Image garbage collection policy. Unset: disabled. */

@@ -1,6 +1,6 @@
 /**
  * Composes the agent. Each function in composition/ builds one group of parts from the earlier groups. Create a new part there,
- * and start and stop it here. Its Node status goes to `keeper.start`, which runs once all parts exist.
+ * and start and stop it here. Its Node status goes to `statusUpdater.start`, which runs once all parts exist.
  */
 
 import { delay, timeoutSignal } from '../lib/clock.ts';
@@ -153,7 +153,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
         },
         changed: () => statusUpdater.refresh(),
       });
-      pressure.start(() => manager.evictablePods());
+      pressure.start(() => manager.all());
       leaseGate.start(manager);
       keepLeaseGuard();
       leaseWatch?.start();

@@ -19,7 +19,7 @@ import { chooseRuntime } from './composition/chosen-runtime.ts';
 import { AgentError } from './errors.ts';
 import { observeApiRequest } from './host/agent-metrics.ts';
 import { createCgroups } from './host/cgroups.ts';
-import { createExecutor, type WatchedExecutor } from './host/executor.ts';
+import { createExecutor, type ExecutorClient } from './host/executor.ts';
 import { readHostInfo } from './host/host-info.ts';
 import { raiseInotifyInstances } from './host/inotify.ts';
 import { succeedExecutor } from './host/orphans.ts';
@@ -32,7 +32,7 @@ async function main(): Promise<void> {
   const options = JSON.parse(process.argv[2] ?? '') as AgentOptions;
   const logger = createLogger('agent', options.logLevel);
   const clock = systemClock;
-  let executor: WatchedExecutor | undefined;
+  let executor: ExecutorClient | undefined;
   let agent: Agent | undefined;
   let tls: TlsFiles | undefined;
   let tokenKey: string | undefined;

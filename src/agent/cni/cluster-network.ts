@@ -34,15 +34,13 @@ export interface ClusterNetworkOptions {
 
 const device = 'eth0';
 /** Node status is recomputed whenever any Node changes, but each plugin call spawns a process. */
-const askAgainMs = 3_000;
+const statusIntervalMs = 3_000;
 
 export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
   const { network, plugins, networks, dataDir, logger } = options;
   const attachments = new Attachments({ plugins, dir: attachmentsDir(dataDir), logger });
-  let asked: { atMs: number; answer: Promise<unknown> } = {
-    atMs: Number.NEGATIVE_INFINITY,
-    answer: Promise.resolve(undefined),
-  };
+  let checkedAtMs = Number.NEGATIVE_INFINITY;
+  let problem: Promise<unknown> = Promise.resolve(undefined);
   /** Plugin results for CRI sandboxes that the agent has not seen yet. */
   const madeForRuntime = new Map<string, PodNetworkSetup>();
   return withMethods(network, {
@@ -66,17 +64,13 @@ export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
       void attachments.check();
     },
     problem() {
-      if (performance.now() - asked.atMs > askAgainMs) {
-        const answer = firstOf(networks).then((list) => status(plugins, list));
-        asked = {
-          atMs: performance.now(),
-          answer: answer.then(
-            () => undefined,
-            (error: unknown) => error,
-          ),
-        };
+      if (performance.now() - checkedAtMs > statusIntervalMs) {
+        checkedAtMs = performance.now();
+        problem = firstOf(networks)
+          .then((list) => status(plugins, list))
+          .catch((error: unknown) => error);
       }
-      return asked.answer;
+      return problem;
     },
     async repair() {
       await network.repair();
@@ -93,12 +87,10 @@ export function withClusterNetwork(options: ClusterNetworkOptions): PodNetwork {
 const attachmentsDir = (dataDir: string) => join(dataDir, 'cni', 'pod-network');
 
 /** The built-in network on a node that used CNI plugins before. Those plugins still get DEL for their pods. */
-export function withoutClusterNetwork({
-  network,
-  plugins,
-  dataDir,
-  logger,
-}: Pick<ClusterNetworkOptions, 'network' | 'plugins' | 'dataDir' | 'logger'>): PodNetwork {
+export function withoutClusterNetwork(
+  options: Pick<ClusterNetworkOptions, 'network' | 'plugins' | 'dataDir' | 'logger'>,
+): PodNetwork {
+  const { network, plugins, dataDir, logger } = options;
   const former = new Attachments({ plugins, dir: attachmentsDir(dataDir), logger });
   return withMethods(network, {
     async start(podCidr, nodeIp) {
@@ -121,9 +113,8 @@ async function firstOf(networks: NetworkDir): Promise<NetworkList> {
   const list = await networks.first();
   if (list) return list;
   const dir = networks.path;
-  throw new AgentError('Network', `the CNI plugins are not installed yet: no network configuration found in ${dir}`, {
-    ...about({ type: 'network-missing', folder: dir }),
-  });
+  const finding = about({ type: 'network-missing', folder: dir });
+  throw new AgentError('Network', `the CNI plugins are not installed yet: no network configuration found in ${dir}`, finding);
 }
 
 async function connect(
@@ -135,13 +126,8 @@ async function connect(
   if (!connected) throw new AgentError('Network', 'cannot call the CNI plugins without pod metadata', { podUid });
   const { pod, signal } = connected;
   const list = await firstOf(networks);
-  const parameters = {
-    containerId: podUid,
-    netnsFile,
-    interface: device,
-    args: argumentsOf(pod),
-    capabilities: bandwidthOf(pod),
-  };
+  const capabilities = bandwidthOf(pod);
+  const parameters = { containerId: podUid, netnsFile, interface: device, args: argumentsOf(pod), capabilities };
   const attachment = await planAttachment(plugins, list, parameters, signal);
   await executor.check(...inNetwork(netnsFile, 'ip', ['link', 'set', 'lo', 'up']));
   const [made] = await attachments.attach(podUid, [attachment], signal);

@@ -4,7 +4,7 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { KeyedMutex } from '../../lib/keyed-mutex.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { DetachedProcess } from '../host/detached-process.ts';
 import type { Executor } from '../host/types.ts';
@@ -37,7 +37,7 @@ export class DhcpDaemon {
   readonly #options: DhcpDaemonOptions;
   readonly #process: DetachedProcess;
   readonly #socket: string;
-  readonly #serializer = new KeyedMutex();
+  readonly #serially = mutex();
 
   constructor(options: DhcpDaemonOptions) {
     this.#options = options;
@@ -54,12 +54,12 @@ export class DhcpDaemon {
 
   /** Starts the daemon if an attachment needs it. True if it was started. AgentError 'Network' or 'CommandFailed'. */
   async serve(attachments: readonly Attachment[]): Promise<boolean> {
-    return this.#isNeeded(attachments) && this.#serializer.run(type, () => this.#start());
+    return this.#isNeeded(attachments) && this.#serially(() => this.#start());
   }
 
   /** Stops the daemon if no pod needs it. */
   async rest(attachments: () => readonly Attachment[]): Promise<void> {
-    await this.#serializer.run(type, async () => {
+    await this.#serially(async () => {
       if (!this.#isNeeded(attachments())) await this.#process.end();
     });
   }

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import { lazily } from '../../lib/deferred.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { KeyedMutex } from '../../lib/keyed-mutex.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { withMethods } from '../../lib/with-methods.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -86,7 +86,7 @@ class Loans {
   readonly #file: string;
   readonly #ip: IpTool;
   /** One queue for all: loans are few, and their names may depend on each other. */
-  readonly #serializer = new KeyedMutex();
+  readonly #serially = mutex();
   /** Keyed by the name on the host. */
   readonly #load = lazily(() => this.#read());
 
@@ -102,7 +102,7 @@ class Loans {
         if (pod.spec?.hostNetwork) {
           refuse('a pod with hostNetwork: true cannot have a dedicated network interface: remove one of the two');
         }
-        await this.#serializer.run('', () => this.#give(pod, netnsFile, device));
+        await this.#serially(() => this.#give(pod, netnsFile, device));
       } catch (error) {
         if (!isAgentError(error, 'Network')) throw error;
         throw new AgentError('Network', `${device.definedBy}: ${error.message}`, error.fields, error);
@@ -114,7 +114,7 @@ class Loans {
   async end(isOver: (podUid: string) => boolean): Promise<void> {
     const over = async () => [...(await this.#load()).values()].filter(({ podUid }) => isOver(podUid));
     if ((await over()).length === 0) return;
-    await this.#serializer.run('', async () => {
+    await this.#serially(async () => {
       for (const loan of await over()) await this.#end(loan);
     });
   }

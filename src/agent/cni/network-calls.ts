@@ -2,6 +2,7 @@
  * CNI ADD, DEL and CHECK for a network: sections 3 and 4 of the spec. The caller runs one operation per pod at a time, and keeps
  * the result of `add` for the others.
  */
+import { allOrFirstError } from '../promises.ts';
 import { type CniVersion, cniVersions, type NetworkList, type PluginConfig } from './network-list.ts';
 import type { AttachmentParameters, Plugins } from './plugins.ts';
 
@@ -86,18 +87,15 @@ export async function collect(
   list: NetworkList,
   valid: readonly Pick<Attachment, 'containerId' | 'interface'>[],
 ): Promise<void> {
-  const version = await plugins.commonVersion(
-    list.versions,
-    list.plugins.map(({ type }) => type),
-  );
+  const types = list.plugins.map(({ type }) => type);
+  const version = await plugins.commonVersion(list.versions, types);
   if (list.disableGC || !since(version, '1.1.0')) return;
   const attachments = valid.map((one) => ({ containerID: one.containerId, ifname: one.interface }));
   // The first plugins for this version read the second key.
   const known = { 'cni.dev/valid-attachments': attachments, 'cni.dev/attachments': attachments };
-  const results = await Promise.allSettled(
+  await allOrFirstError(
     list.plugins.map((plugin) => plugins.call('GC', { ...commonConfig(plugin, list.name, version), ...known })),
   );
-  for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
 /** Pure. */

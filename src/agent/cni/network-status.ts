@@ -1,4 +1,5 @@
 /** The pod annotation k8s.v1.cni.cncf.io/network-status. Pure. */
+import { jsonIn } from '../../machinery/annotation-json.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { PodInterface } from './result.ts';
 
@@ -28,11 +29,7 @@ export function networkStatus(networks: readonly ShownNetwork[]): string {
 }
 
 /** Also reads the status that Multus writes. An unparsable status counts as empty. */
-export function readNetworkStatus({ metadata }: Pick<Pod, 'metadata'>): { name: string; ips?: string[]; default?: boolean }[] {
-  try {
-    const networks: unknown = JSON.parse(metadata.annotations?.[statusAnnotation] ?? '[]');
-    return Array.isArray(networks) ? networks.filter((one) => typeof one?.name === 'string') : [];
-  } catch {
-    return [];
-  }
+export function readNetworkStatus(pod: Pick<Pod, 'metadata'>): { name: string; ips?: string[]; default?: boolean }[] {
+  const networks = jsonIn(pod, statusAnnotation);
+  return Array.isArray(networks) ? networks.filter((one) => typeof one?.name === 'string') : [];
 }

@@ -31,17 +31,12 @@ const usual: CniSettings = { confDir: '/etc/cni/net.d', binDirs: ['/opt/cni/bin'
 export function createNodeNetwork({ client, cni = usual, ...options }: NodeNetworkOptions): NodeNetwork {
   const { executor, dataDir, logger } = options;
   const { podNetwork } = cni;
-  const common = {
-    executor,
-    plugins: new Plugins({ executor, dirs: cni.binDirs }),
-    networks: new NetworkDir(cni.confDir),
-    dataDir,
-    logger,
-  };
+  const plugins = new Plugins({ executor, dirs: cni.binDirs });
+  const common = { executor, plugins, networks: new NetworkDir(cni.confDir), dataDir, logger };
   const own = createPodNetwork({ ...options, pluginRanges: podNetwork?.ranges });
   const network = podNetwork
     ? withClusterNetwork({ ...common, network: own, enforcesPolicies: podNetwork.enforcesPolicies })
     : withoutClusterNetwork({ ...common, network: own });
-  const further = withSecondaryNetworks({ ...common, network, podRanges: podNetwork?.ranges ?? [], ...(client && { client }) });
+  const further = withSecondaryNetworks({ ...common, network, podRanges: podNetwork?.ranges ?? [], client });
   return withNetDevices({ ...common, network: further });
 }

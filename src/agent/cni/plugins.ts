@@ -5,9 +5,10 @@ import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tryParse } from '../../lib/json.ts';
 import { Semaphore } from '../../lib/semaphore.ts';
-import { AgentError } from '../errors.ts';
+import { AgentError, isAgentError } from '../errors.ts';
 import { about } from '../findings.ts';
 import type { Executor } from '../host/types.ts';
+import { succeeds } from '../promises.ts';
 import { type CniVersion, cniVersions, type PluginConfig } from './network-list.ts';
 
 export type CniCommand = 'ADD' | 'DEL' | 'CHECK' | 'GC' | 'STATUS' | 'VERSION';
@@ -39,11 +40,7 @@ const never = new AbortController().signal;
 async function findPlugin(type: string, dirs: readonly string[]): Promise<string | undefined> {
   for (const dir of dirs) {
     const file = join(dir, type);
-    const isThere = await access(file, constants.X_OK).then(
-      () => true,
-      () => false,
-    );
-    if (isThere) return file;
+    if (await succeeds(access(file, constants.X_OK))) return file;
   }
   return undefined;
 }
@@ -101,20 +98,16 @@ export class Plugins {
         command,
         code,
       });
-    const {
-      exitCode,
-      signal: killer,
-      stdout,
-      stderr,
-    } = await this.#slots.run(signal, async () => {
+    const result = await this.#slots.run(signal, async () => {
       try {
         return await executor.run(program, [], { env, stdin: JSON.stringify(config), timeoutMs, signal });
       } catch (error) {
         signal.throwIfAborted();
-        if (!(error instanceof AgentError) || error.code !== 'CommandFailed') throw error;
+        if (!isAgentError(error, 'CommandFailed')) throw error;
         throw failed(String(error.fields.why ?? error.message));
       }
     });
+    const { exitCode, signal: killer, stdout, stderr } = result;
     const answer = tryParse(stdout);
     if (exitCode !== 0) {
       const { msg, details, code } = (answer ?? {}) as { msg?: unknown; details?: unknown; code?: unknown };
@@ -123,13 +116,9 @@ export class Plugins {
         .join('; ')
         // The `dhcp` plugin's wording.
         .replace('no more tries', 'no response from a DHCP server');
-      throw failed(
-        words ||
-          stderr.trim().slice(-500) ||
-          stdout.trim().slice(-500) ||
-          (killer ? `killed by ${killer}` : `exit code ${exitCode}`),
-        typeof code === 'number' ? code : undefined,
-      );
+      const output = stderr.trim().slice(-500) || stdout.trim().slice(-500);
+      const end = killer ? `killed by ${killer}` : `exit code ${exitCode}`;
+      throw failed(words || output || end, typeof code === 'number' ? code : undefined);
     }
     if (answer === undefined && stdout.trim() !== '') throw failed(`its output is not JSON: ${stdout.trim().slice(0, 200)}`);
     return answer;

@@ -228,13 +228,9 @@ class SecondaryNetworks {
     const plugins = withDevice(withCapabilityArgs(list.plugins, selected), device).map((plugin) => this.#dhcp.connect(plugin));
     const { defaultRoute } = selected;
     const capabilities = { ...selected.capabilities, ...(device && { deviceID: device }) };
-    const parameters = {
-      containerId: pod.metadata.uid as string,
-      netnsFile,
-      interface: selected.interface,
-      args: argumentsOf(pod),
-    };
-    const attachment = await planAttachment(this.#options.plugins, { ...list, plugins }, { ...parameters, capabilities }, signal);
+    const containerId = pod.metadata.uid as string;
+    const parameters = { containerId, netnsFile, interface: selected.interface, args: argumentsOf(pod), capabilities };
+    const attachment = await planAttachment(this.#options.plugins, { ...list, plugins }, parameters, signal);
     return { ...attachment, ...(defaultRoute && { defaultRoute }) };
   }
 
@@ -243,7 +239,7 @@ class SecondaryNetworks {
     const { client, networks } = this.#options;
     const shown = `NetworkAttachmentDefinition ${namespace}/${name}`;
     try {
-      const definition = await client?.get(networkAttachmentDefinitions, name, { namespace, ...(signal && { signal }) });
+      const definition = await client?.get(networkAttachmentDefinitions, name, { namespace, signal });
       const config = definition?.spec?.config;
       const resource = definition?.metadata.annotations?.[resourceAnnotation];
       const its = resource ? { resource } : {};
@@ -280,13 +276,8 @@ class SecondaryNetworks {
     // A static pod has only a mirror pod in the API.
     if (!this.#options.client || (annotations?.[configSourceAnnotation] ?? 'api') !== 'api') return;
     const patch = { metadata: { uid, annotations: { [statusAnnotation]: networkStatus(networks) } } };
+    const patched = this.#options.client.patch(pods, name, 'strategic', patch, { namespace, subresource: 'status' });
     // The pod was deleted, and another may have its name.
-    await unless(
-      ['NotFound', 'Invalid'],
-      this.#options.client.patch(pods, name, 'strategic', patch, {
-        ...(namespace && { namespace }),
-        subresource: 'status',
-      }),
-    );
+    await unless(['NotFound', 'Invalid'], patched);
   }
 }

@@ -1,13 +1,6 @@
-/**
- * Selects the node's container runtime and image store. After a configuration change the previous runtime stays until the node is
- * drained. The remaining DaemonSet and static pods are then restarted.
- */
-
-import { readdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { systemRandom } from '../../lib/random.ts';
 import { removeScratch } from '../../lib/removal.ts';
@@ -24,7 +17,7 @@ import { createImageStore } from '../images/image-store.ts';
 import { ImagePeerClient } from '../images/sharing/image-peer-client.ts';
 import type { ServedImages } from '../images/sharing/served-images.ts';
 import type { ImageStore } from '../images/types.ts';
-import { readRecord } from '../pod-facts/linux/record-files.ts';
+import { listPods, readRecord } from '../pod-facts/linux/record-files.ts';
 import { type PodPaths, type PodRecord, podPaths } from '../pod-facts/record.ts';
 import { ContainerRuntime } from '../runtime/container-runtime.ts';
 
@@ -72,10 +65,8 @@ export async function chooseRuntime(context: RuntimeContext): Promise<ChosenRunt
     // After a drain the runtime may already be gone, with no pods left in it.
     if (left.length > 0) {
       const fix = `start it, then restart Kontiki; if it was uninstalled, delete ${file} instead`;
-      return {
-        ...(await open(context, former)),
-        notice: `Containers remain in the runtime at ${former}, which is unreachable: ${fix}`,
-      };
+      const notice = `Containers remain in the runtime at ${former}, which is unreachable: ${fix}`;
+      return { ...(await open(context, former)), notice };
     }
   }
   await writeAtomic(file, wanted);
@@ -98,7 +89,7 @@ async function open({ options, executor, clock, logger }: RuntimeContext, endpoi
 
 /** The records of pods that have not ended. */
 async function presentPods(dataDir: string): Promise<PodRecord[]> {
-  const uids = (await readdir(join(dataDir, 'pods')).catch(ignoring('ENOENT'))) ?? [];
+  const uids = await listPods(dataDir);
   // The pod manager reports records that it cannot read, and removes their pods.
   const records = await Promise.all(uids.map((uid) => readRecord(podPaths(dataDir, uid).state).catch(() => undefined)));
   return records.filter((record) => record !== undefined && !record.ended) as PodRecord[];

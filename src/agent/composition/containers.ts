@@ -1,10 +1,12 @@
 /** Composes the container runtime: the built-in one, or the one at `agent.runtimeEndpoint`. */
+
 import type { ExitWatch } from '../pods/containers/linux/exit-watch.ts';
 import { ContainerRuntime } from '../runtime/container-runtime.ts';
 import { NamespaceSandboxes } from '../runtime/sandboxes.ts';
 import type { PodRuntime, Sandboxes } from '../runtime/types.ts';
-import { CommandSessions } from '../streams/command-sessions.ts';
+import { serveAttach } from '../streams/attach.ts';
 import { CriSessions } from '../streams/cri-sessions.ts';
+import { serveExec } from '../streams/exec.ts';
 import type { Sessions } from '../streams/sessions.ts';
 import { runtimeVersion } from '../version.ts';
 import type { AgentContext } from './agent-parts.ts';
@@ -39,7 +41,7 @@ export function composeContainers({ options, executor, cgroups, cri }: AgentCont
   return {
     runtime,
     sandboxes: new NamespaceSandboxes(executor, runtime),
-    sessions: new CommandSessions(runtime),
+    sessions: { exec: (...session) => serveExec(runtime, ...session), attach: serveAttach },
     version: () => runtimeVersion,
     problem: () => undefined,
     watchExits: (exits, onLost) => exits.start(runtime.exitDir, onLost),

@@ -21,33 +21,13 @@ export type NetworkingParts = ReturnType<typeof composeNetworking>;
 export function composeNetworking(basis: AgentContext, { statusUpdater, node, warn }: NodeParts) {
   const { options, client, events, executor, network, clock, aligned, random, logger, signal } = basis;
   const { nodeName, dataDir, leaseSocket } = options;
-  const { services, slices, objects, hostPorts, proxy, policies, retry } = composeServices(basis, node);
+  const serviceParts = composeServices(basis, node);
+  const { services, slices, objects, hostPorts, proxy, policies, retry } = serviceParts;
+  const shared = { nodeName, services, nodes: statusUpdater.nodes, leased: leaseSocket === undefined, logger, retry };
   const pool = new AddressPool(options.balancerAddresses);
   const announcer = new AddressAnnouncer({ executor, pool, nodeIp: options.nodeIp });
-  const announcements = new PoolAnnouncements({
-    pool,
-    nodeName,
-    services,
-    slices,
-    nodes: statusUpdater.nodes,
-    logger,
-    retry,
-    leased: leaseSocket === undefined,
-    announcer,
-  });
-  const localNames = new LocalNames({
-    nodeName,
-    nodeIp: options.nodeIp,
-    services,
-    nodes: statusUpdater.nodes,
-    executor,
-    events,
-    leased: leaseSocket === undefined,
-    clock,
-    random,
-    logger,
-    retry,
-  });
+  const announcements = new PoolAnnouncements({ ...shared, pool, slices, announcer });
+  const localNames = new LocalNames({ ...shared, nodeIp: options.nodeIp, executor, events, clock, random });
   const dns = new ClusterDns({
     configured: options.clusterDns ?? [],
     process: {
@@ -94,7 +74,7 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
     labels: () => node().metadata.labels,
     setDatagrams: (frontends) => proxy.setExtraFrontends(frontends),
     setNames: (names) => localNames.setRouted(names),
-    ...(options.ingress ? { traffic: options.ingress } : {}),
+    traffic: options.ingress,
     ports,
     warn,
   });
@@ -126,7 +106,7 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
 
   /** Resolves once this node routes Service traffic by the EndpointSlices as of this revision. */
   const endpointsSynced = async (revision: number, signal: AbortSignal) => {
-    await proxy.led(revision, clock, signal);
+    await proxy.synced(revision, clock, signal);
     await ingress.settled(clock, signal);
   };
   /** Resolves once all live nodes have synced to this revision. */
@@ -148,17 +128,13 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
     void kernel.run(signal);
   };
   return {
-    services,
-    slices,
-    objects,
-    hostPorts,
+    ...serviceParts,
     announcements,
     localNames,
-    policies,
     dns,
     ports,
     ingress,
-    led: endpointsSynced,
+    endpointsSynced,
     awaitEndpointSync: endpointsSyncedEverywhere,
     onNetworkStarted,
   };

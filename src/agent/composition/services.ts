@@ -21,16 +21,8 @@ export function composeServices(basis: AgentContext, node: NodeParts['node']) {
   const objects = new Objects({ client, clock, random, logger, signal });
   const hostPorts = new HostPorts(network, clock);
 
-  const proxy = new ServiceProxy({
-    services,
-    slices,
-    network,
-    nodeName,
-    node,
-    logger,
-    ranges: (signal) => serviceRanges(client, signal),
-    retry,
-  });
+  const ranges = (signal: AbortSignal) => serviceRanges(client, signal);
+  const proxy = new ServiceProxy({ services, slices, network, nodeName, node, logger, ranges, retry });
   const policies = new PolicyEnforcer({
     ...basis,
     nodeName,

@@ -17,7 +17,7 @@ import { type VolumeParts, volumeSourcesOf } from './volumes.ts';
 export function composeServing(
   basis: AgentContext,
   { containers, statusUpdater, ledger, warnNode }: NodeParts,
-  { dns, ingress, led }: NetworkingParts,
+  { dns, ingress, endpointsSynced }: NetworkingParts,
   { localDisk, localVolumes, mirrors, drivers, driverVolumes }: VolumeParts,
   { manager, diskMeter }: PodParts,
   { testConnection }: ProbeParts,
@@ -37,13 +37,8 @@ export function composeServing(
     clock,
     logger,
   });
-  const history = new UsageHistory({
-    nodeName,
-    dir: join(dataDir, 'usage'),
-    measure: usageMeter(stats, cgroups),
-    clock,
-    logger,
-  });
+  const measure = usageMeter(stats, cgroups);
+  const history = new UsageHistory({ nodeName, dir: join(dataDir, 'usage'), measure, clock, logger });
   const server = new StreamsServer({
     socketPath: options.agentSocket,
     dataDir,
@@ -54,7 +49,7 @@ export function composeServing(
     network: basis.network,
     executor,
     images,
-    ...(basis.cri && { cri: basis.cri }),
+    cri: basis.cri,
     drivers,
     driverVolumes,
     stats,
@@ -73,7 +68,7 @@ export function composeServing(
       statusUpdater.refresh();
       for (const worker of manager.all()) worker.runs().waits.onImagesAdded();
     },
-    led,
+    endpointsSynced,
     testConnection,
     clock,
     logger,

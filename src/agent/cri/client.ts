@@ -26,10 +26,8 @@ export class CriClient {
     options: { timeoutMs?: number; signal?: AbortSignal } = {},
   ): Promise<AnswerOf<Name>> {
     try {
-      return (await call(this.#socket, pathOf(name), calls[name], request as object, {
-        timeoutMs,
-        ...options,
-      })) as AnswerOf<Name>;
+      const answer = await call(this.#socket, pathOf(name), calls[name], request as object, { timeoutMs, ...options });
+      return answer as AnswerOf<Name>;
     } catch (error) {
       if (!isGrpcError(error, 'Unavailable', 'Unimplemented') && !(name === 'Version' && isGrpcError(error))) throw error;
       const why = String(error.fields.description);

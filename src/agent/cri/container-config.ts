@@ -111,17 +111,12 @@ const isOwnShm = (source: string, { logDirectory }: TranslationContext) =>
   source === '/dev/shm' || source === join(logDirectory, '_shm');
 
 function mountOf({ source, destination, options }: OciMount) {
-  const { bidirectional, hostToContainer } = propagations;
-  return {
-    containerPath: destination,
-    hostPath: source,
-    readonly: options.includes('ro'),
-    propagation: options.includes('rshared')
-      ? bidirectional
-      : options.includes('rslave')
-        ? hostToContainer
-        : propagations.private,
-  };
+  return { containerPath: destination, hostPath: source, readonly: options.includes('ro'), propagation: propagationOf(options) };
+}
+
+function propagationOf(options: readonly string[]): number {
+  if (options.includes('rshared')) return propagations.bidirectional;
+  return options.includes('rslave') ? propagations.hostToContainer : propagations.private;
 }
 
 function deviceOf(device: HostDevice, { devices = [] }: OciResources, bundle: string) {

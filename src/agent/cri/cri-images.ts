@@ -97,11 +97,8 @@ export class CriImages implements ImageStore {
         await this.#options.client.call('PullImage', request, { timeoutMs: pullMs, signal });
         await this.#images.refresh();
         const image = await this.find(name);
-        if (!image)
-          throw new AgentError(
-            'ImagePull',
-            `${name}: the container runtime reported a successful pull, but does not list the image`,
-          );
+        const unlisted = 'the container runtime reported a successful pull, but does not list the image';
+        if (!image) throw new AgentError('ImagePull', `${name}: ${unlisted}`);
         await this.#marks.pulledBy(image.id, holdersOf(known), this.#marks.times(image.id).addedAtMs === 0);
         this.#marks.added(image.id, this.#options.clock.wallMs());
         return image;
@@ -198,10 +195,7 @@ export class CriImages implements ImageStore {
   }
 }
 
-function imageOf(
-  { id = '', repoTags = [], repoDigests = [], size = 0 }: CriImage,
-  info: Record<string, string> | undefined,
-): Image {
+function imageOf({ id = '', repoTags = [], repoDigests = [], size = 0 }: CriImage, info?: Record<string, string>): Image {
   const { imageSpec } = infoOf(info) as { imageSpec?: { config?: unknown } };
   // CRI runtimes report only the fields of the OCI specification, which has no HEALTHCHECK.
   const { volumes, healthcheck: _unknown, ...others } = runConfigOf(imageSpec?.config);

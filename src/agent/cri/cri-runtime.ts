@@ -1,9 +1,11 @@
 /** Runs containers through the runtime at `agent.runtimeEndpoint`. */
+
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { type GrpcError, isGrpcError } from '../../protocols/grpc/grpc-error.ts';
+import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { AgentError } from '../errors.ts';
 import { processStart } from '../host/process-identity.ts';
 import type { CgroupLimits, Executor } from '../host/types.ts';
@@ -78,20 +80,16 @@ export class CriRuntime implements PodRuntime {
     const { podUid, bundle, logFile } = options;
     for (const dir of [bundle, dirname(logFile)]) await mkdir(dir, { recursive: true, mode: 0o700 });
     const { id: podSandboxId, config: sandboxConfig } = await sandboxes.find(podUid);
-    const context = {
-      logDirectory: sandboxConfig.logDirectory ?? '',
-      ...(await this.#filesOf(options)),
-      ...(await this.#targetOf(options)),
-    };
+    const seccompFile = await this.#writeFiles(options);
+    const context = { logDirectory: sandboxConfig.logDirectory ?? '', seccompFile, targetId: await this.#targetId(options) };
     const config = containerConfig(options, context);
-    const id = await asStartError(async () => {
-      const { containerId = '' } = await client.call('CreateContainer', { podSandboxId, config, sandboxConfig });
-      return containerId;
-    });
+    const { containerId: id = '' } = await client
+      .call('CreateContainer', { podSandboxId, config, sandboxConfig })
+      .catch(asStartError);
     return {
       id,
       start: async () => {
-        await asStartError(() => client.call('StartContainer', { containerId: id }));
+        await client.call('StartContainer', { containerId: id }).catch(asStartError);
         return this.#started(id);
       },
     };
@@ -127,11 +125,8 @@ export class CriRuntime implements PodRuntime {
     const waitMs = timeoutMs === undefined ? 2 ** 31 - 1 : timeoutMs + 10_000;
     try {
       const request = { containerId: id, cmd, timeout: seconds };
-      const {
-        stdout = '',
-        stderr = '',
-        exitCode = 0,
-      } = await this.#options.client.call('ExecSync', request, { timeoutMs: waitMs, signal });
+      const answer = await this.#options.client.call('ExecSync', request, { timeoutMs: waitMs, signal });
+      const { stdout = '', stderr = '', exitCode = 0 } = answer;
       return { exitCode, output: (stdout + stderr).slice(0, outputBytesMax), ran: true };
     } catch (error) {
       signal.throwIfAborted();
@@ -206,8 +201,8 @@ export class CriRuntime implements PodRuntime {
     return (await this.#options.client.call('ListContainers', { filter: { labelSelector } })).containers ?? [];
   }
 
-  /** Writes the files that the runtime reads: the seccomp profile, and the device nodes, which it copies. */
-  async #filesOf({ spec, bundle, container }: CreateOptions): Promise<{ seccompFile?: string }> {
+  /** Writes the files that the runtime reads: the device nodes, which it copies, and the seccomp profile, whose path is returned. */
+  async #writeFiles({ spec, bundle, container }: CreateOptions): Promise<string | undefined> {
     const { seccomp, devices = [] } = spec.linux;
     if (!container.securityContext?.privileged) {
       for (const device of devices as HostDevice[]) {
@@ -217,18 +212,17 @@ export class CriRuntime implements PodRuntime {
         await this.#options.executor.check('sh', ['-c', make, 'sh', ...args]);
       }
     }
-    if (!seccomp) return {};
+    if (!seccomp) return undefined;
     const seccompFile = join(bundle, 'seccomp.json');
     await writeFile(seccompFile, JSON.stringify(seccomp), { mode: 0o600 });
-    return { seccompFile };
+    return seccompFile;
   }
 
-  async #targetOf(options: CreateOptions): Promise<{ targetId?: string }> {
+  async #targetId(options: CreateOptions): Promise<string | undefined> {
     const name = targetNameOf(options);
-    if (!name) return {};
+    if (!name) return undefined;
     const labels = { [podUidLabel]: options.podUid, 'io.kubernetes.container.name': name };
-    const target = (await this.#containers(labels)).find(({ state }) => state === containerStates.running);
-    return target?.id ? { targetId: target.id } : {};
+    return (await this.#containers(labels)).find(({ state }) => state === containerStates.running)?.id;
   }
 }
 
@@ -240,15 +234,10 @@ function ignoreMissing(error: unknown): undefined {
   throw error;
 }
 
-const descriptionOf = (error: unknown): string =>
-  isGrpcError(error) ? String(error.fields.description) : error instanceof Error ? error.message : String(error);
+const descriptionOf = (error: unknown): string => (isGrpcError(error) ? String(error.fields.description) : errorMessage(error));
 
 /** A refusal by the runtime is the container's error. If the runtime is unreachable, the start is retried. */
-async function asStartError<T>(work: () => Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (error) {
-    if (!isGrpcError(error) || isGrpcError(error, 'Canceled')) throw error;
-    throw new AgentError('ContainerStart', descriptionOf(error as GrpcError), {}, error);
-  }
+function asStartError(error: unknown): never {
+  if (!isGrpcError(error) || isGrpcError(error, 'Canceled')) throw error;
+  throw new AgentError('ContainerStart', descriptionOf(error), {}, error);
 }

@@ -21,6 +21,7 @@ interface Sandbox {
 }
 
 const fileOf = (paths: PodPaths) => join(dirname(paths.netns), 'sandbox.json');
+const read = (paths: PodPaths) => readUnsynced<Sandbox>(fileOf(paths));
 
 export class CriSandboxes implements Sandboxes {
   readonly #client: CriClient;
@@ -89,8 +90,4 @@ export class CriSandboxes implements Sandboxes {
     const filter = { labelSelector: { [podUidLabel]: podUid } };
     return (await this.#client.call('ListPodSandbox', { filter })).items ?? [];
   }
-}
-
-async function read(paths: PodPaths): Promise<Sandbox | undefined> {
-  return readUnsynced<Sandbox>(fileOf(paths));
 }

@@ -30,40 +30,20 @@ export class RuntimeWatch {
   #onEnd: (id: string) => void = () => {};
   #onChange: () => void = () => {};
   #known = false;
-  #name = 'cri';
-  #version = '';
-  #handlers: readonly string[] = [];
-  #images: readonly string[] = [];
-  #problem: unknown;
+  /** The runtime's name, for example `containerd`. */
+  name = 'cri';
+  version = '';
+  handlers: readonly string[] = [];
+  /** The names of images that the runtime itself needs. */
+  ownImages: readonly string[] = [];
+  /** The error that keeps pods from starting; undefined when they can start. */
+  problem: unknown;
 
   constructor(options: RuntimeWatchOptions) {
     this.#options = options;
     const { clock } = options;
     const onError = (error: unknown) => this.#setProblem(error);
     this.#task = new RepeatingTask({ clock, intervalMs: pollIntervalMs, run: () => this.#poll(), onError });
-  }
-
-  /** The runtime's name, for example `containerd`. */
-  get name(): string {
-    return this.#name;
-  }
-
-  get version(): string {
-    return this.#version;
-  }
-
-  get handlers(): readonly string[] {
-    return this.#handlers;
-  }
-
-  /** The names of images that the runtime itself needs. */
-  get ownImages(): readonly string[] {
-    return this.#images;
-  }
-
-  /** The error that keeps pods from starting; undefined when they can start. */
-  get problem(): unknown {
-    return this.#problem;
   }
 
   /** `onEnd` gets the id of each container that ends; `onChange` is called when `problem` changes. */
@@ -88,7 +68,7 @@ export class RuntimeWatch {
   }
 
   async #poll(): Promise<void> {
-    if (!this.#known) await this.#meet();
+    if (!this.#known) await this.#connect();
     const { containers = [] } = await this.#options.client.call('ListContainers', {}, { timeoutMs: answerMs });
     const ended = containers.flatMap(({ id = '', state }) => (state === containerStates.exited ? [id] : []));
     for (const id of ended) if (!this.#ended.has(id)) this.#onEnd(id);
@@ -96,16 +76,16 @@ export class RuntimeWatch {
     this.#setProblem(undefined);
   }
 
-  async #meet(): Promise<void> {
+  async #connect(): Promise<void> {
     const { client, connectNetwork } = this.#options;
     const { runtimeName, runtimeVersion = '' } = await client.call('Version', {}, { timeoutMs: answerMs });
     const { status, info = {}, runtimeHandlers = [] } = await client.call('Status', { verbose: true }, { timeoutMs: answerMs });
     const config = infoOf(info, 'config') as RuntimeConfiguration;
-    this.#name = runtimeName ?? this.#name;
-    this.#version = runtimeVersion;
+    this.name = runtimeName ?? this.name;
+    this.version = runtimeVersion;
     const named = runtimeHandlers.flatMap(({ name }) => (name ? [name] : []));
-    this.#handlers = named.length > 0 ? named : Object.keys(config.containerd?.runtimes ?? {});
-    this.#images = config.sandboxImage ? [config.sandboxImage] : [];
+    this.handlers = named.length > 0 ? named : Object.keys(config.containerd?.runtimes ?? {});
+    this.ownImages = config.sandboxImage ? [config.sandboxImage] : [];
     const unready = status?.conditions?.find((one) => one.type === 'RuntimeReady' && !one.status);
     if (unready) {
       const { endpoint } = client;
@@ -119,8 +99,8 @@ export class RuntimeWatch {
 
   #setProblem(problem: unknown): void {
     if (problem !== undefined) this.#known = false;
-    const [why, before] = [problem, this.#problem].map((one) => (one === undefined ? undefined : errorMessage(one)));
-    this.#problem = problem;
+    const [why, before] = [problem, this.problem].map((one) => (one === undefined ? undefined : errorMessage(one)));
+    this.problem = problem;
     if (why === before) return;
     const { logger, client } = this.#options;
     if (why === undefined) logger.info({ endpoint: client.endpoint }, 'the container runtime is ready');

@@ -2,6 +2,7 @@
 
 import type { Pod } from '../../machinery/types.ts';
 import type { MessageOf } from '../../protocols/grpc/wire.ts';
+import { containersOf } from '../pod-facts/pod-context.ts';
 import { sysctlsOf } from '../runtime/spec.ts';
 import type { SandboxRequest } from '../runtime/types.ts';
 import { namespaceModes, type namespaceOptions, profileTypes, type SandboxConfig } from './calls.ts';
@@ -28,7 +29,6 @@ export function namespacesWanted({ spec }: Pod): MessageOf<typeof namespaceOptio
 
 export function sandboxConfig({ pod, paths, hostname, cgroupParent }: SandboxRequest): SandboxConfig {
   const { metadata, spec } = pod;
-  const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? []), ...(spec?.ephemeralContainers ?? [])];
   return {
     metadata: { name: metadata.name, uid: metadata.uid ?? '', namespace: metadata.namespace ?? '' },
     // A hostNetwork pod has the host's name, which cannot be set.
@@ -41,7 +41,7 @@ export function sandboxConfig({ pod, paths, hostname, cgroupParent }: SandboxReq
       sysctls: sysctlsOf(pod),
       securityContext: {
         namespaceOptions: namespacesWanted(pod),
-        privileged: containers.some(({ securityContext }) => securityContext?.privileged === true),
+        privileged: containersOf(pod).some(({ securityContext }) => securityContext?.privileged === true),
         seccomp: { profileType: profileTypes.runtimeDefault },
       },
     },

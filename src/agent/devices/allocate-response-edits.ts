@@ -1,6 +1,6 @@
 /** Converts a device plugin's Allocate response to container edits. */
 import { mkdir, stat } from 'node:fs/promises';
-import { errorCode } from '../../lib/errors.ts';
+import { ignoring } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
 import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
 import type { ContainerEdits } from '../runtime/container-edits.ts';
@@ -17,7 +17,8 @@ export async function allocateResponseEdits(answer: DeviceAnswer, onNode: (path:
     if (!hostPath.startsWith('/') || !containerPath.startsWith('/'))
       throw new AgentError('Device', `invalid mount from "${hostPath}" to "${containerPath}": both paths must be absolute`);
     const source = onNode(hostPath);
-    await ensure(source);
+    // A missing source is created as a directory, as container engines do.
+    if (!(await stat(source).catch(ignoring('ENOENT')))) await mkdir(source, { recursive: true });
     return bindMount(source, containerPath, { readOnly });
   });
   return {
@@ -27,16 +28,4 @@ export async function allocateResponseEdits(answer: DeviceAnswer, onNode: (path:
     mounts: await Promise.all(binds),
     cdiDevices: cdiDevices.flatMap(({ name }) => name ?? []),
   };
-}
-
-/** A missing source is created as a directory, as container engines do. */
-async function ensure(path: string): Promise<void> {
-  const isMissing = await stat(path).then(
-    () => false,
-    (error) => {
-      if (errorCode(error) === 'ENOENT') return true;
-      throw error;
-    },
-  );
-  if (isMissing) await mkdir(path, { recursive: true });
 }

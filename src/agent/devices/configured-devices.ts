@@ -89,9 +89,7 @@ export class ConfiguredDevices implements DeviceSource {
     return problems.find((problem) => problem !== undefined);
   }
 
-  async prefer(): Promise<undefined> {
-    return undefined;
-  }
+  async prefer(): Promise<undefined> {}
 
   async allocate(ids: readonly string[]): Promise<DeviceAnswer> {
     const chosen = [...new Set(ids.map((id) => this.#known.get(id)))].flatMap((known) => known ?? []);
@@ -121,10 +119,8 @@ export class ConfiguredDevices implements DeviceSource {
       const now = JSON.stringify(ids.map((id) => this.#known.get(id)?.identity ?? null));
       if (now === this.#reported.get(resource)) continue;
       this.#reported.set(resource, now);
-      onDevices(
-        resource,
-        ids.map((id) => ({ id, healthy: this.#known.get(id)?.identity !== undefined })),
-      );
+      const states = ids.map((id) => ({ id, healthy: this.#known.get(id)?.identity !== undefined }));
+      onDevices(resource, states);
     }
   }
 }

@@ -2,11 +2,11 @@
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { call, callServerStream, type Method } from '../../protocols/grpc/client.ts';
-import type { MessageOf, Shape } from '../../protocols/grpc/wire.ts';
+import type { MessageOf } from '../../protocols/grpc/wire.ts';
 import { AgentError } from '../errors.ts';
 import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
 import type { Device } from './device-inventory.ts';
-import type { DeviceSource } from './device-source.ts';
+import type { DevicePreference, DeviceSource } from './device-source.ts';
 import { healthy, type PluginDevice, type PluginOptions, pluginCalls, pluginService } from './plugin-calls.ts';
 
 export interface DevicePluginOptions {
@@ -24,6 +24,8 @@ const allocateMs = 60_000;
 /** The kubelet's own limit. */
 const prepareMs = 30_000;
 
+type Calls = typeof pluginCalls;
+
 export class DevicePlugin implements DeviceSource {
   readonly timeoutMs = 60_000;
   readonly isAllocatedOnce = true;
@@ -38,29 +40,16 @@ export class DevicePlugin implements DeviceSource {
   /** Reports each device list. Resolves when the plugin ends the stream; rejects with GrpcError or the signal's reason. */
   async follow(onDevices: (devices: Device[]) => void, signal: AbortSignal): Promise<void> {
     const { socket } = this.#config;
-    this.#options ??= await this.#ask(
-      'GetDevicePluginOptions',
-      pluginCalls.GetDevicePluginOptions,
-      {},
-      { timeoutMs: preferMs, signal },
-    );
+    this.#options ??= await this.#call('GetDevicePluginOptions', {}, preferMs, signal);
     const onAnswer = ({ devices = [] }: { devices?: PluginDevice[] }) => onDevices(devices.flatMap(deviceOf));
     await callServerStream(socket, `${pluginService}/ListAndWatch`, pluginCalls.ListAndWatch, {}, { signal, onAnswer });
   }
 
-  async prefer(
-    { available, included, count }: Parameters<DeviceSource['prefer']>[0],
-    signal: AbortSignal,
-  ): ReturnType<DeviceSource['prefer']> {
+  async prefer({ available, included, count }: DevicePreference, signal: AbortSignal): Promise<readonly string[] | undefined> {
     if (!this.#options?.preferredAllocationAvailable) return undefined;
     const one = { availableDeviceIDs: [...available], mustIncludeDeviceIDs: [...included], allocationSize: count };
     try {
-      const answer = await this.#ask(
-        'GetPreferredAllocation',
-        pluginCalls.GetPreferredAllocation,
-        { containerRequests: [one] },
-        { timeoutMs: preferMs, signal },
-      );
+      const answer = await this.#call('GetPreferredAllocation', { containerRequests: [one] }, preferMs, signal);
       return answer.containerResponses?.[0]?.deviceIDs;
     } catch (error) {
       const { resource, logger } = this.#config;
@@ -71,26 +60,23 @@ export class DevicePlugin implements DeviceSource {
 
   async allocate(ids: readonly string[], signal: AbortSignal): Promise<DeviceAnswer> {
     const request = { containerRequests: [{ devicesIDs: [...ids] }] };
-    const { containerResponses = [] } = await this.#ask('Allocate', pluginCalls.Allocate, request, {
-      timeoutMs: allocateMs,
-      signal,
-    });
+    const { containerResponses = [] } = await this.#call('Allocate', request, allocateMs, signal);
     if (containerResponses.length !== 1) throw this.#problem(`${containerResponses.length} responses for one container`);
     return containerResponses[0]!;
   }
 
   async prepare(ids: readonly string[], signal: AbortSignal): Promise<void> {
     if (!this.#options?.preStartRequired) return;
-    const request = { devicesIDs: [...ids] };
-    await this.#ask('PreStartContainer', pluginCalls.PreStartContainer, request, { timeoutMs: prepareMs, signal });
+    await this.#call('PreStartContainer', { devicesIDs: [...ids] }, prepareMs, signal);
   }
 
-  async #ask<Asked extends Shape, Answered extends Shape>(
-    name: string,
-    method: Method<Asked, Answered>,
-    request: MessageOf<Asked>,
-    { timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal },
-  ): Promise<MessageOf<Answered>> {
+  async #call<Name extends keyof Calls>(
+    name: Name,
+    request: MessageOf<Calls[Name][0]>,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<MessageOf<Calls[Name][1]>> {
+    const method: Method<Calls[Name][0], Calls[Name][1]> = pluginCalls[name];
     try {
       return await call(this.#config.socket, `${pluginService}/${name}`, method, request, { timeoutMs, signal });
     } catch (error) {

@@ -82,10 +82,8 @@ export class DevicePlugins {
   /** GrpcError 'InvalidArgument', with the kubelet's message, for an invalid request. */
   #asked({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
     const refuse = (why: string) => {
-      this.#options.warn(
-        'DevicePluginRefused',
-        `rejected the registration of a device plugin (${endpoint || 'no endpoint'}): ${why}`,
-      );
+      const message = `rejected the registration of a device plugin (${endpoint || 'no endpoint'}): ${why}`;
+      this.#options.warn('DevicePluginRefused', message);
       return new GrpcError('InvalidArgument', why);
     };
     if (version !== pluginVersion)
@@ -149,10 +147,8 @@ export class DevicePlugins {
     const unhealthy = () => {
       const why = `the device plugin for ${resource} has not reported its devices for ${restartMs / 1000} s`;
       warn('DevicePluginAway', `${why}; new pods that need them wait until it does`);
-      onDevices(
-        resource,
-        entry.devices.map((device) => ({ ...device, healthy: false })),
-      );
+      const devices = entry.devices.map((device) => ({ ...device, healthy: false }));
+      onDevices(resource, devices);
     };
     const gone = () => {
       this.#end(entry);

@@ -58,17 +58,14 @@ function resourcesOf(
   return {
     name: metadata.name,
     namespace: metadata.namespace ?? '',
-    containers: containers.map((container) => {
-      const { name } = container;
-      return {
-        name,
-        devices: Object.entries(devices[name] ?? {}).flatMap(([resource, { ids }]) =>
-          ids.map((id) => entry(resource, stock.devicesOf(resource)?.get(id) ?? { id, healthy: false })),
-        ),
-        cpuIds: parseList(ownProcessors[name] ?? ''),
-        dynamicResources: claims.devicesOf(pod, container).map(claimed),
-      };
-    }),
+    containers: containers.map((container) => ({
+      name: container.name,
+      devices: Object.entries(devices[container.name] ?? {}).flatMap(([resource, { ids }]) =>
+        ids.map((id) => entry(resource, stock.devicesOf(resource)?.get(id) ?? { id, healthy: false })),
+      ),
+      cpuIds: parseList(ownProcessors[container.name] ?? ''),
+      dynamicResources: claims.devicesOf(pod, container).map(claimed),
+    })),
   };
 }
 

@@ -2,10 +2,12 @@
  * Manages the node's cluster DNS: finds the address that pods query and supervises the DNS process. The process outlives the
  * agent. The next agent adopts it, or starts a new one before stopping an outdated one.
  */
+
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { familyOf, hostPort } from '../../lib/addresses.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { Service } from '../../machinery/types.ts';
@@ -45,7 +47,7 @@ export class ClusterDns {
   #problem: string | undefined;
   readonly #process: DetachedProcess;
   #started = false;
-  #pending: Promise<void> = Promise.resolve();
+  readonly #serially = mutex();
 
   constructor(options: ClusterDnsOptions) {
     this.#options = options;
@@ -76,9 +78,8 @@ export class ClusterDns {
   async metrics(): Promise<string> {
     const [address] = this.#addresses ?? [];
     if (!address) return '';
-    const response = await fetch(`http://${hostPort(address, metricsPort)}/metrics`, {
-      signal: AbortSignal.timeout(answerMsMax),
-    });
+    const signal = AbortSignal.timeout(answerMsMax);
+    const response = await fetch(`http://${hostPort(address, metricsPort)}/metrics`, { signal });
     return response.text();
   }
 
@@ -98,7 +99,7 @@ export class ClusterDns {
   }
 
   #keepSoon(): Promise<void> {
-    this.#pending = this.#pending.then(async () => {
+    return this.#serially(async () => {
       try {
         await this.#keep();
         this.#problem = undefined;
@@ -111,7 +112,6 @@ export class ClusterDns {
         this.#problem = message;
       }
     });
-    return this.#pending;
   }
 
   async #keep(): Promise<void> {

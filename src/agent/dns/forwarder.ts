@@ -149,8 +149,7 @@ export class Forwarder {
       if (present.left === 0) this.#sources.delete(server);
       return present;
     }
-    const [type, family] = isIPv6(server) ? (['udp6', 6] as const) : (['udp4', 4] as const);
-    const socket = createSocket({ type, lookup: (address, _, done) => done(null, address, family) });
+    const socket = udpSocketFor(server);
     const source: Source = { socket, waiting: new Map(), left: questionsPerSocket };
     this.#sources.set(server, source);
     socket.on('message', (message, { address }) => {
@@ -189,6 +188,12 @@ export class Forwarder {
 
 /** A server can time out for all names or for one TLD: an offline router still answers for its own. */
 const keysOf = (server: string, name: string) => [server, `${server} ${name.slice(name.lastIndexOf('.') + 1)}`];
+
+/** Without its lookup function Node.js would resolve the address for every packet. */
+export function udpSocketFor(ip: string): Socket {
+  const [type, family] = isIPv6(ip) ? (['udp6', 6] as const) : (['udp4', 4] as const);
+  return createSocket({ type, lookup: (address, _, done) => done(null, address, family) });
+}
 
 /** Prefixes the length, as TCP requires. */
 export function framed(message: Buffer): Buffer {

@@ -1,8 +1,7 @@
 /** Chooses the host's resolv.conf for pods. It is read for each new pod, so changes apply from the next pod on. */
 
-import { readFile } from 'node:fs/promises';
+import { readOptional } from '../../host/linux/durable-file.ts';
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
-import { ignoring } from '../../lib/errors.ts';
 
 /** Where systemd-resolved, NetworkManager and Debian's dnsmasq keep their upstream servers. */
 export const filesBehindStubs: readonly string[] = [
@@ -54,6 +53,4 @@ export function searchesIn(text: string): string[] {
 const hasReachable = (text: string): boolean => serversIn(text).some((server) => isReachableFromPods(server, families));
 
 /** A host without DNS may lack the file. */
-async function readText(path: string): Promise<string> {
-  return (await readFile(path, 'utf8').catch(ignoring('ENOENT'))) ?? '';
-}
+const readText = async (path: string): Promise<string> => (await readOptional(path)) ?? '';

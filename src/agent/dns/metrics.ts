@@ -52,10 +52,7 @@ export class DnsMetrics {
       if (request.method !== 'GET' || request.url !== '/metrics') response.writeHead(404).end();
       else response.writeHead(200, { 'content-type': metricsType }).end(this.text());
     });
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ host, port }, resolve);
-    });
+    await new Promise<void>((resolve, reject) => server.once('error', reject).listen({ host, port }, resolve));
     return server;
   }
 }

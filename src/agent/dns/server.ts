@@ -1,8 +1,10 @@
 /** Listens for DNS queries on one address, by UDP and TCP. */
-import { createSocket, type Socket as UdpSocket } from 'node:dgram';
-import { type AddressInfo, createServer, isIPv6, type Server, type Socket } from 'node:net';
+
+import type { Socket as UdpSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Logger } from '../../lib/logger.ts';
-import { framed } from './forwarder.ts';
+import { framed, udpSocketFor } from './forwarder.ts';
 import type { DnsMetrics } from './metrics.ts';
 import type { Resolver } from './resolver.ts';
 
@@ -27,9 +29,7 @@ export class DnsServer {
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
-    // Without this lookup function Node.js would resolve the address for every packet.
-    const [type, family] = isIPv6(options.address) ? (['udp6', 6] as const) : (['udp4', 4] as const);
-    this.#udp = createSocket({ type, lookup: (address, _, done) => done(null, address, family) });
+    this.#udp = udpSocketFor(options.address);
     this.#udp.on('message', (query, { address, port }) =>
       this.#answer(query, false, (answer) => this.#udp.send(answer, port, address)),
     );
@@ -39,19 +39,13 @@ export class DnsServer {
 
   async listen(): Promise<{ udp: number; tcp: number }> {
     const { address, port = 0 } = this.#options;
-    await new Promise<void>((resolve, reject) => {
-      this.#udp.once('error', reject);
-      this.#udp.bind({ address, port }, () => {
-        this.#udp.off('error', reject);
-        this.#udp.on('error', (error) => this.#options.logger.warn({ error }, 'failed to send a DNS response'));
-        resolve();
-      });
-    });
+    // With our lookup function `bind` emits its event at once.
+    const bound = once(this.#udp, 'listening');
+    this.#udp.bind({ address, port });
+    await bound;
+    this.#udp.on('error', (error) => this.#options.logger.warn({ error }, 'failed to send a DNS response'));
     this.#udp.setRecvBufferSize(receiveBytes);
-    await new Promise<void>((resolve, reject) => {
-      this.#tcp.once('error', reject);
-      this.#tcp.listen({ host: address, port }, resolve);
-    });
+    await new Promise<void>((resolve, reject) => this.#tcp.once('error', reject).listen({ host: address, port }, resolve));
     return { udp: this.#udp.address().port, tcp: (this.#tcp.address() as AddressInfo).port };
   }
 

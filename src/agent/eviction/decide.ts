@@ -49,10 +49,10 @@ export function evaluatePressure(before: PressureState, settings: EvictionSettin
     const holds = ms === nowMs || nowMs - ms < settings.transitionMs;
     if (!holds) lastSeenMs.delete(condition);
   }
-  const ripe = [...since].filter(([{ graceMs, signal }, ms]) => nowMs - ms >= graceMs && seen[signal]).map(([each]) => each);
+  const overdue = [...since].filter(([{ graceMs, signal }, ms]) => nowMs - ms >= graceMs && seen[signal]).map(([each]) => each);
   const rank = ({ signal, hard }: Threshold) => signals.indexOf(signal) * 2 + (hard ? 0 : 1);
-  ripe.sort((a, b) => rank(a) - rank(b));
-  return { state: { since, lastSeenMs }, conditions: new Set(lastSeenMs.keys()), due: ripe[0] };
+  overdue.sort((a, b) => rank(a) - rank(b));
+  return { state: { since, lastSeenMs }, conditions: new Set(lastSeenMs.keys()), due: overdue[0] };
 }
 
 function isMet({ value, reclaim }: Threshold, { available, capacity }: Observation, wasMet: boolean): boolean {

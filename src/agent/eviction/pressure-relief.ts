@@ -2,11 +2,14 @@
  * Monitors node pressure, sets conditions and evicts pods one at a time. After each eviction it waits for the pod's resources to
  * be freed and measures again. decide.ts and rank.ts make the decisions.
  */
-import { type Clock, delay } from '../../lib/clock.ts';
+
+import type { Clock } from '../../lib/clock.ts';
+import { abortable } from '../../lib/deferred.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { Node } from '../../machinery/types.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
+import { succeeds, waitAtMost } from '../promises.ts';
 import { evaluatePressure, isRelieved, noPressure, type PressureState } from './decide.ts';
 import type { PodLocation } from './pod-meter.ts';
 import { evictionMessage, type PodUsage, rankPods } from './rank.ts';
@@ -144,7 +147,7 @@ export class PressureRelief {
   }
 
   async #relieve(due: Threshold, met: Observations, signal: AbortSignal): Promise<void> {
-    const { settings, readSignals, reclaimDisk, usage, logger } = this.#options;
+    const { settings, readSignals, reclaimDisk, usage, clock, logger } = this.#options;
     let seen = met;
     if (reclaimDisk && conditionOf[due.signal] === 'DiskPressure') {
       await reclaimDisk(signal);
@@ -153,11 +156,8 @@ export class PressureRelief {
     }
     const resource = resourceOf[due.signal];
     const measure = async (each: EvictablePod) => ({ each, pod: each.pod(), usage: await usage(each, resource, signal) });
-    const candidates = await Promise.all(
-      this.#pods()
-        .filter(({ evictable }) => evictable)
-        .map(measure),
-    );
+    const evictable = this.#pods().filter((each) => each.evictable);
+    const candidates = await Promise.all(evictable.map(measure));
     for (const candidate of rankPods(candidates, resource)) {
       signal.throwIfAborted();
       const message = evictionMessage(candidate, due, seen[due.signal]!);
@@ -166,17 +166,10 @@ export class PressureRelief {
       if (!(await candidate.each.evict({ reason: 'Evicted', message, graceSeconds, disruption: true }))) continue;
       const { name, namespace } = candidate.pod.metadata;
       logger.warn({ pod: `${namespace}/${name}`, signal: due.signal }, 'pod evicted');
-      await this.#gone(candidate.each, graceSeconds, signal);
+      // However the wait ends, the next round measures again.
+      await waitAtMost(clock, goneMs + graceSeconds * 1_000, succeeds(abortable(candidate.each.ended, signal)));
       return;
     }
     logger.warn({ signal: due.signal }, 'no pods left to evict');
-  }
-
-  async #gone({ ended }: EvictablePod, graceSeconds: number, signal: AbortSignal): Promise<void> {
-    const waited = new AbortController();
-    const limit = delay(this.#options.clock, goneMs + graceSeconds * 1_000, AbortSignal.any([waited.signal, signal]));
-    // Either way the next round measures again.
-    await Promise.race([ended, limit.catch(() => undefined)]);
-    waited.abort();
   }
 }

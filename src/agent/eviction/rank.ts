@@ -69,7 +69,7 @@ function requestOf(pod: Pod, resource: ScarceResource): number {
 /** The reason for the eviction, for the pod's status and event. */
 export function evictionMessage({ pod, usage }: Candidate, { signal, value }: Threshold, seen: Observation): string {
   const resource = resourceOf[signal];
-  const amount = unitsText(resource);
+  const amount = resource === 'memory' || resource === 'ephemeral-storage' ? formatBytes : String;
   const parts = [
     `The node was low on resource: ${resource}. `,
     `Threshold quantity: ${amount(unitsOf(value, seen.capacity))}, available: ${amount(seen.available)}. `,
@@ -79,10 +79,8 @@ export function evictionMessage({ pod, usage }: Candidate, { signal, value }: Th
     const used = usage?.containers.get(container.name)?.[resource];
     const request = containerRequest(container, resource);
     if (used === undefined || used <= request) continue;
-    const { name } = container;
-    parts.push(
-      `Container ${name} was using ${amount(used)}, request is ${amount(request)}, has larger consumption of ${resource}. `,
-    );
+    const excess = `was using ${amount(used)}, request is ${amount(request)}, has larger consumption of ${resource}`;
+    parts.push(`Container ${container.name} ${excess}. `);
   }
   return parts.join('');
 }
@@ -90,8 +88,4 @@ export function evictionMessage({ pod, usage }: Candidate, { signal, value }: Th
 function containerRequest({ resources }: Container, resource: 'memory' | 'ephemeral-storage' | 'inodes'): number {
   const request = resource === 'inodes' ? undefined : resources?.requests?.[resource];
   return request === undefined ? 0 : quantityValue(request);
-}
-
-function unitsText(resource: ScarceResource): (units: number) => string {
-  return resource === 'memory' || resource === 'ephemeral-storage' ? formatBytes : String;
 }

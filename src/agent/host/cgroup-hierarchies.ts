@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { errorCode, ignoring } from '../../lib/errors.ts';
+import { errorCode, ignoring, tolerating } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
 
 export interface Hierarchy {
@@ -75,11 +75,7 @@ function makeBelow(version: 1 | 2, hierarchy: Hierarchy, start: string, path: st
     const parent = dir;
     dir = join(dir, part);
     if (version === 2) enableControllers(parent);
-    try {
-      mkdirSync(dir);
-    } catch (error) {
-      ignoring('EEXIST')(error);
-    }
+    tolerating(['EEXIST'], () => mkdirSync(dir));
     if (hierarchy.controllers.includes('cpuset')) copyCpuset(parent, dir);
   }
 }

@@ -12,7 +12,7 @@ import { readFile, rmdir, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
-import { errorCode, ignoring } from '../../lib/errors.ts';
+import { errorCode, ignoring, tolerating } from '../../lib/errors.ts';
 import type { PodStatus } from '../../machinery/types.ts';
 import { readDetails } from './cgroup-details.ts';
 import {
@@ -148,29 +148,28 @@ export class Cgroups {
   }
 
   /** The working set of a pod's container in bytes. */
-  async containerMemory(podUid: string, containerId: string): Promise<number | undefined> {
-    for (const name of classes) {
-      const bytes = await this.#workingSet(`${this.#root}/pods/${name}/pod${podUid}/${containerId}`);
-      if (bytes !== undefined) return bytes;
-    }
-    return undefined;
+  containerMemory(podUid: string, containerId: string): Promise<number | undefined> {
+    return this.#inAnyClass(`pod${podUid}/${containerId}`, (path) => this.#workingSet(path));
   }
 
   /** The container's OOM kill count; undefined if unknown or without a cgroup. */
   async memoryKills(podUid: string, containerId: string): Promise<number | undefined> {
-    for (const name of classes) {
-      const path = `${this.#root}/pods/${name}/pod${podUid}/${containerId}`;
-      const text = await this.#read('memory', path, this.version === 1 ? 'memory.oom_control' : 'memory.events');
-      if (text !== undefined) return field(text, 'oom_kill');
-    }
-    return undefined;
+    const file = this.version === 1 ? 'memory.oom_control' : 'memory.events';
+    const text = await this.#inAnyClass(`pod${podUid}/${containerId}`, (path) => this.#read('memory', path, file));
+    return text === undefined ? undefined : field(text, 'oom_kill');
   }
 
   /** The number of processes and threads in the pod. */
   async podProcesses(podUid: string): Promise<number | undefined> {
+    const count = await this.#inAnyClass(`pod${podUid}`, (path) => this.#read('pids', path, 'pids.current'));
+    return count === undefined ? undefined : Number(count);
+  }
+
+  /** Reads the cgroup `child` in the first QoS class that has it. */
+  async #inAnyClass<T>(child: string, read: (path: string) => Promise<T | undefined>): Promise<T | undefined> {
     for (const name of classes) {
-      const count = await this.#read('pids', `${this.#root}/pods/${name}/pod${podUid}`, 'pids.current');
-      if (count !== undefined) return Number(count);
+      const found = await read(`${this.#root}/pods/${name}/${child}`);
+      if (found !== undefined) return found;
     }
     return undefined;
   }
@@ -236,9 +235,8 @@ export class Cgroups {
 
   /** The uids of pods with a cgroup below our root. */
   async list(): Promise<string[]> {
-    const uids = new Set<string>();
-    for (const name of classes) for (const pod of await this.#podDirs(name)) uids.add(pod.slice('pod'.length));
-    return [...uids];
+    const pods = await Promise.all(classes.map((name) => this.#podDirs(name)));
+    return [...new Set(pods.flat())].map((pod) => pod.slice('pod'.length));
   }
 
   /** Moves a process into the monitors' cgroup; its children inherit that. */
@@ -347,11 +345,7 @@ export class Cgroups {
     const hierarchy = this.#hierarchy(controller);
     if (!hierarchy) return;
     // Write only existing files: the kernel does not allow creating others.
-    try {
-      writeFileSync(join(hierarchy.mountpoint, path, file), String(value), { flag: 'r+' });
-    } catch (error) {
-      ignoring('ENOENT')(error);
-    }
+    tolerating(['ENOENT'], () => writeFileSync(join(hierarchy.mountpoint, path, file), String(value), { flag: 'r+' }));
   }
 
   /** Asynchronous, as the only write that can be slow: the kernel must first reclaim pages to meet a lower limit. */

@@ -1,6 +1,8 @@
 /** The host's CPU topology: hardware threads with their cores and NUMA nodes. */
-import { readdir, readFile } from 'node:fs/promises';
+
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readOptional } from '../../host/linux/durable-file.ts';
 import { ignoring } from '../../lib/errors.ts';
 
 export interface Cpu {
@@ -10,6 +12,7 @@ export interface Cpu {
   numaNode: number;
 }
 
+/** Some kernels and containers lack parts of this directory. */
 const system = '/sys/devices/system';
 
 /** The CPUs in `usable`, a list such as `0-3,6`. */
@@ -18,11 +21,11 @@ export async function readCpus(usable: string, dir = system): Promise<Cpu[]> {
   for (const name of (await readdir(join(dir, 'node')).catch(ignoring('ENOENT'))) ?? []) {
     const [, node] = /^node(\d+)$/.exec(name) ?? [];
     if (node === undefined) continue;
-    for (const id of parseList((await textOf(join(dir, 'node', name, 'cpulist'))) ?? '')) nodeOf.set(id, Number(node));
+    for (const id of parseList((await readOptional(join(dir, 'node', name, 'cpulist'))) ?? '')) nodeOf.set(id, Number(node));
   }
   return Promise.all(
     parseList(usable).map(async (id) => {
-      const siblings = await textOf(join(dir, 'cpu', `cpu${id}`, 'topology', 'thread_siblings_list'));
+      const siblings = await readOptional(join(dir, 'cpu', `cpu${id}`, 'topology', 'thread_siblings_list'));
       return { id, core: parseList(siblings ?? '')[0] ?? id, numaNode: nodeOf.get(id) ?? 0 };
     }),
   );
@@ -47,6 +50,3 @@ export function formatList(numbers: readonly number[]): string {
   }
   return ranges.map(([first, last]) => (first === last ? String(first) : `${first}-${last}`)).join(',');
 }
-
-/** Some kernels and containers lack parts of this directory. */
-const textOf = (file: string) => readFile(file, 'utf8').catch(ignoring('ENOENT'));

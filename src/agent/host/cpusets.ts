@@ -1,7 +1,7 @@
 /** Reads and sets the cpusets of cgroups. (Kernel: Documentation/admin-guide/cgroup-v1/cpusets.rst, cgroup-v2.rst.) */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ignoring } from '../../lib/errors.ts';
+import { tolerating } from '../../lib/errors.ts';
 import { childCgroups } from './cgroup-hierarchies.ts';
 import { formatList, parseList } from './cpu-topology.ts';
 
@@ -29,18 +29,10 @@ export async function assignCpus(version: 1 | 2, dir: string, cpus?: string): Pr
 }
 
 function read(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8').trim();
-  } catch (error) {
-    return ignoring('ENOENT', 'ENODEV')(error);
-  }
+  return tolerating(['ENOENT', 'ENODEV'], () => readFileSync(path, 'utf8').trim());
 }
 
 function write(dir: string, cpus: string): void {
-  try {
-    // The kernel ignores an empty write.
-    writeFileSync(join(dir, file), `${cpus}\n`, { flag: 'r+' });
-  } catch (error) {
-    ignoring('ENOENT', 'ENODEV')(error);
-  }
+  // The kernel ignores an empty write.
+  tolerating(['ENOENT', 'ENODEV'], () => writeFileSync(join(dir, file), `${cpus}\n`, { flag: 'r+' }));
 }

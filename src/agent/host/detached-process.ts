@@ -26,11 +26,8 @@ const versions = new Map<string, string>();
 
 /** The version of a program bundled with the agent. Read once, since a new version comes with a new agent. */
 export function versionOf(program: string): string {
-  const known = versions.get(program);
-  if (known !== undefined) return known;
-  const version = createHash('sha256').update(readFileSync(program)).digest('hex');
-  versions.set(program, version);
-  return version;
+  if (!versions.has(program)) versions.set(program, createHash('sha256').update(readFileSync(program)).digest('hex'));
+  return versions.get(program)!;
 }
 
 export class DetachedProcess {

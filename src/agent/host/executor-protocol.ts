@@ -98,21 +98,22 @@ function replyOf(message: Buffer): ExecutorReply {
     at = start + message.readUInt32BE(at);
     parts.push(message.subarray(start, at));
   }
-  const [kind, id, ...rest] = parts.map(String) as [ExecutorReply['kind'], string, ...string[]];
+  const [kind, idText, ...rest] = parts.map(String) as [ExecutorReply['kind'], string, ...string[]];
+  const id = Number(idText);
   const [first = '', second = '', third = '', stdout = '', stderr = ''] = rest;
   switch (kind) {
     case 'started':
-      return { kind, id: Number(id), pid: Number(first) };
+      return { kind, id, pid: Number(first) };
     case 'detached':
-      return { kind, id: Number(id), pid: Number(first), line: second };
+      return { kind, id, pid: Number(first), line: second };
     case 'pong':
-      return { kind, id: Number(id) };
+      return { kind, id };
     case 'failed':
-      return { kind, id: Number(id), message: first };
+      return { kind, id, message: first };
     case 'ended':
       return {
         kind,
-        id: Number(id),
+        id,
         exitCode: Number(first),
         signal: signalNames.get(Number(second)),
         timedOut: third === '1',

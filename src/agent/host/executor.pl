@@ -11,12 +11,12 @@ my ($exit_group, $setsid, $dup3, $clock_gettime, $rt_sigprocmask, $signalfd4) = 
 # LD_BIND_NOW has resolved all symbols at startup (ld.so(8)), so that each fork need not. Commands must not inherit it.
 delete $ENV{LD_BIND_NOW};
 
-my $output_max = 1024 * 1024;    # Bytes of standard output, and the same of standard error; the rest is let pass.
-my $kill_grace = 2;              # Seconds between SIGTERM and SIGKILL.
-my $output_grace = 1;            # How long output may still come after the command has ended: a child of it may hold the pipe.
-my $line_max = 64 * 1024;        # Of the line on a sync pipe.
-my $line_patience = 60;          # How long it may take.
-my $not_waiting = 2048;          # O_NONBLOCK; 1 is O_WRONLY.
+my $output_max = 1024 * 1024;  # Bytes of standard output, and the same of standard error; the rest is discarded.
+my $kill_grace = 2;            # Seconds between SIGTERM and SIGKILL.
+my $output_grace = 1;          # How long output may still come after the command has ended: a child of it may hold the pipe.
+my $line_max = 64 * 1024;      # Of the line on a sync pipe.
+my $line_timeout = 60;         # Seconds to wait for that line.
+my $nonblocking = 2048;        # O_NONBLOCK; 1 is O_WRONLY.
 my $changes_program = $0 =~ s/[^\/]*$/network-changes.pl/r;
 
 # Reserves fd 3, so that no pipe ever gets the number at which detached processes expect theirs.
@@ -29,8 +29,8 @@ open(my $home, '<', '.') or die "the working directory: $!\n";
 # The standard streams of detached processes.
 open(my $null, '+<', '/dev/null') or die "/dev/null: $!\n";
 
-my %jobs;        # By id: commands that run, and detached ones that have not answered.
-my %by_pid;      # Ids.
+my %jobs;        # By id: running commands, and detached ones that have not replied.
+my %by_pid;      # Job ids.
 my %readers;     # By descriptor: [handle, function, id, more].
 my %writers;     # The same.
 my %timers;      # By name: [when, function, id].
@@ -76,15 +76,15 @@ sub forget {
   close $handle;
 }
 
-# Runs in the child. Setup errors go to `$trouble` after a NUL, which no command writes first.
-sub become {
-  my ($trouble, $cwd, @command) = @_;
+# Runs in the child. Setup errors go to `$error_pipe` after a NUL, which no command writes first.
+sub exec_command {
+  my ($error_pipe, $cwd, @command) = @_;
   syscall($rt_sigprocmask, 1, $ends, 0, 8);    # SIG_UNBLOCK
   if ($cwd eq '' || chdir $cwd) {
     local $^W = 0;
     exec { $command[0] } @command;
   }
-  syswrite $trouble, "\0$!";
+  syswrite $error_pipe, "\0$!";
   leave(127);
 }
 
@@ -93,13 +93,13 @@ sub run_command {
   return reply('failed', $id, 'an argument contains a NUL byte') if grep { /\0/ } $cwd, @command;
   return mount_here($id, $cwd, @command) if $command[0] eq '+mount';
   return make_namespaces($id, @command) if $command[0] eq '+namespaces';
-  return ask_network($id, $input, @command) if $command[0] eq '+netlink';
-  return change_settings($id, @command) if $command[0] eq '+settings';
+  return send_netlink($id, $input, @command) if $command[0] eq '+netlink';
+  return set_sysctls($id, @command) if $command[0] eq '+settings';
   return list_sockets($id) if $command[0] eq '+sockets';
   return require($changes_program) && wait_for_changes({ timers => \%timers, readers => \%readers, by_pid => \%by_pid }, $id, @command)
     if $command[0] eq '+changes';
-  return take_turn($id, @command) if $command[0] eq '+take';
-  return give_turn($id, @command) if $command[0] eq '+give';
+  return read_fifo($id, @command) if $command[0] eq '+take';
+  return write_fifo($id, @command) if $command[0] eq '+give';
   # +sudden COMMAND ARGUMENT…: runs the command, but stops it with SIGKILL, since it would forward other signals to the processes that
   # it proxies.
   my $is_sudden = $command[0] eq '+sudden' && shift @command;
@@ -118,16 +118,16 @@ sub run_command {
     syscall($dup3, fileno($child_err), 2, 0);
     @command = enter_network(@command) if $command[0] eq '+network';
     unmount(@command) if $command[0] eq '+unmount';
-    bind_place(@command) if $command[0] eq '+bind';
-    become(\*STDERR, $cwd, @command);
+    bind_mount(@command) if $command[0] eq '+bind';
+    exec_command(\*STDERR, $cwd, @command);
   }
   # Also set in the parent, so that a kill does not race with the child.
   setpgrp($pid, $pid);
   $by_pid{$pid} = $id;
   $jobs{$id} = { pid => $pid, sudden => $is_sudden, output => ['', ''], open => 2, handles => [$out, $err, $in ? $in : ()] };
-  $readers{ fileno $out } = [$out, \&take_output, $id, 0];
-  $readers{ fileno $err } = [$err, \&take_output, $id, 1];
-  $writers{ fileno $in } = [$in, \&give_input, $id, $input] if $in;
+  $readers{ fileno $out } = [$out, \&read_output, $id, 0];
+  $readers{ fileno $err } = [$err, \&read_output, $id, 1];
+  $writers{ fileno $in } = [$in, \&write_input, $id, $input] if $in;
   $timers{"timeout $id"} = [now() + $timeout_ms / 1000, \&time_out, $id];
   reply('started', $id, $pid);
 }
@@ -143,7 +143,7 @@ sub mount_here {
 
 # Runs work in other namespaces, which is cheaper than a fork. Exits if it cannot switch back. Like the work, it returns a reason on
 # failure.
-sub elsewhere {
+sub in_namespaces {
   my ($setns, $leave, $do) = @_;
   my $why = $leave->() ? $do->() : "namespaces: $!";
   for (values %own_spaces) { syscall($setns, fileno $_, 0) == 0 or die "setns to the original namespace: $!\n" }
@@ -167,22 +167,22 @@ sub make_namespaces {
     }
     return '';
   };
-  answer_at_once($id, elsewhere($setns + 0, sub { syscall($unshare + 0, $flags + 0) == 0 }, $bind));
+  answer_at_once($id, in_namespaces($setns + 0, sub { syscall($unshare + 0, $flags + 0) == 0 }, $bind));
 }
 
 # +netlink SETNS [FILE]: sends the input's rtnetlink(7) messages, in this network namespace or FILE's, until the kernel rejects one.
-sub ask_network {
+sub send_netlink {
   my ($id, $messages, undef, $setns, $file) = @_;
   my ($socket, $space);
   my $open = sub { socket($socket, 16, 3, 0) ? '' : "socket: $!" };    # AF_NETLINK, SOCK_RAW, NETLINK_ROUTE
   my $enter = sub { open($space, '<', $file) && syscall($setns + 0, fileno $space, 0) == 0 };
   # A socket stays in the network namespace where it was created.
-  my $why = defined $file ? elsewhere($setns + 0, $enter, $open) : $open->();
+  my $why = defined $file ? in_namespaces($setns + 0, $enter, $open) : $open->();
   for (my $at = 1; $why eq '' && length $messages; $at++) {
     my $message = substr($messages, 0, unpack('L', $messages), '');
     defined send($socket, $message, 0) and defined recv($socket, my $answer, 65536, 0) or return answer_at_once($id, "netlink: $!");
     my (undef, $type, undef, undef, undef, $error) = unpack 'LSSLLl', $answer;
-    next if $type == 2 && $error == 0;    # NLMSG_ERROR, which also says that there was none
+    next if $type == 2 && $error == 0;    # NLMSG_ERROR, which with code 0 is an acknowledgement
     $! = -$error;
     $why = "message $at: $!";
   }
@@ -195,8 +195,8 @@ sub list_sockets {
   my $found = '';
   socket(my $socket, 16, 3, 4) or return answer_at_once($id, "socket: $!");    # AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG
   # AF_INET and AF_INET6, with the states of a listening TCP socket and an unconnected UDP socket.
-  for my $asked ([2, 6, 10], [10, 6, 10], [2, 17, 7], [10, 17, 7]) {
-    my ($family, $protocol, $state) = @$asked;
+  for my $query ([2, 6, 10], [10, 6, 10], [2, 17, 7], [10, 17, 7]) {
+    my ($family, $protocol, $state) = @$query;
     # SOCK_DIAG_BY_FAMILY with NLM_F_REQUEST and NLM_F_DUMP, and struct inet_diag_req_v2.
     defined send($socket, pack('LSSLL C4 L x48', 72, 20, 0x301, 0, 0, $family, $protocol, 0, 0, 1 << $state), 0)
       or return answer_at_once($id, "netlink: $!");
@@ -220,7 +220,7 @@ sub list_sockets {
 }
 
 # +settings SETNS FILE VALUE PATH…: sets these sysctls, where they exist, in FILE's network namespace.
-sub change_settings {
+sub set_sysctls {
   my ($id, undef, $setns, $file, $value, @paths) = @_;
   my $space;
   my $enter = sub { open($space, '<', $file) && syscall($setns + 0, fileno $space, 0) == 0 };
@@ -232,13 +232,13 @@ sub change_settings {
     }
     return '';
   };
-  answer_at_once($id, elsewhere($setns + 0, $enter, $write));
+  answer_at_once($id, in_namespaces($setns + 0, $enter, $write));
 }
 
 # +take SECONDS PIPE: reads the byte from a writer blocked on a named pipe, and removes the pipe.
-sub take_turn {
+sub read_fifo {
   my ($id, undef, $seconds, $pipe) = @_;
-  sysopen(my $handle, $pipe, $not_waiting) or return answer_at_once($id, "$pipe: $!");
+  sysopen(my $handle, $pipe, $nonblocking) or return answer_at_once($id, "$pipe: $!");
   my $end = sub {
     my ($why) = @_;
     delete $timers{"take $id"};
@@ -258,10 +258,10 @@ sub take_turn {
 }
 
 # +give PIPE: writes a byte to a reader blocked on a named pipe.
-sub give_turn {
+sub write_fifo {
   my ($id, undef, $pipe) = @_;
   my $handle;
-  my $done = sysopen($handle, $pipe, 1 | $not_waiting) && unlink($pipe) && syswrite($handle, "\0");
+  my $done = sysopen($handle, $pipe, 1 | $nonblocking) && unlink($pipe) && syswrite($handle, "\0");
   answer_at_once($id, $done ? '' : "$pipe: $!");
 }
 
@@ -287,7 +287,7 @@ sub unmount {
 }
 
 # +bind MOUNT SOURCE TARGET: also forks, since a file server may hang.
-sub bind_place {
+sub bind_mount {
   my (undef, $call, $source, $target) = @_;
   my $none = '';
   leave(0) if syscall($call + 0, $source, $target, $none, 4096, 0) == 0;    # MS_BIND
@@ -295,14 +295,14 @@ sub bind_place {
   leave(32);
 }
 
-sub take_output {
+sub read_output {
   my ($handle, undef, $id, $at) = @{ $_[0] };
   my $job = $jobs{$id};
   my $count = sysread($handle, my $chunk, 65536);
   return if !defined $count && is_interrupted();
   if ($count) {
-    my $room = $output_max - length $job->{output}[$at];
-    $job->{output}[$at] .= substr($chunk, 0, $room) if $room > 0;
+    my $capacity = $output_max - length $job->{output}[$at];
+    $job->{output}[$at] .= substr($chunk, 0, $capacity) if $capacity > 0;
     return;
   }
   forget($handle);
@@ -311,7 +311,7 @@ sub take_output {
 }
 
 # A writable pipe accepts a page without blocking.
-sub give_input {
+sub write_input {
   my ($writer) = @_;
   my $count = syswrite($writer->[0], $writer->[3], 4096);
   return if !defined $count && is_interrupted();
@@ -374,14 +374,14 @@ sub detach_command {
     syscall($setsid);
     syscall($dup3, fileno($null), $_, 0) for 0 .. 2;
     syscall($dup3, fileno($child_line), 3, 0) if $sync;
-    become($child_line, $cwd, @command);
+    exec_command($child_line, $cwd, @command);
   }
   $jobs{$id} = { pid => $pid, line => '', handles => [$line] };
-  $readers{ fileno $line } = [$line, \&take_line, $id];
-  $timers{"line $id"} = [now() + $line_patience, \&answer_line, $id];
+  $readers{ fileno $line } = [$line, \&read_line, $id];
+  $timers{"line $id"} = [now() + $line_timeout, \&answer_line, $id];
 }
 
-sub take_line {
+sub read_line {
   my ($handle, undef, $id) = @{ $_[0] };
   my $job = $jobs{$id};
   my $count = sysread($handle, $job->{line}, $line_max - length $job->{line}, length $job->{line});
@@ -400,7 +400,7 @@ sub answer_line {
   else { reply('detached', $id, $job->{pid}, $line) }
 }
 
-sub take_requests {
+sub read_requests {
   my $count = sysread(STDIN, $requests, 65536, length $requests);
   return if !defined $count && is_interrupted();
   return end_all() if !$count;
@@ -425,7 +425,7 @@ sub end_all {
 # Signals to the whole foreground group or service are meant for the agent, which then closes stdin. A no-op handler is used because
 # commands would inherit an ignored signal.
 $SIG{$_} = sub { } for qw(HUP INT PIPE TERM);
-$readers{0} = [\*STDIN, \&take_requests];
+$readers{0} = [\*STDIN, \&read_requests];
 $readers{ fileno $ended } = [$ended, sub { sysread $ended, my $signals, 4096; reap() }];
 
 until ($ending && !grep { $_->{output} } values %jobs) {

@@ -14,7 +14,7 @@ import { Watchdog } from '../../lib/watchdog.ts';
 import { AgentError } from '../errors.ts';
 import { type DetachRequest, type ExecutorReply, encodeRequest, ReplyReader, type RunRequest } from './executor-protocol.ts';
 import { callNumbers } from './system-calls.ts';
-import type { CommandOptions, CommandResult, Executor } from './types.ts';
+import type { CommandOptions, CommandResult, DetachOptions, Executor } from './types.ts';
 
 export interface ExecutorOptions {
   logger: Logger;
@@ -35,9 +35,11 @@ interface Job {
   request: RunRequest | DetachRequest;
   answer: Deferred<Ended | Detached>;
   /** Known once the command runs. */
-  pid: number | undefined;
+  pid?: number;
   state: 'waiting' | 'running' | 'done';
 }
+
+const newJob = (request: Job['request']): Job => ({ request, answer: deferred(), state: 'waiting' });
 
 /** A command that runs longer is killed with its process group. */
 const timeoutMsDefault = 60_000;
@@ -47,20 +49,14 @@ const restartIntervalMs = 1_000;
 /** The program is beside this file in the sources, beside the bundle in a build. */
 const program = fileURLToPath(new URL('./executor.pl', import.meta.url));
 
-export interface WatchedExecutor extends Executor {
-  readonly pid: number | undefined;
-  /** How long the executor has been unresponsive. */
-  readonly silentMs: number;
-}
-
 /** Resolves when the executor process runs. */
-export async function createExecutor(options: ExecutorOptions): Promise<WatchedExecutor> {
+export async function createExecutor(options: ExecutorOptions): Promise<ExecutorClient> {
   const executor = new ExecutorClient(options);
   await executor.start();
   return executor;
 }
 
-class ExecutorClient implements WatchedExecutor {
+export class ExecutorClient implements Executor {
   readonly #logger: Logger;
   readonly #concurrency: number;
   readonly #queue: BoundedQueue<Job>;
@@ -90,6 +86,7 @@ class ExecutorClient implements WatchedExecutor {
     return this.#child?.pid;
   }
 
+  /** How long the executor has been unresponsive. */
   get silentMs(): number {
     return this.#watch?.silentMs ?? 0;
   }
@@ -112,14 +109,13 @@ class ExecutorClient implements WatchedExecutor {
     child.on('error', (error) => this.#logger.warn({ error }, 'executor process error'));
     // The commands that it started are known only once its last messages are read.
     const read = new Promise<void>((resolve) => child.stdout.once('close', resolve));
-    const exited = new Promise<void>((resolve) => {
+    this.#exited = new Promise<void>((resolve) => {
       child.once('exit', async (exitCode, signal) => {
         await read;
         this.#lost(child, `exit code ${exitCode}, signal ${signal}`);
         resolve();
       });
     });
-    this.#exited = exited;
     this.#watchOver(child);
     const spawned = new Promise<void>((resolve, reject) => {
       child.once('spawn', () => resolve());
@@ -172,13 +168,7 @@ class ExecutorClient implements WatchedExecutor {
   async run(command: string, args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
     const { stdin, env, cwd, timeoutMs = timeoutMsDefault, signal } = options;
     signal?.throwIfAborted();
-    const id = this.#nextId++;
-    const job: Job = {
-      request: { kind: 'run', id, command, args, stdin, env, cwd, timeoutMs },
-      answer: deferred(),
-      pid: undefined,
-      state: 'waiting',
-    };
+    const job = newJob({ kind: 'run', id: this.#nextId++, command, args, stdin, env, cwd, timeoutMs });
     const abort = () => this.#abort(job, signal?.reason);
     signal?.addEventListener('abort', abort, { once: true });
     try {
@@ -201,29 +191,14 @@ class ExecutorClient implements WatchedExecutor {
     if (exitCode === 0) return stdout;
     const why = stderr.trim().slice(-2_000) || stdout.trim().slice(-2_000) || 'no output';
     const how = signal ? `signal ${signal}` : `exit code ${exitCode}`;
-    throw new AgentError('CommandFailed', `${command} ${args[0] ?? ''}: ${how}: ${why}`, {
-      command,
-      args,
-      exitCode,
-      signal,
-      stderr,
-    });
+    const message = `${command} ${args[0] ?? ''}: ${how}: ${why}`;
+    throw new AgentError('CommandFailed', message, { command, args, exitCode, signal, stderr });
   }
 
-  async detach(
-    command: string,
-    args: readonly string[],
-    options: { env?: Record<string, string>; cwd?: string; syncPipe?: boolean },
-  ): Promise<{ pid: number; line: string }> {
+  async detach(command: string, args: readonly string[], options: DetachOptions): Promise<{ pid: number; line: string }> {
     const { cwd, syncPipe = false } = options;
     const env = { ...(syncPipe ? { _OCI_SYNCPIPE: '3' } : {}), ...options.env };
-    const id = this.#nextId++;
-    const job: Job = {
-      request: { kind: 'detach', id, command, args, env, cwd, syncPipe },
-      answer: deferred(),
-      pid: undefined,
-      state: 'waiting',
-    };
+    const job = newJob({ kind: 'detach', id: this.#nextId++, command, args, env, cwd, syncPipe });
     const { pid, line } = (await this.#submit(job)) as Detached;
     return { pid, line };
   }
@@ -232,8 +207,7 @@ class ExecutorClient implements WatchedExecutor {
     this.#closed = true;
     clearTimeout(this.#restartTimer);
     for (const job of this.#queue.drain()) this.#settle(job, new AgentError('ExecutorLost', 'the executor is closed'));
-    const child = this.#child;
-    child?.stdin?.end();
+    this.#child?.stdin?.end();
     await this.#exited;
   }
 
@@ -279,10 +253,8 @@ class ExecutorClient implements WatchedExecutor {
     this.#jobs.delete(message.id);
     if (message.kind === 'failed') {
       const { command, args } = job.request;
-      this.#settle(
-        job,
-        new AgentError('CommandFailed', `${command}: ${message.message}`, { command, args, why: message.message }),
-      );
+      const why = message.message;
+      this.#settle(job, new AgentError('CommandFailed', `${command}: ${why}`, { command, args, why }));
     } else {
       job.state = 'done';
       job.answer.resolve(message);

@@ -1,25 +1,25 @@
 # Fences pods that must never run twice when this node's lease expires and no agent stops them, since other nodes then start them.
-# `perl lease-guard.pl SOCKET AWAY FOLDER SECONDS ALONE`
+# `perl lease-guard.pl SOCKET AWAY PODS SECONDS ALONE`
 #   SOCKET   reports the remaining lease time
 #   AWAY     holds the end (wall time, ms) of the downtime announced by a clean daemon stop
-#   FOLDER   has a file per pod that names its cgroup; a second line is added if any of its processes were killed
+#   PODS     is a directory with a file per pod that names its cgroup; a second line is added if any of its processes were killed
 #   SECONDS  the grace period after the lease is lost
 #   ALONE    while this file exists no other node can start anything, which is as good as a lease
 # Writes a line to fd 3 once it is watching, and exits on SIGTERM.
 use strict;
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
 
-my ($socket, $away, $folder, $more, $alone) = @ARGV;
-my $look = 1;            # Seconds between two looks; the end of the lease is met exactly.
-my $patience = 1;        # How long the socket may take to answer, but not beyond the end of the lease.
-my $last_patience = 0.1; # At the end: a frozen daemon takes the question, and never answers.
+my ($socket, $away, $pods_dir, $grace, $alone) = @ARGV;
+my $poll_interval = 1;   # In seconds. A check also runs exactly when the lease expires.
+my $timeout = 1;         # Of a query. It never extends beyond the end of the lease.
+my $last_timeout = 0.1;  # Of the query at expiry: a frozen daemon accepts it, and never replies.
 my $first_lease = 4;     # No lease that an earlier guard knew of lasts longer.
-my $alone_lease = 3.8;   # From the last moment at which this machine was alone.
-my $away_margin = 10;    # The others' clocks may be ahead, and they shall not start anything before it is stopped here.
+my $alone_lease = 3.8;   # From the last moment at which this node was the only voter.
+my $away_margin = 10;    # Other nodes' clocks may be ahead. A pod must stop here before they start it.
 
-my $connection;          # Stays open: to make one costs the daemon more than to answer.
-my $was_gone = 0;        # Nobody listened on the socket: the daemon had ended.
-my $returned_from = '';  # What AWAY held when the next daemon had a lease: that absence is over.
+my $connection;          # Stays open: accepting a connection costs the daemon more than a reply.
+my $was_gone = 0;        # Nobody listened on the socket: the daemon had exited.
+my $returned_from = '';  # What AWAY held when the next daemon had a lease: that downtime is over.
 
 # In seconds, including time spent suspended.
 sub now { return (split ' ', first_line('/proc/uptime'))[0]; }
@@ -31,7 +31,7 @@ sub remaining {
   eval {
     # The listen backlog may be full.
     local $SIG{ALRM} = sub { die "late\n" };
-    alarm $patience;
+    alarm $timeout;
     # The daemon closes the connection when it exits or times out.
     $answer = answer_of($connection, $until) if $connection;
     if (!defined $answer && now() < $until) {
@@ -106,14 +106,14 @@ open(my $ready, '>&=', 3) or die "descriptor 3: $!\n";
 syswrite($ready, "ready\n");
 close $ready;
 for (;;) {
-  my $asked = now();
-  my $end = $until + $more;
-  my $late = $asked + $last_patience;
+  my $queried_at = now();
+  my $end = $until + $grace;
+  my $late = $queried_at + $last_timeout;
   # When alone, query only to learn whether a cleanly stopped daemon is back.
-  my $must_ask = $alone eq '' || !-e $alone || first_line($away) ne $returned_from;
-  my $left = $must_ask && remaining($end < $late ? $late : $end < $asked + $patience ? $end : $asked + $patience);
+  my $must_query = $alone eq '' || !-e $alone || first_line($away) ne $returned_from;
+  my $left = $must_query && remaining($end < $late ? $late : $end < $queried_at + $timeout ? $end : $queried_at + $timeout);
   if ($left) {
-    $until = $asked + $left if $asked + $left > $until;
+    $until = $queried_at + $left if $queried_at + $left > $until;
     $returned_from = first_line($away) if $was_gone;
     $was_gone = 0;
   }
@@ -121,16 +121,16 @@ for (;;) {
   my $is_away = $expected ne $returned_from && ($expected || 0) / 1000 - $away_margin > time;
   my $now = now();
   $until = $now + $alone_lease if $alone ne '' && -e $alone && $now + $alone_lease > $until;
-  my $rest = $until + $more - $now;
-  if ($rest < 0 && !$is_away && opendir(my $pods, $folder)) {
+  my $rest = $until + $grace - $now;
+  if ($rest < 0 && !$is_away && opendir(my $pods, $pods_dir)) {
     my @stopped;
     for my $pod (grep { !/\./ } readdir $pods) {
-      my $cgroup = first_line("$folder/$pod");
+      my $cgroup = first_line("$pods_dir/$pod");
       push @stopped, $pod if $cgroup ne '' && stop($cgroup);
     }
     # Done last, since the disk may be what is stalled.
-    note("$folder/$_") for @stopped;
+    note("$pods_dir/$_") for @stopped;
   }
   # The clock ticks in hundredths of a second: a check slightly too early would spin.
-  select(undef, undef, undef, $rest < 0 ? $look / 2 : $rest < $look ? $rest + 0.01 : $look);
+  select(undef, undef, undef, $rest < 0 ? $poll_interval / 2 : $rest < $poll_interval ? $rest + 0.01 : $poll_interval);
 }

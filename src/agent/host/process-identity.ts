@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { errorCode, tolerating } from '../../lib/errors.ts';
+import { tolerating } from '../../lib/errors.ts';
 
 /**
  * A file of /proc/PID; undefined when the process is gone. Read synchronously, since it comes from memory and another thread would take
@@ -27,16 +27,10 @@ export async function processStart(pid: number): Promise<string | undefined> {
 }
 
 /** The leader of the process's session; undefined when it is gone. */
-export function sessionOf(pid: number): number | undefined {
-  const session = fieldsOf(pid)?.[3];
-  return session === undefined ? undefined : Number(session);
-}
+export const sessionOf = (pid: number): number | undefined => linksOf(pid)?.session;
 
 /** Undefined when the process is gone. */
-export function parentOf(pid: number): number | undefined {
-  const parent = fieldsOf(pid)?.[1];
-  return parent === undefined ? undefined : Number(parent);
-}
+export const parentOf = (pid: number): number | undefined => linksOf(pid)?.parent;
 
 export interface ProcessIdentity {
   pid: number;
@@ -60,17 +54,8 @@ export async function isAlive({ pid, start }: ProcessIdentity): Promise<boolean>
 
 /** False when the process is gone. */
 export async function signalProcess(process_: ProcessIdentity, signal: NodeJS.Signals | number): Promise<boolean> {
-  return (await isAlive(process_)) && send(process_.pid, signal);
-}
-
-function send(pid: number, signal: NodeJS.Signals | number): boolean {
-  try {
-    process.kill(pid, signal);
-    return true;
-  } catch (error) {
-    if (errorCode(error) === 'ESRCH') return false;
-    throw error;
-  }
+  if (!(await isAlive(process_))) return false;
+  return tolerating(['ESRCH'], () => process.kill(process_.pid, signal)) ?? false;
 }
 
 /**

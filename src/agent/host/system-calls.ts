@@ -75,7 +75,7 @@ export async function mountFileSystem(executor: Executor, { type, source, target
   const flags = options.reduce((sum, option) => sum | (mountFlags[option] ?? 0), 0);
   const data = options.filter((option) => !(option in mountFlags)).join(',');
   const call = String(callNumbers().mount);
-  await executor.check('+mount', [call, source, target, type, String(flags), data], cwd === undefined ? {} : { cwd });
+  await executor.check('+mount', [call, source, target, type, String(flags), data], { cwd });
 }
 
 /**

@@ -20,6 +20,8 @@ export interface CommandOptions {
   signal?: AbortSignal;
 }
 
+export type DetachOptions = Pick<CommandOptions, 'env' | 'cwd'> & { syncPipe?: boolean };
+
 /** Runs short host commands through a small process that was started early, since forks of the agent become slower as its heap grows. */
 export interface Executor {
   /** Resolves for every exit code; rejects with AgentError 'CommandFailed' only when the command cannot start or times out. */
@@ -30,11 +32,7 @@ export interface Executor {
    * Starts a process that outlives the agent (conmon), with its own session and standard streams on /dev/null. With `syncPipe` an
    * additional pipe is its file descriptor 3; resolves with the first line written there (at most 64 KiB, 60 s), otherwise with ''.
    */
-  detach(
-    command: string,
-    args: readonly string[],
-    options: { env?: Record<string, string>; cwd?: string; syncPipe?: boolean },
-  ): Promise<{ pid: number; line: string }>;
+  detach(command: string, args: readonly string[], options: DetachOptions): Promise<{ pid: number; line: string }>;
   close(): Promise<void>;
 }
 

@@ -34,32 +34,32 @@ export interface NewNamespaces {
 const makeProgram = `
 use strict;
 my ($unshare, $mount, $sethostname, $flags, $first, $count, $name, @files) = @ARGV;
-pipe(my $told, my $tell) && pipe(my $heard, my $say) or die "pipe: $!\\n";
+pipe(my $from_child, my $to_parent) && pipe(my $from_parent, my $to_child) or die "pipe: $!\\n";
 my $child = fork() // die "fork: $!\\n";
 if (!$child) {
-  close($told); close($say);
+  close($from_child); close($to_child);
   syscall($unshare + 0, $flags + 0) == 0 or die "unshare: $!\\n";
-  syswrite($tell, "1");
-  sysread($heard, my $go, 1) or exit 1;
+  syswrite($to_parent, "1");
+  sysread($from_parent, my $go, 1) or exit 1;
   if ($name ne "") { syscall($sethostname + 0, $name, length($name)) == 0 or die "sethostname: $!\\n"; }
-  syswrite($tell, "2");
-  sysread($heard, $go, 1);
+  syswrite($to_parent, "2");
+  sysread($from_parent, $go, 1);
   exit 0;
 }
-close($tell); close($heard);
-sysread($told, my $ready, 1) or exit 1;
+close($to_parent); close($from_parent);
+sysread($from_child, my $ready, 1) or exit 1;
 for my $kind ("uid", "gid") {
   open(my $map, ">", "/proc/$child/\${kind}_map") or die "\${kind}_map: $!\\n";
   syswrite($map, "0 $first $count\\n") or die "\${kind}_map: $!\\n";
   close($map);
 }
-syswrite($say, "1");
-sysread($told, $ready, 1) or exit 1;
+syswrite($to_child, "1");
+sysread($from_child, $ready, 1) or exit 1;
 while (my ($kind, $file) = splice(@files, 0, 2)) {
   my ($source, $none) = ("/proc/$child/ns/$kind", "");
   syscall($mount + 0, $source, $file, $none, 4096, 0) == 0 or die "mount $file: $!\\n";
 }
-close($say);
+close($to_child);
 waitpid($child, 0);
 `;
 

@@ -56,15 +56,8 @@ export class Admission {
       // The first layer that fails stops the others, and its error is reported.
       const giveUp = new AbortController();
       const both = AbortSignal.any([signal, giveUp.signal]);
-      const attempts = diffIds.map(async (diffId, at) => {
-        try {
-          await layers.ensure(diffId, both, (workSignal) => fetch(at, workSignal));
-        } catch (error) {
-          giveUp.abort(error);
-          throw error;
-        }
-      });
-      await Promise.allSettled(attempts);
+      const stopOthers = (error: unknown) => giveUp.abort(error);
+      await Promise.all(diffIds.map((diffId, at) => layers.ensure(diffId, both, (work) => fetch(at, work)).catch(stopOthers)));
       both.throwIfAborted();
       // Even if no layer was missing: a pull that failed may have unpacked them.
       await layers.flush();

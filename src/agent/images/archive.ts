@@ -70,36 +70,26 @@ export async function plainArchive(file: string, plain: string, executor: Execut
 /** Node.js does not support these formats. */
 async function decompressByProgram(name: 'xz' | 'bzip2', file: string, plain: string, executor: Executor, signal: AbortSignal) {
   const script = 'umask 077; exec "$1" -dc <"$2" >"$3"';
-  const { exitCode, stderr } = await executor.run('sh', ['-c', script, 'sh', name, file, plain], {
-    timeoutMs: decompressMs,
-    signal,
-  });
+  const args = ['-c', script, 'sh', name, file, plain];
+  const { exitCode, stderr } = await executor.run('sh', args, { timeoutMs: decompressMs, signal });
   if (exitCode === 127) {
-    const program = name === 'xz' ? 'xz-utils' : name;
-    throw refuse(
-      `it is compressed with ${name}, but the decompressor is not installed on this node (apt-get install ${program})`,
-    );
+    const fix = `apt-get install ${name === 'xz' ? 'xz-utils' : name}`;
+    throw refuse(`it is compressed with ${name}, but the decompressor is not installed on this node (${fix})`);
   }
   if (exitCode !== 0) throw refuse(`decompression failed: ${stderr.trim()}`);
 }
 
 /** The images in an uncompressed archive; `name` replaces their names. AgentError 'ImageImport' | 'InvalidImageName'. */
 export async function readArchive(file: string, name?: string): Promise<ArchivedImage[]> {
-  const handle = await open(file);
+  await using handle = await open(file);
   try {
-    const archive = new Archive(handle, await index(handle));
-    const images = await archive.images();
-    const names = archivedNames(
-      images.map(({ references }) => references),
-      name,
-      refuse,
-    );
+    const images = await new Archive(handle, await index(handle)).images();
+    const ownNames = images.map(({ references }) => references);
+    const names = archivedNames(ownNames, name, refuse);
     return images.map((image, at) => ({ ...image, references: names[at]! }));
   } catch (error) {
     if (error instanceof TarError) throw refuse(error.message, error);
     throw error;
-  } finally {
-    await handle.close();
   }
 }
 
@@ -198,11 +188,11 @@ class Archive {
     const read = async (one: Descriptor) => parseJson(await this.#blob(one, manifestBytesMax), 'a manifest', refuse);
     const manifest = await chooseManifest(await read(entry), read, refuse);
     const config = parseConfig(await this.#blob(manifest.config, configBytesMax), manifest.layers.length, refuse);
-    return { ...config, references: [], layers: manifest.layers.map(({ digest }) => this.#locate(blobName(digest))) };
+    return { ...config, references: [], layers: manifest.layers.map(({ digest }) => this.#locate(blobPath(digest))) };
   }
 
   async #blob({ digest }: Descriptor, bytesMax: number): Promise<Buffer> {
-    const bytes = await this.#read(blobName(digest), bytesMax);
+    const bytes = await this.#read(blobPath(digest), bytesMax);
     if (digestOf(bytes) !== digest) throw refuse(`digest mismatch for ${digest}`);
     return bytes;
   }
@@ -221,7 +211,7 @@ class Archive {
   }
 }
 
-function blobName(digest: string): string {
+export function blobPath(digest: string): string {
   return `blobs/${digest.replace(':', '/')}`;
 }
 

@@ -2,10 +2,12 @@
  * Root file systems of containers: an overlay of the image's layers and a writable layer, in `containers/<id>/{upper,work,root}`.
  * `container.json` records the layers, so that they are kept while the container exists, across restarts.
  */
+
 import { chown, lstat, mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readUnsynced, writeReplacing } from '../../host/linux/durable-file.ts';
-import { errorCode } from '../../lib/errors.ts';
+import { ignoring } from '../../lib/errors.ts';
+import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import { AgentError } from '../errors.ts';
 import { deleteAll } from '../host/deletion.ts';
 import { unmountBelow } from '../host/mounts.ts';
@@ -25,8 +27,8 @@ export class ContainerRoots {
   readonly #dir: string;
   readonly #executor: Executor;
   readonly #records = new Map<string, RootRecord>();
-  /** The current operation for each container, since mounting and removal must not overlap. */
-  readonly #changes = new Map<string, Promise<unknown>>();
+  /** Mounting and removal of a container must not overlap. */
+  readonly #serializer = new KeyedMutex();
 
   /** `dir` is the image store's; short layer names are relative to it. */
   constructor(dir: string, executor: Executor) {
@@ -55,7 +57,7 @@ export class ContainerRoots {
     layers: readonly string[],
     { readOnly = false, mapping }: RootOptions = {},
   ): Promise<string> {
-    return this.#serially(containerId, async () => {
+    return this.#serializer.run(containerId, async () => {
       const dir = this.#containerDir(containerId);
       const root = join(dir, 'root');
       const name = `containers/${containerId}`;
@@ -71,10 +73,8 @@ export class ContainerRoots {
       const shown = mapping ? await this.#mapLayers(dir, layers, mapping) : layers;
       try {
         // A read-only overlay needs at least two layers.
-        const lower = [
-          ...shown.toReversed(),
-          ...(readOnly || shown.length === 0 ? [mapping ? '../../empty' : 'empty'] : []),
-        ].join(':');
+        const filler = readOnly || shown.length === 0 ? [mapping ? '../../empty' : 'empty'] : [];
+        const lower = [...shown.toReversed(), ...filler].join(':');
         const own = mapping ? '' : `${name}/`;
         const options = readOnly
           ? [`lowerdir=${lower}`, 'ro', 'noexec']
@@ -119,7 +119,7 @@ export class ContainerRoots {
   }
 
   async remove(containerId: string): Promise<void> {
-    await this.#serially(containerId, () => this.#removeNow(containerId));
+    await this.#serializer.run(containerId, () => this.#removeNow(containerId));
   }
 
   async #removeNow(containerId: string): Promise<void> {
@@ -145,20 +145,6 @@ export class ContainerRoots {
     }
     return join(this.#dir, 'containers', containerId);
   }
-
-  async #serially<T>(containerId: string, change: () => Promise<T>): Promise<T> {
-    const before = this.#changes.get(containerId);
-    const done = (async () => {
-      await before?.catch(() => {});
-      return change();
-    })();
-    this.#changes.set(containerId, done);
-    try {
-      return await done;
-    } finally {
-      if (this.#changes.get(containerId) === done) this.#changes.delete(containerId);
-    }
-  }
 }
 
 async function exists(path: string): Promise<boolean> {
@@ -172,11 +158,5 @@ async function isMountPoint(path: string): Promise<boolean> {
 }
 
 async function device(path: string): Promise<number | undefined> {
-  return lstat(path).then(
-    (stat) => stat.dev,
-    (error) => {
-      if (errorCode(error) === 'ENOENT') return undefined;
-      throw error;
-    },
-  );
+  return (await lstat(path).catch(ignoring('ENOENT')))?.dev;
 }

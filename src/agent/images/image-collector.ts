@@ -37,12 +37,8 @@ export class ImageCollector {
     this.#options = options;
     const { clock } = options;
     this.#sinceMs = clock.wallMs();
-    this.#task = new RepeatingTask({
-      clock,
-      intervalMs,
-      run: (signal) => this.collect(signal),
-      onError: (error) => this.#onError(error),
-    });
+    const onError = (error: unknown) => this.#onError(error);
+    this.#task = new RepeatingTask({ clock, intervalMs, run: (signal) => this.collect(signal), onError });
   }
 
   start(): void {

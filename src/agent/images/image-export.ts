@@ -3,9 +3,11 @@
  * from their directories and verified against their digests. Image id and diffIDs stay the same; the manifest is new, so its
  * digest differs from that of a registry with compressed layers. Equal images give equal archives.
  */
+
 import { createHash } from 'node:crypto';
 import { access } from 'node:fs/promises';
 import { AgentError } from '../errors.ts';
+import { blobPath } from './archive.ts';
 import { rebuildLayer, recipeTarBytes } from './layers/layer-recipe.ts';
 import { endMark } from './layers/layer-rewrite.ts';
 import { encodeHeader, paddingBytes, type TarHeader } from './layers/tar-format.ts';
@@ -29,6 +31,8 @@ interface Entry {
   content: AsyncIterable<Buffer> | Iterable<Buffer>;
 }
 
+const manifestType = 'application/vnd.oci.image.manifest.v1+json';
+
 /** The caller must keep the layers until the content has been read. AgentError 'ImageExport'. */
 export async function exportImage(image: ExportedImage, signal: AbortSignal): Promise<ImageExport> {
   const refuse = (why: string) => new AgentError('ImageExport', `cannot export image ${image.id}: ${why}`, { image: image.id });
@@ -50,7 +54,7 @@ export async function exportImage(image: ExportedImage, signal: AbortSignal): Pr
   });
   const manifest = json({
     schemaVersion: 2,
-    mediaType: 'application/vnd.oci.image.manifest.v1+json',
+    mediaType: manifestType,
     config: { mediaType: 'application/vnd.oci.image.config.v1+json', digest: image.id, size: config.length },
     layers: diffIds.map((digest) => ({ mediaType: 'application/vnd.oci.image.layer.v1.tar', digest, size: sizes.get(digest) })),
   });
@@ -81,11 +85,7 @@ async function* archive(entries: readonly Entry[], headers: readonly Buffer[]): 
   yield endMark;
 }
 
-async function* checked(
-  content: AsyncIterable<Buffer>,
-  digest: string,
-  refuse: (why: string) => AgentError,
-): AsyncGenerator<Buffer> {
+async function* checked(content: AsyncIterable<Buffer>, digest: string, refuse: (why: string) => Error): AsyncGenerator<Buffer> {
   const hash = createHash('sha256');
   for await (const part of content) {
     hash.update(part);
@@ -96,11 +96,7 @@ async function* checked(
 }
 
 function indexOf(manifest: Buffer, names: readonly string[]): unknown {
-  const described = {
-    mediaType: 'application/vnd.oci.image.manifest.v1+json',
-    digest: digestOf(manifest),
-    size: manifest.length,
-  };
+  const described = { mediaType: manifestType, digest: digestOf(manifest), size: manifest.length };
   const annotated = names.map((name) => ({
     ...described,
     // containerd and Docker read the first annotation, skopeo and podman the second.
@@ -112,8 +108,6 @@ function indexOf(manifest: Buffer, names: readonly string[]): unknown {
     manifests: annotated.length > 0 ? annotated : [described],
   };
 }
-
-const blobPath = (digest: string) => `blobs/${digest.replace(':', '/')}`;
 
 const json = (value: unknown) => Buffer.from(JSON.stringify(value));
 

@@ -129,7 +129,10 @@ export class ImageRetention {
     return this.#serially(async () => {
       const sum: ImageRemoval = { untagged: [], deleted: [], freedBytes: 0 };
       for (const { id } of this.uses().filter((use) => all || use.references.length === 0)) {
-        const removal = await this.#deleteUnused(id);
+        // It may have been removed, pinned or used during the previous deletions.
+        const record = this.#options.records.get(id);
+        if (!record || this.#usersByImage().has(id) || this.#options.marks.isPinned(this.#namesOf(id))) continue;
+        const removal = await this.#delete(record);
         sum.untagged.push(...removal.untagged);
         sum.deleted.push(...removal.deleted);
         sum.freedBytes += removal.freedBytes;
@@ -138,21 +141,12 @@ export class ImageRetention {
     });
   }
 
-  /** Does nothing if the image is gone, pinned or in use. */
-  async #deleteUnused(id: string): Promise<ImageRemoval> {
-    const record = this.#options.records.get(id);
-    const isFree = !this.#usersByImage().has(id) && !this.#options.marks.isPinned(this.#namesOf(id));
-    return record && isFree ? this.#delete(record) : { untagged: [], deleted: [], freedBytes: 0 };
-  }
-
   async #delete({ id }: ImageRecord): Promise<ImageRemoval> {
     const { records, roots, layers, marks } = this.#options;
     const names = this.#namesOf(id);
     await records.remove(id);
     await marks.forget(id, names);
-    const used = new Set<string>();
-    for (const { diffIds } of records.all()) for (const diffId of diffIds) used.add(diffId);
-    for (const { diffIds } of roots.records.values()) for (const diffId of diffIds) used.add(diffId);
+    const used = new Set([...records.all(), ...roots.records.values()].flatMap(({ diffIds }) => diffIds));
     const freedBytes = await layers.removeExcept(used);
     return { untagged: names.filter((name) => name !== id), deleted: [id], freedBytes };
   }

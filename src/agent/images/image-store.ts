@@ -14,7 +14,7 @@ import { plainArchive, readArchive } from './archive.ts';
 import { ContainerRoots } from './container-roots.ts';
 import { exportImage } from './image-export.ts';
 import { ImageMarks } from './image-marks.ts';
-import { type ImageRecord, ImageRecords } from './image-records.ts';
+import { ImageRecords } from './image-records.ts';
 import { ImageRetention } from './image-retention.ts';
 import { LayerStore, type PackedLayer } from './layers/layer-store.ts';
 import { resolveName } from './names.ts';
@@ -30,20 +30,14 @@ import type {
   ImageUse,
   ImageUser,
   Keyring,
-  PulledImage,
   PullOptions,
-  RegistryMirrors,
+  RegistrySettings,
   RootOptions,
 } from './types.ts';
 
-export interface ImageStoreOptions {
+export interface ImageStoreOptions extends RegistrySettings {
   dataDir: string;
   executor: Executor;
-  /** host[:port] of registries that use plain HTTP. */
-  insecureRegistries: readonly string[];
-  registryMirrors?: RegistryMirrors;
-  /** The path of a registries.yaml, which need not exist. */
-  registriesFile?: string;
   /** Other nodes to pull from, if any. */
   peerClient?: ImagePeerClient;
   logger: Logger;
@@ -87,14 +81,9 @@ class Store implements OwnImageStore {
     this.#records = new ImageRecords(this.#dir, options.logger);
     this.#roots = new ContainerRoots(this.#dir, options.executor);
     this.#marks = new ImageMarks(this.#dir, options.logger);
-    this.#keeping = new ImageRetention({
-      records: this.#records,
-      roots: this.#roots,
-      layers: this.#layers,
-      marks: this.#marks,
-      clock: options.clock,
-    });
-    const parts = { records: this.#records, layers: this.#layers, marks: this.#marks, keeping: this.#keeping };
+    const stores = { records: this.#records, layers: this.#layers, marks: this.#marks };
+    this.#keeping = new ImageRetention({ ...stores, roots: this.#roots, clock: options.clock });
+    const parts = { ...stores, keeping: this.#keeping };
     this.#admission = new Admission({ ...parts, clock: options.clock });
     this.#pulls = new Pulls({ ...options, ...parts, admission: this.#admission });
     this.lent = new ServedImages(parts);
@@ -123,16 +112,11 @@ class Store implements OwnImageStore {
   }
 
   async find(reference: string): Promise<Image | undefined> {
-    const record = this.#find(reference);
+    const { record } = resolveName(this.#records, reference);
     return record && this.#admission.imageOf(record);
   }
 
-  pull(
-    reference: string,
-    credentials: Keyring = new Map(),
-    signal: AbortSignal,
-    options: PullOptions = {},
-  ): Promise<PulledImage> {
+  pull(reference: string, credentials: Keyring = new Map(), signal: AbortSignal, options: PullOptions = {}) {
     return this.#pulls.pull(reference, credentials, signal, options);
   }
 
@@ -239,9 +223,5 @@ class Store implements OwnImageStore {
 
   async removeRoot(containerId: string): Promise<void> {
     await this.#roots.remove(containerId);
-  }
-
-  #find(reference: string): ImageRecord | undefined {
-    return resolveName(this.#records, reference).record;
   }
 }

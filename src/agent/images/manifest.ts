@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { JsonObject } from '../../lib/json.ts';
+import { type JsonObject, tryParse } from '../../lib/json.ts';
 import { healthcheckOf } from '../../machinery/pods/image-inspection.ts';
 import type { AgentError } from '../errors.ts';
 import { hostPlatforms, type Platform, platformOf, unknownPlatform } from './platform.ts';
@@ -62,12 +62,8 @@ export function digestOf(bytes: Uint8Array): string {
 
 /** Parses a JSON object, or throws the error. */
 export function parseJson(bytes: Uint8Array, what: string, refuse: Refuse): JsonObject {
-  let value: unknown;
-  try {
-    value = JSON.parse(new TextDecoder().decode(bytes));
-  } catch {
-    throw refuse(`${what} is not JSON`);
-  }
+  const value = tryParse(new TextDecoder().decode(bytes));
+  if (value === undefined) throw refuse(`${what} is not JSON`);
   if (typeof value !== 'object' || value === null) throw refuse(`${what} is not a JSON object`);
   return value as JsonObject;
 }

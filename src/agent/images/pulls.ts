@@ -17,9 +17,9 @@ import { RegistriesFile } from './registry/registries-file.ts';
 import { SharedWork } from './shared-work.ts';
 import { type ImagePeerClient, peerTimeoutMs } from './sharing/image-peer-client.ts';
 import { openTo } from './sharing/served-images.ts';
-import type { Image, Keyring, PullCredentials, PulledImage, PullOptions, RegistryMirrors } from './types.ts';
+import type { Image, Keyring, PullCredentials, PulledImage, PullOptions, RegistrySettings } from './types.ts';
 
-export interface PullsOptions {
+export interface PullsOptions extends RegistrySettings {
   records: ImageRecords;
   layers: LayerStore;
   marks: ImageMarks;
@@ -27,9 +27,6 @@ export interface PullsOptions {
   admission: Admission;
   /** Unset: images are not shared. */
   peerClient?: ImagePeerClient;
-  insecureRegistries: readonly string[];
-  registryMirrors?: RegistryMirrors;
-  registriesFile?: string;
   logger: Logger;
   clock: Clock;
 }
@@ -66,7 +63,7 @@ export class Pulls {
       isOpenTo: (id, asking) => marks.isOpenTo(id, asking),
       addedAtMs: (id) => marks.times(id).addedAtMs,
       isImported: (id) => openTo(id, { records, marks }) === 'imported',
-      ...(peerClient && { peerClient }),
+      peerClient,
       clock,
     });
   }
@@ -106,22 +103,14 @@ export class Pulls {
 
   #registryOf(reference: Reference, credentials: Keyring): Endpoints {
     const { clock, logger, insecureRegistries, registryMirrors: mirrors = {} } = this.#options;
-    return new Endpoints({
-      reference,
-      mirrors,
-      insecureRegistries,
-      credentials,
-      registries: this.#registries.read(),
-      clock,
-      logger,
-    });
+    const registries = this.#registries.read();
+    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, registries, clock, logger });
   }
 
   #credentialsFor({ domain }: Reference, credentials: Keyring): (PullCredentials | undefined)[] {
     const { registryMirrors = {}, insecureRegistries } = this.#options;
-    return endpointsOf(domain, registryMirrors, insecureRegistries, credentials, this.#registries.lastValid()).map(
-      (one) => one.credentials,
-    );
+    const endpoints = endpointsOf(domain, registryMirrors, insecureRegistries, credentials, this.#registries.lastValid());
+    return endpoints.map((one) => one.credentials);
   }
 
   async #pull(reference: Reference, keyring: Keyring, { pointsTo }: PullOptions, signal: AbortSignal): Promise<PulledImage> {

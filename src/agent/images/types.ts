@@ -61,6 +61,14 @@ export type Keyring = ReadonlyMap<string, readonly PullCredentials[]>;
 /** Mirrors to try before each registry, in order: http(s)://host[:port][/prefix]. Keys are host[:port], or `*` for all others. */
 export type RegistryMirrors = Readonly<Record<string, readonly string[]>>;
 
+export interface RegistrySettings {
+  /** host[:port] of registries that use plain HTTP. */
+  insecureRegistries: readonly string[];
+  registryMirrors?: RegistryMirrors;
+  /** The path of a registries.yaml, which need not exist. Not its content: it has passwords, and every user can read the agent's options. */
+  registriesFile?: string;
+}
+
 /** A user of images, mounted or not: a pod. */
 export interface ImageUser {
   /** The name in messages: `pod default/web`. */

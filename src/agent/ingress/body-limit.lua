@@ -3,7 +3,7 @@
 local Limit = { id = 'body-limit', flags = filter.FLT_CFG_FL_HTX }
 Limit.__index = Limit
 -- A client gets no response until it stops sending. One that exceeds this limit is disconnected without one.
-local patienceBytes = 64 * 1024 * 1024
+local discardBytesMax = 64 * 1024 * 1024
 
 function Limit:new()
   return setmetatable({ seen = 0 }, Limit)
@@ -14,15 +14,15 @@ function Limit:start_analyze(txn, channel)
 end
 
 function Limit:http_payload(txn, message)
-  self.most = self.most or txn:get_var('txn.body_max') or math.huge
+  self.bytesMax = self.bytesMax or txn:get_var('txn.body_max') or math.huge
   self.seen = self.seen + message:input()
-  if self.seen <= self.most then return end
-  if self.seen > self.most + patienceBytes then txn:done() end
+  if self.seen <= self.bytesMax then return end
+  if self.seen > self.bytesMax + discardBytesMax then txn:done() end
   message:remove()
 end
 
 function Limit:http_end()
-  return self.most and self.seen > self.most and filter.ERROR or filter.CONTINUE
+  return self.bytesMax and self.seen > self.bytesMax and filter.ERROR or filter.CONTINUE
 end
 
 core.register_filter('body-limit', Limit, function(class) return class end)

@@ -29,9 +29,9 @@ local function reply(txn, request, page, status)
   local path = page.path:gsub('{(%a+)}', { status = shown, originalStatus = status, url = request.url })
   request.headers['x-asked-server'] = { page.server }
   local client = core.httpclient()
-  local isAnswered, answer = pcall(client.get, client, { url = 'http://asked' .. path, headers = request.headers, dst = 'unix@' .. request.socket })
+  local hasResponse, answer = pcall(client.get, client, { url = 'http://asked' .. path, headers = request.headers, dst = 'unix@' .. request.socket })
   -- Without that header it is haproxy's own error: the Service is down, or its page is too large.
-  if not isAnswered or not answer.headers or not answer.headers['x-asked-complete'] then return nil end
+  if not hasResponse or not answer.headers or not answer.headers['x-asked-complete'] then return nil end
   return txn:reply({ status = shown, headers = forwarded(answer.headers), body = answer.body })
 end
 

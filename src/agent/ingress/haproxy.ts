@@ -47,6 +47,7 @@ export type TrafficSettings = Pick<HaproxySettings, 'balancers' | 'accessLog'>;
 
 export interface HaproxyOptions {
   dataDir: string;
+  /** The socket on which haproxy accepts commands. */
   socket: string;
   executor: Executor;
   /** Unset: no PROXY protocol and no access log. */
@@ -58,6 +59,8 @@ export interface HaproxyOptions {
 }
 
 export class RejectedConfiguration extends AgentError {}
+
+const notResponding = () => new AgentError('CommandFailed', 'haproxy is not responding', { program });
 
 export class Haproxy {
   readonly #options: HaproxyOptions;
@@ -137,7 +140,7 @@ export class Haproxy {
   async metrics(): Promise<string> {
     if (!(await this.#process.isAlive())) return '';
     const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: answerTimeoutMs });
-    request.on('timeout', () => request.destroy(new AgentError('CommandFailed', 'haproxy is not responding', { program })));
+    request.on('timeout', () => request.destroy(notResponding()));
     const [response] = (await once(request, 'response')) as [IncomingMessage];
     return readAll(response);
   }
@@ -276,9 +279,7 @@ export class Haproxy {
 
   async #ask(command: string): Promise<string> {
     const socket = connect(this.#options.socket);
-    socket.setTimeout(answerTimeoutMs, () =>
-      socket.destroy(new AgentError('CommandFailed', 'haproxy is not responding', { program })),
-    );
+    socket.setTimeout(answerTimeoutMs, () => socket.destroy(notResponding()));
     socket.write(`${command}\n`);
     return readAll(socket);
   }
@@ -286,14 +287,8 @@ export class Haproxy {
 
 /** A hash of the complete configuration. */
 function keyOf({ text, backends, files, certificates, maps, servers }: HaproxyState): string {
-  const parts = [
-    text,
-    [...backends],
-    [...files],
-    [...certificates],
-    [...maps].map(([file, map]) => [file, [...map]]),
-    [...servers],
-  ];
+  const mapEntries = [...maps].map(([file, map]) => [file, [...map]]);
+  const parts = [text, [...backends], [...files], [...certificates], mapEntries, [...servers]];
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex');
 }
 

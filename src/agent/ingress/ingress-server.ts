@@ -6,7 +6,6 @@
 import { join } from 'node:path';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { Informer, keyOf } from '../../machinery/client/informer.ts';
@@ -30,7 +29,6 @@ import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
 import { namesObjects } from '../../routing/traefik/view.ts';
 import { hostResolver, serversIn } from '../dns/host-resolver.ts';
-import type { Executor } from '../host/types.ts';
 import { type LocalName, routedNames } from '../local-names/wanted.ts';
 import type { ServiceBackend, ServiceFrontend } from '../network/types.ts';
 import type { Objects } from '../pod-facts/objects.ts';
@@ -38,12 +36,12 @@ import type { PortOwners } from '../ports/port-owners.ts';
 import { backendsOf, type NodeTopology } from '../services/frontends.ts';
 import { sliceIndex } from '../services/service-proxy.ts';
 import { datagramFrontends } from './datagrams.ts';
-import { Haproxy, RejectedConfiguration, type TrafficSettings } from './haproxy.ts';
+import { Haproxy, type HaproxyOptions, RejectedConfiguration } from './haproxy.ts';
 import { type HaproxyState, haproxyState, serversBy } from './haproxy-config.ts';
 import { ReferencedObjects } from './referenced-objects.ts';
 import { findRejectedParts, withoutParts } from './rejected-parts.ts';
 
-export interface IngressServerOptions {
+export interface IngressServerOptions extends Omit<HaproxyOptions, 'defaultCertificate'> {
   client: Client;
   services: Informer<Service>;
   /** The slices, with the index `sliceIndex`. */
@@ -54,11 +52,6 @@ export interface IngressServerOptions {
   labels: () => Record<string, string> | undefined;
   /** The host's resolv.conf. Default: /etc/resolv.conf. */
   resolvConf?: string | undefined;
-  dataDir: string;
-  /** The socket on which haproxy accepts commands. */
-  socket: string;
-  executor: Executor;
-  traffic?: TrafficSettings;
   /** Replaces the UDP routes to pods. */
   setDatagrams: (frontends: readonly ServiceFrontend[]) => void;
   /** Receives the hosts that end in `.local`. Unset: they are not announced. */
@@ -66,9 +59,7 @@ export interface IngressServerOptions {
   ports: Pick<PortOwners, 'claim' | 'report'>;
   /** Reports what is not served here. */
   warn: (reason: string, message: string) => void;
-  clock: Clock;
   random: Random;
-  logger: Logger;
 }
 
 interface Routed {
@@ -308,19 +299,17 @@ export class IngressServer {
 
   /** Filters out ports that a host process or a pod holds. */
   async #usable(ports: readonly ListeningPort[]): Promise<ListeningPort[]> {
+    const { clock, logger, warn } = this.#options;
     const { usable, taken } = await this.#options.ports.claim(ports.map(({ port }) => port));
     // Requests do not wait for this, which needs the API.
     this.#options.ports.report().catch((error) => {
-      this.#options.logger.warn({ error, taken }, "failed to report this node's port conflicts in resource statuses; retrying");
-      this.#options.clock.setTimer(portPauseMs, this.#onChange);
+      logger.warn({ error, taken }, "failed to report this node's port conflicts in resource statuses; retrying");
+      clock.setTimer(portPauseMs, this.#onChange);
     });
     const portList = taken.join(', ');
-    if (portList) this.#options.clock.setTimer(portPauseMs, this.#onChange);
+    if (portList) clock.setTimer(portPauseMs, this.#onChange);
     if (portList && portList !== this.#reportedPorts)
-      this.#options.warn(
-        'PortUnavailable',
-        `This node cannot serve Ingresses and Gateways on ports that are already in use: ${portList}`,
-      );
+      warn('PortUnavailable', `This node cannot serve Ingresses and Gateways on ports that are already in use: ${portList}`);
     this.#reportedPorts = portList;
     return ports.filter(({ port }) => usable.includes(port));
   }

@@ -67,12 +67,8 @@ export function lookupsOf(routes: readonly Route[], exactFile: string, prefixFil
   for (const code of [...statuses].sort())
     rules.push(`redirect scheme https code ${code} if { var(txn.route) -m str tls${code} }`);
   const asRule = (rule: string) => `http-request ${rule}`;
-  return {
-    exact,
-    prefix,
-    quick: quickRules(exact.size > 0 ? exactFile : undefined, prefixFile).map(asRule),
-    rules: rules.map(asRule),
-  };
+  const quick = quickRules(exact.size > 0 ? exactFile : undefined, prefixFile);
+  return { exact, prefix, quick: quick.map(asRule), rules: rules.map(asRule) };
 }
 
 /** The rules for requests whose host and path are already in map form. Backend names contain an underscore. */
@@ -96,12 +92,8 @@ const expanded = (route: Route): (Route & { port: number })[] =>
 
 /** Redirects plain HTTP clients of routes served only on port 443, unless port 80 has its own route for them. */
 function redirects(routes: readonly Route[]): (Route & { port: number })[] {
-  const open = new Map(
-    Map.groupBy(
-      routes.filter(({ port = 80 }) => port === 80),
-      ({ host }) => host,
-    ),
-  );
+  const plain = routes.filter(({ port = 80 }) => port === 80);
+  const open = Map.groupBy(plain, ({ host }) => host);
   const isOpen = ({ host, path }: Route) =>
     (open.get(host) ?? []).some(
       (one) => !one.when && (one.path === path || (!one.exact && `${path}/`.startsWith(`${one.path}/`))),

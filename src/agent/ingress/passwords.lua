@@ -1,6 +1,6 @@
 -- Checks passwords for haproxy, which lacks Apache's hash formats and would recompute the others for each request. Another file sets
 -- `hashes`: the Apache hashes, by `LIST:USER`.
-local known, count, most = {}, 0, 10000
+local cache, count, cacheSizeMax = {}, 0, 10000
 local alphabet = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
 
 -- Source: Apache Portable Runtime, apr_md5_encode
@@ -32,7 +32,7 @@ local function apache(convert, password, salt)
   return text
 end
 
-local function fits(txn, list, authorization)
+local function isValid(txn, list, authorization)
   if txn.f:http_auth(list) == 1 then return true end
   local user, password = txn.c:b64dec(authorization:match('^[Bb]asic +(%S+)') or ''):match('^([^:]*):(.*)$')
   local hash = user and hashes[list .. ':' .. user]
@@ -46,9 +46,9 @@ core.register_fetches('admits', function(txn, list)
   local authorization = txn.f:req_fhdr('authorization')
   if not authorization or #authorization > 1000 then return false end
   local key = list .. ' ' .. authorization
-  if known[key] then return true end
-  if not fits(txn, list, authorization) then return false end
-  if count >= most then known, count = {}, 0 end
-  known[key], count = true, count + 1
+  if cache[key] then return true end
+  if not isValid(txn, list, authorization) then return false end
+  if count >= cacheSizeMax then cache, count = {}, 0 end
+  cache[key], count = true, count + 1
   return true
 end)

@@ -2,9 +2,11 @@
  * Caches the Secrets and ConfigMaps that Ingresses and Gateways need, each read by name. The most recent are watched. With
  * thousands, the older ones are polled instead.
  */
+import { once } from 'node:events';
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Held, Objects } from '../pod-facts/objects.ts';
+import { succeeds } from '../promises.ts';
 
 const timeoutMs = 2_000;
 /** Added to the timeout per object. After an agent restart haproxy still has them all, and must not lose them. */
@@ -13,7 +15,7 @@ const objectTimeoutMs = 50;
 export const watchedMax = 500;
 const readsAtOnce = 50;
 const readTimeoutMs = 30_000;
-/** The number of `look` calls in which all unwatched objects are polled once. */
+/** The number of `check` calls in which all unwatched objects are polled once. */
 export const pollsPerCycle = 300;
 
 export interface ReferencedObjectsOptions<T extends KubeObject> {
@@ -51,8 +53,7 @@ export class ReferencedObjects<T extends KubeObject> {
     if (added.length === 0) return;
     for (const key of added) this.#entries.set(key, { object: undefined });
     const timeout = AbortSignal.timeout(timeoutMs + added.length * objectTimeoutMs);
-    const over = new Promise<void>((resolve) => timeout.addEventListener('abort', () => resolve(), { once: true }));
-    await Promise.race([this.#readAll(added), over]);
+    await Promise.race([this.#readAll(added), once(timeout, 'abort')]);
   }
 
   /** Polls a few unwatched objects. Must be called every second. */
@@ -81,10 +82,7 @@ export class ReferencedObjects<T extends KubeObject> {
     entry.held = this.#options.objects.holdOne(this.#options.resource, namespace, name, () => this.#take(entry));
     this.#others.delete(key);
     this.#watched.add(key);
-    await entry.held.synced(AbortSignal.timeout(readTimeoutMs)).then(
-      () => this.#take(entry),
-      () => undefined,
-    );
+    if (await succeeds(entry.held.synced(AbortSignal.timeout(readTimeoutMs)))) this.#take(entry);
     while (this.#watched.size > watchedMax) this.#evictWatch();
   }
 

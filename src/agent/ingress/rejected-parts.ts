@@ -19,14 +19,12 @@ const idOf = (part: object) => JSON.stringify(part, (_, value) => (value instanc
 function partsOf({ backends, certificates, userLists, routes }: Routing): Part[] {
   const named = <T extends object>(all: readonly T[], nameOf: (one: T) => string) =>
     all.map((one) => ({ id: idOf(one), name: nameOf(one) }));
+  const conditional = routes.filter(({ when }) => when);
   return [
     ...named(backends, ({ namespace, service }) => `the rules for Service ${namespace}/${service}`),
     ...named(certificates, ({ name }) => `the certificate in Secret ${name.replace('_', '/')}`),
     ...named(userLists, ({ name }) => `the user list ${name}`),
-    ...named(
-      routes.filter(({ when }) => when),
-      ({ host, path }) => `the route for ${host}${path}`,
-    ),
+    ...named(conditional, ({ host, path }) => `the route for ${host}${path}`),
   ];
 }
 

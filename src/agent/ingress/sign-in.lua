@@ -17,7 +17,7 @@ local conditions = setOf('range if-range if-match if-none-match if-modified-sinc
 local known = setOf('x-forwarded-for x-forwarded-host x-forwarded-port x-forwarded-proto x-real-ip')
 
 -- Programs that get headers as variables do not distinguish these characters.
-local function plain(name) return (name:lower():gsub('[^%w]', '-')) end
+local function normalized(name) return (name:lower():gsub('[^%w]', '-')) end
 
 local function each(values)
   local at = values[0] and -1 or 0
@@ -27,10 +27,10 @@ local function each(values)
   end
 end
 
-local function question(txn, signIn)
+local function authRequestHeaders(txn, signIn)
   local found = {}
   for name, values in pairs(txn.http:req_get_headers()) do
-    local same = plain(name)
+    local same = normalized(name)
     local isOurs = same:match('^x%-forwarded%-') or same:match('^x%-original%-') or same:match('^x%-asked%-')
       or same == 'x-real-ip'
     local isShown = not isOurs and not framing[same] and not conditions[same] and (not signIn.shown or signIn.shown[same])
@@ -39,31 +39,31 @@ local function question(txn, signIn)
       for value in each(values) do table.insert(found[name], value) end
     end
   end
-  local function say(name, value) if value then found[name] = { value } end end
+  local function setHeader(name, value) if value then found[name] = { value } end end
   local uri, method = txn.f:pathq(), txn.f:method()
   local host = txn.f:req_fhdr('host') or ''
-  say('host', host)
-  say('x-forwarded-method', method)
-  say('x-forwarded-uri', uri)
-  say('x-original-method', method)
-  say('x-original-url', (txn.f:req_fhdr('x-forwarded-proto') or 'http') .. '://' .. host .. uri)
-  say('x-auth-request-redirect', txn:get_var('txn.returns_to'))
-  say('x-sent-from', 'kontiki')
-  say('x-asked-method', txn:get_var('txn.asked_method'))
-  say('x-asked-server', signIn.server)
+  setHeader('host', host)
+  setHeader('x-forwarded-method', method)
+  setHeader('x-forwarded-uri', uri)
+  setHeader('x-original-method', method)
+  setHeader('x-original-url', (txn.f:req_fhdr('x-forwarded-proto') or 'http') .. '://' .. host .. uri)
+  setHeader('x-auth-request-redirect', txn:get_var('txn.returns_to'))
+  setHeader('x-sent-from', 'kontiki')
+  setHeader('x-asked-method', txn:get_var('txn.asked_method'))
+  setHeader('x-asked-server', signIn.server)
   return found
 end
 
 -- Passes the auth server's identity headers to the pod, and never the client's own.
-local function introduce(txn, signIn, headers)
-  local function isTold(name)
-    return signIn.told[plain(name)] or signIn.pattern and (signIn.pattern:match(name) or signIn.pattern:match(plain(name)))
+local function copyIdentityHeaders(txn, signIn, headers)
+  local function isIdentityHeader(name)
+    return signIn.told[normalized(name)] or signIn.pattern and (signIn.pattern:match(name) or signIn.pattern:match(normalized(name)))
   end
   for name in pairs(txn.http:req_get_headers()) do
-    if not framing[plain(name)] and isTold(name) then txn.http:req_del_header(name) end
+    if not framing[normalized(name)] and isIdentityHeader(name) then txn.http:req_del_header(name) end
   end
   for name, values in pairs(headers) do
-    if not framing[plain(name)] and isTold(name) then
+    if not framing[normalized(name)] and isIdentityHeader(name) then
       for value in each(values) do txn.http:req_add_header(name, value) end
     end
   end
@@ -99,21 +99,21 @@ core.register_action('sign-in', { 'http-req' }, function(txn, name, socket)
   -- An auth server that is itself behind forward auth would cause an endless loop.
   if txn.f:req_fhdr('x-sent-from') == 'kontiki' then return end
   if signIn.toldPattern and not signIn.pattern then
-    local isGood, pattern = Regex.new(signIn.toldPattern, false)
-    if not isGood then return end
+    local isValid, pattern = Regex.new(signIn.toldPattern, false)
+    if not isValid then return end
     signIn.pattern = pattern
   end
   local client = core.httpclient()
   local url = 'http://asked' .. txn:get_var('txn.question')
-  local isAnswered, answer = pcall(client.get, client, { url = url, headers = question(txn, signIn), dst = 'unix@' .. socket })
+  local hasResponse, answer = pcall(client.get, client, { url = url, headers = authRequestHeaders(txn, signIn), dst = 'unix@' .. socket })
   local function errorPage(status) return errorPageFor and errorPageFor(txn, status, true) end
-  if not isAnswered or answer.status < 200 or answer.status >= 500 then
+  if not hasResponse or answer.status < 200 or answer.status >= 500 then
     local page = errorPage(503)
     if page then txn:done(page) end
     return
   end
   if answer.status < 300 then
-    introduce(txn, signIn, answer.headers)
+    copyIdentityHeaders(txn, signIn, answer.headers)
     local cookies = cookiesIn(signIn, answer.headers)
     if #cookies > 0 then txn:set_var('txn.cookies', table.concat(cookies, '\n')) end
     txn:set_var('txn.admitted', true)

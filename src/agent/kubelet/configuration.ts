@@ -4,24 +4,14 @@ import type { AgentOptions } from '../agent-options.ts';
 import { clusterDomain } from '../dns/pod-resolver.ts';
 
 export function kubeletConfiguration(options: AgentOptions, clusterDNS: readonly string[]): object {
-  const {
-    kubelet,
-    podsMax,
-    imageGarbage,
-    systemReserved,
-    cpuManager = 'none',
-    switchOffGrace,
-    staticPodPath,
-    allowedUnsafeSysctls = [],
-    resolvConf,
-  } = options;
+  const { kubelet, imageGarbage, systemReserved, switchOffGrace, staticPodPath, resolvConf } = options;
   return {
     kind: 'KubeletConfiguration',
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     ...kubelet,
     authentication: { anonymous: { enabled: false }, webhook: { enabled: true } },
     authorization: { mode: 'Webhook' },
-    maxPods: podsMax,
+    maxPods: options.podsMax,
     clusterDomain,
     clusterDNS,
     ...(resolvConf !== undefined && { resolvConf }),
@@ -36,8 +26,8 @@ export function kubeletConfiguration(options: AgentOptions, clusterDNS: readonly
       shutdownGracePeriod: `${switchOffGrace.totalMs / 1_000}s`,
       shutdownGracePeriodCriticalPods: `${switchOffGrace.criticalMs / 1_000}s`,
     }),
-    allowedUnsafeSysctls,
-    cpuManagerPolicy: cpuManager,
+    allowedUnsafeSysctls: options.allowedUnsafeSysctls ?? [],
+    cpuManagerPolicy: options.cpuManager ?? 'none',
     systemReserved: { cpu: formatMilli(systemReserved.cpuMilli), memory: String(systemReserved.memoryBytes) },
   };
 }

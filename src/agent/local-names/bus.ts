@@ -52,9 +52,9 @@ export class Bus {
       await once(socket, 'connect', { signal: AbortSignal.timeout(answerMsMax) });
       const user = Buffer.from(String(process.getuid?.() ?? 0)).toString('hex');
       socket.write(`\0AUTH EXTERNAL ${user}\r\n`);
-      const [said] = (await once(socket, 'data', { signal: AbortSignal.timeout(answerMsMax) })) as [Buffer];
-      if (!said.toString().startsWith('OK '))
-        throw new KontikiError('BusRefused', `D-Bus authentication failed: ${said.toString().trim()}`);
+      const [reply] = (await once(socket, 'data', { signal: AbortSignal.timeout(answerMsMax) })) as [Buffer];
+      if (!reply.toString().startsWith('OK '))
+        throw new KontikiError('BusRefused', `D-Bus authentication failed: ${reply.toString().trim()}`);
       socket.write('BEGIN\r\n');
     } catch (error) {
       socket.destroy();

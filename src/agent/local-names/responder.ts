@@ -22,7 +22,7 @@ const freshMs = (recordSeconds * 1_000) / 4;
 /** The answer is authoritative. */
 const responseFlags = 0x0400;
 /** dns-packet's name for class IN with the unicast-response bit. */
-const toAskerClass = 'UNKNOWN_32769';
+const unicastResponseClass = 'UNKNOWN_32769';
 
 /** Missing from dns-packet's types. */
 const allTypes = 'ANY' as Question['type'];
@@ -137,7 +137,7 @@ export class Responder {
       if (unknownRecords.length === 0) continue;
       const others = entry.records.filter((record) => !found.includes(record));
       const sinceMs = this.#options.clock.monotonicMs() - entry.sentMs;
-      if ((question.class as string) === toAskerClass && sinceMs < freshMs) this.#respond(unknownRecords, others, from);
+      if ((question.class as string) === unicastResponseClass && sinceMs < freshMs) this.#respond(unknownRecords, others, from);
       else if (sinceMs >= (authorities.length > 0 ? defenceMsMin : repeatMsMin)) this.#respondFor(entry, unknownRecords, others);
     }
   }

@@ -1,7 +1,7 @@
 /** The RPC connection between the agent and the replication process. It tolerates agent restarts. */
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
-import { deferred } from '../../lib/deferred.ts';
+import { abortable, deferred } from '../../lib/deferred.ts';
 import { KontikiError } from '../../lib/errors.ts';
 import { ThreadRpc } from '../../lib/thread-rpc.ts';
 import { packedChannel } from './packed-socket.ts';
@@ -47,7 +47,7 @@ export class AgentConnection {
     for (;;) {
       const rpc = this.#rpc;
       if (!rpc) {
-        await Promise.race([this.#next.promise, aborted(signal)]);
+        await abortable(this.#next.promise, signal);
         continue;
       }
       try {
@@ -58,11 +58,4 @@ export class AgentConnection {
       }
     }
   }
-}
-
-function aborted(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    if (signal.aborted) return reject(signal.reason);
-    signal.addEventListener('abort', () => reject(signal.reason), { once: true });
-  });
 }

@@ -47,7 +47,9 @@ const bytesPerSecond = 100 << 20;
 export class MirrorProcess implements ReplicaProcess {
   readonly #options: MirrorProcessOptions;
   readonly #process: Launcher;
-  readonly #replicasDir: string;
+  /** The directory of the replicas. */
+  readonly dir: string;
+  readonly mountsDir: string;
   onEnd: (() => void) | undefined;
   #answers: AgentCalls | undefined;
   #connected: Promise<ThreadRpc> | undefined;
@@ -57,20 +59,13 @@ export class MirrorProcess implements ReplicaProcess {
   constructor(options: MirrorProcessOptions) {
     this.#options = options;
     this.#process = options.launcher;
-    this.#replicasDir = options.replicasDir;
+    this.dir = options.replicasDir;
+    this.mountsDir = options.volumes;
   }
 
   get hasReplicas(): boolean {
     const { files } = this.#options;
-    return this.#connected !== undefined || (files.exists(this.#replicasDir) && files.list(this.#replicasDir).length > 0);
-  }
-
-  get dir(): string {
-    return this.#replicasDir;
-  }
-
-  get mountsDir(): string {
-    return this.#options.volumes;
+    return this.#connected !== undefined || (files.exists(this.dir) && files.list(this.dir).length > 0);
   }
 
   answer(answers: AgentCalls): void {
@@ -153,7 +148,7 @@ export class MirrorProcess implements ReplicaProcess {
       address,
       port,
       volumes,
-      copies: this.#replicasDir,
+      copies: this.dir,
       socket: this.#socketPath,
       peerLink: streamsSocket === undefined ? undefined : { streamsSocket, socket: replicationSocketIn(dataDir) },
       secret: this.#secret(),

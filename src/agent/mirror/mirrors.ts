@@ -12,13 +12,14 @@ import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { persistentVolumes } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { notFound } from '../../machinery/status.ts';
-import type { KubeObject, Pod } from '../../machinery/types.ts';
+import type { Pod } from '../../machinery/types.ts';
 import { isProvisioned, localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
 import { resyncProgressAnnotation } from '../../machinery/volumes/mirrored.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { AgentError, isAgentError } from '../errors.ts';
+import { type PodEvents, warnClaim } from '../pod-facts/pod-events.ts';
 import type { ReplicaState } from './history.ts';
 import type { AgentCalls, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
@@ -34,8 +35,7 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
   files: ReplicaFiles;
   /** Asks another node's agent for its replication endpoint: see `way`. */
   askEndpoint(node: string, volume: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
-  /** Never throws, never waits. */
-  events: { record(about: KubeObject, type: 'Normal' | 'Warning', reason: string, message: string): void };
+  events: PodEvents;
   clock: Clock;
   logger: Logger;
 }
@@ -63,7 +63,9 @@ export class Mirrors {
   constructor(options: MirrorsOptions) {
     this.#options = options;
     this.#records = new VolumeRecords(options);
-    const shared = { ...options, records: this.#records, warn: this.#warn.bind(this) };
+    const warn = (volume: PersistentVolume, reason: string, message: string) =>
+      warnClaim(options.events, volume, reason, message);
+    const shared = { ...options, records: this.#records, warn };
     this.#replicas = new Replicas(shared);
     this.#start = { ...shared, replicas: this.#replicas, onBehind: (volume) => this.onLost?.(volume, 'behind') };
     const nameOf = (file: string) => this.#volumeOf(file).metadata.name;
@@ -134,12 +136,9 @@ export class Mirrors {
     const sinceMs = clock.monotonicMs();
     for (;;) {
       const volume = this.#volumes?.get(undefined, name);
-      const { term, wanted, current, behind } = (volume && replicaRecordOf(volume)) ?? {
-        term: 0,
-        wanted: 1,
-        current: [],
-        behind: {},
-      };
+      const record = volume && replicaRecordOf(volume);
+      if (!record) return;
+      const { term, wanted, current, behind } = record;
       if (term > 1 || wanted < 2 || current.length > 1) return;
       const timeoutMs = Object.keys(behind).length > 0 ? secondReplicaMs : placementMs;
       if (clock.monotonicMs() - sinceMs > timeoutMs) return;
@@ -304,11 +303,5 @@ export class Mirrors {
       const hasChanged = Object.entries(status).some(([key, text]) => text !== (volume.metadata.annotations?.[key] ?? null));
       if (hasChanged && !isStopped) await this.#records.annotate(volume, status);
     }
-  }
-
-  #warn({ spec }: PersistentVolume, reason: string, message: string): void {
-    const { namespace = '', name = '', uid = '' } = spec?.claimRef ?? {};
-    const about = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { namespace, name, uid } };
-    if (name !== '') this.#options.events.record(about, 'Warning', reason, message);
   }
 }

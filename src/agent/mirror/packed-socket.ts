@@ -1,6 +1,8 @@
 /** Sends values over a connection as length-prefixed msgpack. */
+
 import type { Duplex } from 'node:stream';
 import { Packr } from 'msgpackr';
+import { drained } from '../../lib/drained.ts';
 import { AgentError } from '../errors.ts';
 import type { Channel } from './messages.ts';
 
@@ -21,16 +23,7 @@ export function packedChannel<Sent, Received>(socket: Duplex, bytesMax: number):
       socket.write(packed);
       socket.uncork();
     },
-    async drained() {
-      if (!socket.writableNeedDrain || socket.destroyed) return;
-      await new Promise<void>((resolve) => {
-        const done = () => {
-          socket.off('drain', done).off('close', done);
-          resolve();
-        };
-        socket.on('drain', done).on('close', done);
-      });
-    },
+    drained: () => drained(socket),
     received: valuesOf<Received>(socket, bytesMax),
     close() {
       // Pending data is still sent.

@@ -5,7 +5,7 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import { backoffMs } from '../../lib/backoff.ts';
+import { Backoff } from '../../lib/backoff.ts';
 import { type Clock, delay, type Timer } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
@@ -145,7 +145,7 @@ export class Writer {
     if (record.term !== this.#term || record.writer !== this.#options.nodeName) this.stop();
     if (this.isStopped) return;
     // A replica that has left the in-sync set learns of it from the next hello.
-    for (const [node, link] of this.#links) if (!this.#isCopy(node) || left.includes(node)) link.close();
+    for (const [node, link] of this.#links) if (!this.#isReplica(node) || left.includes(node)) link.close();
     this.#replicateToAll();
     this.#flushes.answer();
   }
@@ -332,7 +332,7 @@ export class Writer {
     return [...this.#record.current.filter((node) => node !== this.#options.nodeName), ...this.#joining];
   }
 
-  #isCopy(node: string): boolean {
+  #isReplica(node: string): boolean {
     return this.#record.current.includes(node) || this.#record.behind[node] !== undefined;
   }
 
@@ -406,17 +406,16 @@ export class Writer {
   async #reconnectLoop(node: string): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = this.#stopping;
-    let waitMs = retryMs.first;
-    while (!signal.aborted && this.#isCopy(node)) {
+    const backoff = new Backoff(retryMs.first, retryMs.longest);
+    while (!signal.aborted && this.#isReplica(node)) {
       try {
-        if (await this.#replicate(node)) waitMs = retryMs.first;
+        if (await this.#replicate(node)) backoff.reset();
       } catch (error) {
         if (signal.aborted) return;
         logger.debug({ machine: node, error }, 'failed to resync a replica; retrying');
       }
       this.#progress.delete(node);
-      await delay(clock, waitMs, signal).catch(() => undefined);
-      waitMs = backoffMs(1, waitMs, retryMs.longest);
+      await delay(clock, backoff.nextMs(), signal).catch(() => undefined);
     }
   }
 

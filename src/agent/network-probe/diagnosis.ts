@@ -3,7 +3,7 @@ import { familyOf } from '../../lib/addresses.ts';
 import { vxlanPort } from '../../machinery/network/tunnel-ports.ts';
 import type { NetworkCause } from '../../machinery/network-probe.ts';
 import { bridgeName } from '../network/bridge.ts';
-import { isUp, type Link } from '../network/ip-tool.ts';
+import { isUp, type Link, linkWith } from '../network/ip-tool.ts';
 import { tunnelBytes, tunnelNames } from '../network/tunnel.ts';
 import { wireguardBytes } from '../network/wireguard.ts';
 import type { Path } from './paths.ts';
@@ -37,8 +37,6 @@ const guess = (cause: NetworkCause, detail: string): Diagnosis => ({ cause, deta
 const isOurs = (device = '') => device.startsWith('kontiki');
 const isVxlan = (device = '') => Object.values<string>(tunnelNames).includes(device);
 const isWireGuard = (device = '') => isOurs(device) && !isVxlan(device) && device !== bridgeName;
-const linkWith = (ip: string, { links }: KernelState) =>
-  links.find(({ addr_info = [] }) => addr_info.some(({ local }) => local === ip));
 
 /** Which of the node's tunnel ports carries what is routed to `device`. */
 export const portsOf = (device: string | undefined, ports: readonly number[]): number[] =>
@@ -109,7 +107,7 @@ function untranslated({ ip, service }: Path, broken: readonly Path[]): Diagnosis
 }
 
 function smallMtu({ ip, onlyLarge, peer }: Path, state: KernelState, nodeIp: string): Diagnosis | undefined {
-  const { ifname, mtu = Number.POSITIVE_INFINITY } = linkWith(nodeIp, state) ?? {};
+  const { ifname, mtu = Number.POSITIVE_INFINITY } = linkWith(state.links, nodeIp) ?? {};
   const device = state.routes.get(ip)?.dev;
   const overhead = isVxlan(device) ? tunnelBytes[familyOf(nodeIp)] : isWireGuard(device) ? wireguardBytes : 0;
   const needed = (state.links.find((link) => link.ifname === (overhead > 0 ? device : bridgeName))?.mtu ?? 0) + overhead;
@@ -121,9 +119,9 @@ function wrongNodeIp({ ip, peer, onlyLarge }: Path, state: KernelState, nodeIp: 
   // WireGuard accepts packets from any address.
   if (!peer || onlyLarge || isWireGuard(state.routes.get(ip)?.dev)) return undefined;
   const cause = 'WrongNodeIP';
-  if (!linkWith(nodeIp, state)) return { cause, detail: `no interface has the node IP ${nodeIp}`, evidence: 'sign' };
+  if (!linkWith(state.links, nodeIp)) return { cause, detail: `no interface has the node IP ${nodeIp}`, evidence: 'sign' };
   const { prefsrc, dev, gateway } = state.routes.get(peer.nodeIps[0] ?? '') ?? {};
-  if (!prefsrc || linkWith(prefsrc, state) === linkWith(nodeIp, state)) return undefined;
+  if (!prefsrc || linkWith(state.links, prefsrc) === linkWith(state.links, nodeIp)) return undefined;
   const detail = `the node IP is ${nodeIp}, but the route to ${peer.name} uses ${prefsrc} on ${dev}`;
   // A default route also matches a peer whose own address is the wrong one.
   return { cause, detail, evidence: gateway ? 'none' : 'sign' };

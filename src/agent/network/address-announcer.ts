@@ -4,7 +4,7 @@
  * Adopts the addresses of an earlier agent.
  */
 import { canonical, familyOf } from '../../lib/addresses.ts';
-import { KeyedMutex } from '../../lib/keyed-mutex.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from './bridge.ts';
@@ -23,7 +23,7 @@ export class AddressAnnouncer {
   /** The device of each address. Undefined until an earlier agent's addresses are read. */
   #announced: Map<string, string> | undefined;
   #wanted: readonly string[] = [];
-  readonly #serializer = new KeyedMutex();
+  readonly #serially = mutex();
 
   constructor(options: AddressAnnouncerOptions) {
     this.#options = options;
@@ -33,12 +33,12 @@ export class AddressAnnouncer {
   /** Takes the complete list after every change. The pod network must have started. */
   set(addresses: readonly string[]): Promise<void> {
     this.#wanted = addresses;
-    return this.#serializer.run('', () => this.#apply(false));
+    return this.#serially(() => this.#apply(false));
   }
 
   /** Restores what the kernel drops with a link flap or an address flush, and what a network manager resets. */
   async repair(): Promise<void> {
-    if (this.#wanted.length > 0) await this.#serializer.run('', () => this.#apply(true));
+    if (this.#wanted.length > 0) await this.#serially(() => this.#apply(true));
   }
 
   /** The kernel settings that the announced addresses depend on. `repair` restores them. */

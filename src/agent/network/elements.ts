@@ -4,7 +4,8 @@
 export const table = 'ip kontiki';
 
 /** Elements by map or set; those of sets have an empty value. */
-export type Content = ReadonlyMap<string, ReadonlyMap<string, string>>;
+export type Content = ReadonlyMap<string, Elements>;
+type Elements = ReadonlyMap<string, string>;
 
 /** What a feature has in the table: lines that declare chains, maps and sets and write rules, and the whole content of its sets and maps. */
 export interface Part {
@@ -41,22 +42,12 @@ export class ChangingElements extends Map<string, string> {
  * The lines that give a set or map these elements. `had`: what the kernel has; undefined if unknown; `wanted` itself if that was written last,
  * and may have changed since.
  */
-export function updateOf(
-  kind: 'set' | 'map',
-  name: string,
-  wanted: ReadonlyMap<string, string>,
-  had?: ReadonlyMap<string, string>,
-): string[] {
+export function updateOf(kind: 'set' | 'map', name: string, wanted: Elements, had?: Elements): string[] {
   const changes = wanted instanceof ChangingElements ? wanted.takeChanges() : undefined;
   return changes && had === wanted ? difference(kind, name, changes.now, changes.before) : difference(kind, name, wanted, had);
 }
 
-function difference(
-  kind: 'set' | 'map',
-  name: string,
-  wanted: ReadonlyMap<string, string>,
-  before?: ReadonlyMap<string, string>,
-): string[] {
+function difference(kind: 'set' | 'map', name: string, wanted: Elements, before?: Elements): string[] {
   const element = ([key, value]: [string, string]) => (value ? `${key} : ${value}` : key);
   const gone = [...(before ?? [])].filter(([key, value]) => wanted.get(key) !== value);
   const added = [...wanted].filter(([key, value]) => before?.get(key) !== value);

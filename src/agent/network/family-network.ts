@@ -113,7 +113,7 @@ export class FamilyNetwork {
     await this.#table.replace({ lines: this.#guards() }, this.#masquerade([range.cidr, ...podRanges], range));
     const reportsPathMtu = this.family === 'IPv4' ? await this.#forwardIPv4() : await this.#forwardIPv6();
     this.#tunnelSettings = { mtu, fragments: !reportsPathMtu };
-    if (this.#pluginRanges) await this.#leavePods();
+    if (this.#pluginRanges) await this.#removePodRoutes();
     else await this.#tunnel.start(range, nodeIp, { ...this.#tunnelSettings, links });
     this.#keepDeviceSettings(linkWith(links, nodeIp));
     this.#range = range;
@@ -134,7 +134,8 @@ export class FamilyNetwork {
     this.#otherNodes = [...new Set(addresses)];
     // Must precede the first tunnel packets from these nodes.
     await this.#table.replace(this.#masquerade(this.#podRanges()), otherNodes(this.#otherNodes, this.#gateways()));
-    if (!this.#pluginRanges) await this.#routeAsBefore();
+    // Existing direct routes stay.
+    if (!this.#pluginRanges) await this.#route((peer) => this.hasPlainRoute(peer));
   }
 
   /** The peers whose pods can be reached without the tunnel. Takes up to two seconds, and changes nothing. Undefined: unknown. */
@@ -262,8 +263,7 @@ export class FamilyNetwork {
     // A node that never had IPv6 may lack what the removal needs.
     if (this.family === 'IPv6' && !this.allocator.isUsed) return;
     if (this.allocator.dnsAddress) await this.#dropAddress(this.allocator.dnsAddress);
-    await this.#directRoutes.stop();
-    await this.#tunnel.stop();
+    await this.#removePodRoutes();
     await this.#table.remove();
     await this.sysctls.restore();
     await this.allocator.remove();
@@ -278,8 +278,7 @@ export class FamilyNetwork {
     ];
   }
 
-  /** Removes the routes to pods, if this network attached them until now. */
-  async #leavePods(): Promise<void> {
+  async #removePodRoutes(): Promise<void> {
     await this.#directRoutes.stop();
     await this.#tunnel.stop();
   }
@@ -315,19 +314,12 @@ export class FamilyNetwork {
     return `route replace ${range} dev ${bridgeName}${source}`;
   }
 
-  /** Gives each peer a route, and keeps existing direct routes. */
-  async #routeAsBefore(): Promise<void> {
-    await this.#route((peer) => this.hasPlainRoute(peer));
-  }
-
   /** `uplink` has the node's IP address. Network managers set forwarding for each device that they configure. */
   #keepDeviceSettings(uplink: Link | undefined): void {
     const own = this.#pluginRanges ? [] : [bridgeName, this.#tunnel.name];
     if (this.family === 'IPv6') {
-      this.sysctls.keep(
-        own.map((device) => `/proc/sys/net/ipv6/conf/${device}/disable_ipv6`),
-        '0',
-      );
+      const disabling = own.map((device) => `/proc/sys/net/ipv6/conf/${device}/disable_ipv6`);
+      this.sysctls.keep(disabling, '0');
       return;
     }
     const forwarding = [...own, ...(uplink ? [uplink.ifname] : [])].map(
@@ -355,19 +347,18 @@ export class FamilyNetwork {
     const pathMtu = '/proc/sys/net/ipv4/ip_forward_use_pmtu';
     // For pods of earlier releases, which see their neighbors on the bridge, IP rules must also apply to bridged traffic. Otherwise a
     // reply from a neighbor reached through a Service has the wrong source address.
-    const filtered = { '/proc/sys/net/bridge/bridge-nf-call-iptables': '1' };
-    const [filter] = Object.keys(filtered) as [string];
+    const filter = '/proc/sys/net/bridge/bridge-nf-call-iptables';
     const present = await this.sysctls.set({
       [pathMtu]: '1',
       '/proc/sys/net/ipv4/ip_forward': '1',
       // Pods must reach their neighbors through this node, so it must not send ICMP redirects.
       '/proc/sys/net/ipv4/conf/all/send_redirects': '0',
       ...(this.#pluginRanges && { [loopbackSetting('all')]: '1' }),
-      ...filtered,
+      [filter]: '1',
     });
     if (!present.has(filter)) {
       await this.#executor.run('modprobe', ['br_netfilter']);
-      if (!(await this.sysctls.set(filtered)).has(filter))
+      if (!(await this.sysctls.set({ [filter]: '1' })).has(filter))
         this.#logger.warn({}, 'the kernel lacks br_netfilter: Service traffic between pods on the same node may fail');
     }
     return present.has(pathMtu);

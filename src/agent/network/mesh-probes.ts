@@ -8,7 +8,7 @@ import { connect, createServer, type Server } from 'node:net';
 import { formatAddress } from '../../lib/addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
-import { isObject } from '../../lib/json.ts';
+import { isObject, tryParse } from '../../lib/json.ts';
 import type { LinkReport, ProbeAnswer } from './mesh-links.ts';
 
 /** Reserved addresses (RFC 1112), used only inside WireGuard. A link needs addresses that stay on it while its pod range takes a relay. */
@@ -47,15 +47,10 @@ export function probe(from: string, to: string, clock: Clock, signal: AbortSigna
 }
 
 function parseReport(text: string): LinkReport | undefined {
-  try {
-    const report: unknown = JSON.parse(text);
-    return isObject(report) && Object.values(report).every((ms) => ms === null || Number.isFinite(ms))
-      ? (report as LinkReport)
-      : undefined;
-  } catch {
-    // No agent has answered, or the timeout has cut the report.
-    return undefined;
-  }
+  // The text is not JSON if no agent has answered, or if the timeout has cut the report.
+  const report = tryParse(text);
+  const isValid = isObject(report) && Object.values(report).every((ms) => ms === null || Number.isFinite(ms));
+  return isValid ? (report as LinkReport) : undefined;
 }
 
 /** `reportFor` gets the address of each caller, and returns undefined for one that is no peer. */

@@ -2,6 +2,7 @@
  * WireGuard between nodes: when it runs, each peer's endpoint, and the path of its pod traffic (docs/adr/0047). The caller makes
  * one change at a time, and runs the changes that probes cause through `commit`.
  */
+
 import type { Server } from 'node:net';
 import { familyOf, formatAddress, hostPort, parseAddress } from '../../lib/addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -11,6 +12,7 @@ import { RepeatingTask } from '../../lib/repeating-task.ts';
 import type { PodPath } from '../../machinery/network/pod-paths.ts';
 import { autoWireguardPort, type MeshIdentity, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
 import type { Executor } from '../host/types.ts';
+import { allOrFirstError } from '../promises.ts';
 import { type PodRange, parseRange } from './address.ts';
 import { IpTool, type Link } from './ip-tool.ts';
 import { MeshLinks, type MeshPath, probesToDecide } from './mesh-links.ts';
@@ -262,8 +264,7 @@ export class Mesh {
       if (throughVxlan) links.recordVxlan(key, (await throughVxlan) !== undefined);
       if (!signal.aborted) await this.#commitChanges();
     });
-    const failed = (await Promise.allSettled(probes)).find((result) => result.status === 'rejected');
-    if (failed) throw failed.reason;
+    await allOrFirstError(probes);
   }
 
   async #commitChanges(): Promise<void> {

@@ -11,7 +11,7 @@ import type { Link } from './ip-tool.ts';
 const announceScript = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF);
 my ($index, $mac, @ips) = @ARGV;
 my $own = pack('H12', $mac =~ s/://gr);
-my $everybody = "\\xff" x 6;
+my $broadcast = "\\xff" x 6;
 my ($arp, $icmp);
 for my $round (1 .. 3) {
   for my $ip (@ips) {
@@ -23,8 +23,8 @@ for my $round (1 .. 3) {
     } else {
       $arp or socket($arp, 17, SOCK_RAW, 0) or die "socket: $!";
       my $address = inet_aton($ip);
-      my $frame = $everybody . $own . pack('n n n C2 n', 0x0806, 1, 0x0800, 6, 4, 1) . $own . $address . ("\\0" x 6) . $address;
-      send($arp, $frame, 0, pack('S n i S C2 a8', 17, 0x0806, $index, 1, 0, 6, $everybody)) // die "send: $!";
+      my $frame = $broadcast . $own . pack('n n n C2 n', 0x0806, 1, 0x0800, 6, 4, 1) . $own . $address . ("\\0" x 6) . $address;
+      send($arp, $frame, 0, pack('S n i S C2 a8', 17, 0x0806, $index, 1, 0, 6, $broadcast)) // die "send: $!";
     }
   }
   select(undef, undef, undef, 0.1) if $round < 3;
@@ -49,10 +49,10 @@ if ($ip =~ /:/) {
 } else {
   my $target = inet_aton($ip);
   socket($socket, 17, SOCK_RAW, unpack('S', pack('n', 0x0806))) or die "socket: $!";
-  my $place = pack('S n i S C2 a8', 17, 0x0806, $index, 1, 0, 6, "\\xff" x 6);
-  bind($socket, $place) or die "bind: $!";
+  my $address = pack('S n i S C2 a8', 17, 0x0806, $index, 1, 0, 6, "\\xff" x 6);
+  bind($socket, $address) or die "bind: $!";
   $message = ("\\xff" x 6) . $source . pack('n n n C2 n', 0x0806, 1, 0x0800, 6, 4, 1) . $source . inet_aton($own) . ("\\0" x 6) . $target;
-  $to = $place;
+  $to = $address;
   $answer = sub { length $_[0] >= 42 && substr($_[0], 28, 4) eq $target && substr($_[0], 22, 6) ne $source && unpack('x22 H12', $_[0]) };
 }
 for my $round (1 .. 3) {
@@ -61,8 +61,8 @@ for my $round (1 .. 3) {
     my $ready = '';
     vec($ready, fileno($socket), 1) = 1;
     last unless select($ready, undef, undef, 0.08);
-    recv($socket, my $heard, 1500, 0) // die "recv: $!";
-    my $found = $answer->($heard) or next;
+    recv($socket, my $packet, 1500, 0) // die "recv: $!";
+    my $found = $answer->($packet) or next;
     print $found =~ s/(..)(?=.)/$1:/gr;
     exit;
   }

@@ -5,6 +5,7 @@
  */
 
 import { type Family, families, familyOf, parseAddress } from '../../lib/addresses.ts';
+import { attempts } from '../../lib/attempts.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -126,7 +127,7 @@ class NodePodNetwork implements PodNetwork {
     await this.#serializer.run('node', async () => {
       const ranges = podCidr.split(',').map(parseRange);
       if (parseAddress(nodeIp) === undefined) throw new AgentError('Network', `not an IP address: ${nodeIp}`, { nodeIp });
-      const started = ranges.map((range) => this.#of(familyOf(range.cidr)));
+      const started = ranges.map((range) => this.#all.get(familyOf(range.cidr))!);
       // The rules that guard the tunnel are in the table of the family that carries it.
       if (!started.some(({ family }) => family === familyOf(nodeIp))) {
         const message = `in a single-stack cluster, nodeIp must be of the same IP family as the pod CIDR: ${nodeIp}`;
@@ -299,10 +300,6 @@ class NodePodNetwork implements PodNetwork {
     return protocol === 'udp' && this.tunnelPorts.includes(port);
   }
 
-  #of(family: Family): FamilyNetwork {
-    return this.#all.get(family) as FamilyNetwork;
-  }
-
   /** Changes one family after the other, and remembers the change for later ones. */
   async #change(settings: Settings, change: (family: FamilyNetwork) => Promise<void>): Promise<void> {
     await this.#serializer.run('node', async () => {
@@ -365,10 +362,8 @@ class NodePodNetwork implements PodNetwork {
         .map((range) => ({ nodeName: peer.nodeName, nodeIp: peer.nodeIp, podCidr: range, ...this.#mesh.routeTo(peer) })),
     );
     const addresses = peers.flatMap(({ nodeIp, nodeIps = [nodeIp] }) => (nodeIp === this.#nodeIp ? [] : nodeIps));
-    await family.setPeers(
-      peerRoutes,
-      addresses.filter((address) => familyOf(address) === family.family),
-    );
+    const ofFamily = addresses.filter((address) => isOf(family, address));
+    await family.setPeers(peerRoutes, ofFamily);
   }
 
   /** Probes in a separate queue, since a reply may take a second. */
@@ -423,7 +418,7 @@ class NodePodNetwork implements PodNetwork {
     const pods = [...this.#pods.keys()];
     const links = new Map((await this.#ip.links()).map((link) => [link.ifname, link]));
     const broken = pods.filter((podUid) => !isPlugged(links.get(deviceOf(podUid)), this.#mtu));
-    const errors: unknown[] = [];
+    const { attempt, end } = attempts();
     for (const podUid of broken) {
       const restored = this.#serializer.run(podUid, async () => {
         const namespace = this.#pods.get(podUid);
@@ -434,9 +429,9 @@ class NodePodNetwork implements PodNetwork {
         this.#logger.info({ podUid, code: 'PodLinkRestored' }, "restored a pod's network interface");
       });
       // One pod must not keep the others cut off.
-      await restored.catch((error: unknown) => errors.push(error));
+      await attempt(restored);
     }
-    if (errors.length > 0) throw errors[0];
+    end();
   }
 
   /** Such pods would silently lose their connections. */

@@ -1,8 +1,8 @@
 /** Builds this node's Node object. Pure. */
 
-import { isObject } from '../../lib/json.ts';
 import { networkConditionType, probeCondition } from '../../machinery/network-probe.ts';
 import { canonicalQuantity, formatBytes, formatMilli, quantityValue } from '../../machinery/quantity.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, NodeCondition } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
@@ -20,18 +20,7 @@ export interface NodeFacts {
   options: AgentOptions;
   /** Default: the address in the options. */
   nodeIps?: readonly string[];
-  hostInfo: Pick<
-    HostInfo,
-    | 'capacity'
-    | 'hugePages'
-    | 'kernelVersion'
-    | 'osImage'
-    | 'machineId'
-    | 'bootId'
-    | 'systemUuid'
-    | 'architecture'
-    | 'inUserNamespace'
-  >;
+  hostInfo: Omit<HostInfo, 'usage'>;
   /** The runtime's version, for example `kontiki://0.1.0`, as shown in Node.status. */
   runtimeVersion: string;
   kubeletVersion: string;
@@ -213,24 +202,20 @@ const canonical = (amounts: NodeStatus['capacity'] = {}) =>
 
 /** Ignores heartbeat times. */
 export function statusDiffers(wanted: NodeStatus, stored: NodeStatus | undefined): boolean {
-  const comparable = (status: NodeStatus | undefined) =>
-    JSON.stringify(
-      [
-        status?.addresses,
-        canonical(status?.capacity),
-        canonical(status?.allocatable),
-        status?.images ?? [],
-        status?.runtimeHandlers ?? [],
-        status?.features,
-        status?.declaredFeatures,
-        status?.daemonEndpoints,
-        status?.nodeInfo,
-        wanted.conditions?.map(({ type }) => {
-          const found = status?.conditions?.find((condition) => condition.type === type);
-          return [found?.status, found?.reason, found?.message];
-        }),
-      ],
-      (_, value) => (isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value),
-    );
-  return comparable(wanted) !== comparable(stored) || isProbeGone(wanted, stored);
+  const comparable = (status: NodeStatus | undefined) => [
+    status?.addresses,
+    canonical(status?.capacity),
+    canonical(status?.allocatable),
+    status?.images ?? [],
+    status?.runtimeHandlers ?? [],
+    status?.features,
+    status?.declaredFeatures,
+    status?.daemonEndpoints,
+    status?.nodeInfo,
+    wanted.conditions?.map(({ type }) => {
+      const found = status?.conditions?.find((condition) => condition.type === type);
+      return [found?.status, found?.reason, found?.message];
+    }),
+  ];
+  return !sameJson(comparable(wanted), comparable(stored)) || isProbeGone(wanted, stored);
 }

@@ -21,7 +21,7 @@ import { wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts'
 import { probeAnnotation, probeCondition } from '../../machinery/network-probe.ts';
 import { nodes } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
-import { isReason } from '../../machinery/status.ts';
+import { unless } from '../../machinery/status.ts';
 import type { Node } from '../../machinery/types.ts';
 import { type AgentOptions, nodeIpsOf } from '../agent-options.ts';
 import type { PressureCondition } from '../eviction/types.ts';
@@ -85,12 +85,18 @@ const retryMsMax = 5_000;
 export class NodeStatusUpdater {
   readonly #options: NodeStatusUpdaterOptions;
   readonly #own: Informer<Node>;
-  readonly #all: Informer<Node>;
+  /** All Nodes, reduced by `networkPart`. */
+  readonly nodes: Informer<Node>;
   readonly #waker: Waker;
   readonly #stop = new AbortController();
   readonly #networkStarted = Promise.withResolvers<void>();
   readonly #known = Promise.withResolvers<void>();
   readonly #networkReported = Promise.withResolvers<void>();
+  /** Resolves when the Node was seen in the API. */
+  readonly known = this.#known.promise;
+  readonly networkStarted = this.#networkStarted.promise;
+  /** Resolves when the Node in the API reports that the pod network has started. */
+  readonly networkReported = this.#networkReported.promise;
   readonly #labelListeners: (() => void)[] = [];
   #networkUp = false;
   #podCidr = '';
@@ -106,7 +112,7 @@ export class NodeStatusUpdater {
     const { client, clock, random, logger } = options;
     const common = { client, clock, random, logger, resource: nodes };
     this.#own = new Informer({ ...common, fieldSelector: `metadata.name=${options.options.nodeName}` });
-    this.#all = new Informer({ ...common, networkOnly: true });
+    this.nodes = new Informer({ ...common, networkOnly: true });
     this.#waker = new Waker(clock);
     this.#node = this.#wantedNode();
   }
@@ -121,32 +127,13 @@ export class NodeStatusUpdater {
     this.#labelListeners.push(listener);
   }
 
-  /** All Nodes, reduced by `networkPart`. */
-  get nodes(): Informer<Node> {
-    return this.#all;
-  }
-
-  /** Resolves when the Node was seen in the API. */
-  get known(): Promise<void> {
-    return this.#known.promise;
-  }
-
-  get networkStarted(): Promise<void> {
-    return this.#networkStarted.promise;
-  }
-
-  /** Resolves when the Node in the API reports that the pod network has started. */
-  get networkReported(): Promise<void> {
-    return this.#networkReported.promise;
-  }
-
   start(facts: NodeFacts): void {
     const { clock, logger } = this.#options;
     this.#own.onChange(({ type, object }) => {
       if (type !== 'deleted') this.#seen(object);
       this.#waker.wake();
     });
-    this.#all.onChange(() => this.#waker.wake());
+    this.nodes.onChange(() => this.#waker.wake());
     this.#poller = new RepeatingTask({
       clock,
       intervalMs: pollIntervalMs,
@@ -164,7 +151,7 @@ export class NodeStatusUpdater {
     const signal = this.#stop.signal;
     this.#loops = [
       this.#own.start(signal),
-      this.#all.start(signal),
+      this.nodes.start(signal),
       this.#loop('update the node status', signal, async () => {
         const isConnected = this.#networkUp;
         await this.#syncNode(facts);
@@ -207,11 +194,8 @@ export class NodeStatusUpdater {
       } catch (error) {
         if (signal.aborted) return;
         logger.warn({ error }, `failed to ${what}; retrying`);
-        await this.#waker.sleep(
-          this.#waker.count,
-          clock.wallMs() + retryDelayMs(backoff.nextMs(), error, this.#options.random),
-          signal,
-        );
+        const waitMs = retryDelayMs(backoff.nextMs(), error, this.#options.random);
+        await this.#waker.sleep(this.#waker.count, clock.wallMs() + waitMs, signal);
       }
     }
   }
@@ -258,16 +242,13 @@ export class NodeStatusUpdater {
     if (missing.length === 0 && annotations.length === 0 && !differs) return;
     // A strategic merge keeps other components' conditions and addresses. Labels are sent with the status, as kubelets do, so that a
     // webhook or policy that protects Nodes cannot keep the node from becoming Ready.
+    const metadata = {
+      labels: Object.fromEntries(missing),
+      annotations: Object.fromEntries(annotations.map(([key, value]) => [key, value ?? null])),
+    };
     const patch = {
-      ...(missing.length > 0 || annotations.length > 0
-        ? {
-            metadata: {
-              labels: Object.fromEntries(missing),
-              annotations: Object.fromEntries(annotations.map(([key, value]) => [key, value ?? null])),
-            },
-          }
-        : {}),
-      ...(differs ? { status: statusPatch(status, node.status) } : {}),
+      ...(missing.length + annotations.length > 0 && { metadata }),
+      ...(differs && { status: statusPatch(status, node.status) }),
     };
     this.#seen(await client.patch(nodes, options.nodeName, 'strategic', patch, { subresource: 'status', signal }));
   }
@@ -284,12 +265,8 @@ export class NodeStatusUpdater {
 
   async #register(signal: AbortSignal): Promise<Node> {
     const { client, options } = this.#options;
-    try {
-      return await client.create(nodes, this.#wantedNode(), { signal });
-    } catch (error) {
-      if (!isReason(error, 'AlreadyExists')) throw error;
-      return client.get(nodes, options.nodeName, { signal });
-    }
+    const created = await unless('AlreadyExists', client.create(nodes, this.#wantedNode(), { signal }));
+    return created ?? client.get(nodes, options.nodeName, { signal });
   }
 
   /** The error that keeps pods from starting here. */
@@ -342,8 +319,8 @@ export class NodeStatusUpdater {
       logger.info({ podCidr }, 'pod network started');
       this.#waker.wake();
     }
-    if (this.#all.isSynced) {
-      const peers = peersOf(this.#all.list(), options.nodeName);
+    if (this.nodes.isSynced) {
+      const peers = peersOf(this.nodes.list(), options.nodeName);
       const peersJson = JSON.stringify(peers);
       if (peersJson !== this.#appliedPeers) await network.setPeers(peers);
       this.#appliedPeers = peersJson;

@@ -24,10 +24,7 @@ export function backOffRemainingMs(state: BackOff, failedAtMs: number, nowMs: nu
 export function raiseBackOff(state: BackOff, failedAtMs: number, nowMs: number): Required<BackOff> {
   const { backOffMs, backOffRaisedAtMs } = state;
   const fresh = backOffMs === undefined || backOffRaisedAtMs === undefined || failedAtMs - backOffRaisedAtMs > forgetAfterMs;
-  return {
-    backOffMs: fresh ? backOffFirstMs : backoffMs(1, backOffMs, backOffMaxMs),
-    backOffRaisedAtMs: nowMs,
-  };
+  return { backOffMs: fresh ? backOffFirstMs : backoffMs(1, backOffMs, backOffMaxMs), backOffRaisedAtMs: nowMs };
 }
 
 /** `10s`, `1m20s`, `5m0s`: Kubernetes' format in messages. */

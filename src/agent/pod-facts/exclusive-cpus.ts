@@ -122,7 +122,7 @@ function mostAtOnce(spec: PodSpec): number {
  */
 export function choose(free: readonly Cpu[], count: number): number[] {
   const chosen: number[] = [];
-  const nodes = groupsOf(free, ({ numaNode }) => numaNode);
+  const nodes = groupsOf(free, 'numaNode');
   while (chosen.length < count && nodes.length > 0) {
     const missing = count - chosen.length;
     // The smallest NUMA node that fits, to keep large ones unfragmented; else the largest.
@@ -135,7 +135,7 @@ export function choose(free: readonly Cpu[], count: number): number[] {
 }
 
 function chooseInNode(node: readonly Cpu[], count: number): number[] {
-  const cores = groupsOf(node, ({ core }) => core);
+  const cores = groupsOf(node, 'core');
   const threadsPerCore = Math.max(...cores.map((core) => core.length));
   const whole = cores.filter((core) => core.length === threadsPerCore).slice(0, Math.floor(count / threadsPerCore));
   const others = cores.filter((core) => !whole.includes(core)).toSorted(bySize);
@@ -147,6 +147,4 @@ function chooseInNode(node: readonly Cpu[], count: number): number[] {
 
 const bySize = (a: readonly unknown[], b: readonly unknown[]) => a.length - b.length;
 
-function groupsOf(cpus: readonly Cpu[], keyOf: (cpu: Cpu) => number): Cpu[][] {
-  return [...Map.groupBy(cpus, keyOf).values()];
-}
+const groupsOf = (cpus: readonly Cpu[], key: keyof Cpu): Cpu[][] => [...Map.groupBy(cpus, (cpu) => cpu[key]).values()];

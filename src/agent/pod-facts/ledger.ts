@@ -18,6 +18,8 @@ export interface Shortage {
   capacity: number;
 }
 
+const measureFields = { cpu: 'cpuMilli', memory: 'memoryBytes', 'ephemeral-storage': 'ephemeralStorageBytes' } as const;
+
 export class Ledger {
   readonly allocatable: Capacity;
   readonly #held = new Map<string, PodNeeds>();
@@ -47,26 +49,14 @@ export class Ledger {
   reserve(podUid: string, needs: PodNeeds, scalars: Readonly<Record<string, number>> = {}): Shortage | undefined {
     if (this.#held.has(podUid)) return undefined;
     const used = this.reserved();
-    const { cpuMilli, memoryBytes, ephemeralStorageBytes, pods } = this.allocatable;
-    const checks: Shortage[] = [
-      { resource: 'pods', requested: 1, used: used.pods, capacity: pods },
-      { resource: 'cpu', requested: needs.cpuMilli, used: used.cpuMilli, capacity: cpuMilli },
-      { resource: 'memory', requested: needs.memoryBytes, used: used.memoryBytes, capacity: memoryBytes },
-      {
-        resource: 'ephemeral-storage',
-        requested: needs.ephemeralStorageBytes,
-        used: used.ephemeralStorageBytes,
-        capacity: ephemeralStorageBytes,
-      },
-      ...Object.entries(needs.scalars ?? {})
-        .filter(([resource]) => scalars[resource] !== undefined || !resource.includes('/'))
-        .map(([resource, requested]) => ({
-          resource,
-          requested,
-          used: this.#reservedOf(resource),
-          capacity: scalars[resource] ?? 0,
-        })),
-    ];
+    const checks: Shortage[] = [{ resource: 'pods', requested: 1, used: used.pods, capacity: this.allocatable.pods }];
+    for (const [resource, field] of Object.entries(measureFields)) {
+      checks.push({ resource, requested: needs[field], used: used[field], capacity: this.allocatable[field] });
+    }
+    for (const [resource, requested] of Object.entries(needs.scalars ?? {})) {
+      if (scalars[resource] === undefined && resource.includes('/')) continue;
+      checks.push({ resource, requested, used: this.#reservedOf(resource), capacity: scalars[resource] ?? 0 });
+    }
     const shortage = checks.find(({ requested, used, capacity }) => requested > 0 && used + requested > capacity);
     if (!shortage) this.#held.set(podUid, needs);
     return shortage;
@@ -85,19 +75,11 @@ export class Ledger {
   resize(podUid: string, needs: PodNeeds): Shortage | undefined {
     const held = this.#held.get(podUid) ?? { cpuMilli: 0, memoryBytes: 0, ephemeralStorageBytes: 0 };
     const sum = this.reserved();
-    const grown = (
-      [
-        ['memory', 'memoryBytes'],
-        ['cpu', 'cpuMilli'],
-      ] as const
-    )
-      .filter(([, field]) => needs[field] > held[field])
-      .map(([resource, field]) => ({
-        resource,
-        requested: needs[field],
-        used: sum[field] - held[field],
-        capacity: this.allocatable[field],
-      }));
+    const grown = (['memory', 'cpu'] as const).flatMap((resource) => {
+      const field = measureFields[resource];
+      if (needs[field] <= held[field]) return [];
+      return { resource, requested: needs[field], used: sum[field] - held[field], capacity: this.allocatable[field] };
+    });
     const never = grown.find(({ requested, capacity }) => requested > capacity);
     const shortage = never ?? grown.find(({ requested, used, capacity }) => used + requested > capacity);
     if (!shortage) this.#held.set(podUid, { ...needs, ...larger(held, needs) });

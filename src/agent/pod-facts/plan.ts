@@ -92,16 +92,13 @@ export function planPod(spec: PodSpec, input: PlanInput): PodPlan {
       continue;
     }
     if (appBegun || (run?.exit?.code === 0 && !run.former)) continue;
-    if (!run || run.state === 'creating' || run.former) {
-      startOrWait(container, state, input, plan);
-      return plan;
+    if (run && run.state !== 'creating' && !run.former) {
+      if (run.state === 'running') return plan;
+      if (endedForGood(spec, container, record)) return ending(spec, record, plan);
     }
-    if (run.state === 'running') return plan;
-    if (endedForGood(spec, container, record)) return ending(spec, record, plan);
     startOrWait(container, state, input, plan);
     return plan;
   }
-
   for (const container of spec.containers) {
     const state = recordOf(container.name);
     if (state.current?.state === 'running') continue;

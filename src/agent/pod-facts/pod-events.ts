@@ -1,4 +1,5 @@
 import type { Finding } from '../../machinery/findings.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 
 /** Works like the EventRecorder of src/machinery: never throws, never waits. */
@@ -11,4 +12,16 @@ export interface PodEvents {
     fieldPath?: string,
     finding?: Finding,
   ): void;
+}
+
+/** Records a Warning on the PVC of a volume, if it has one. */
+export function warnClaim(events: PodEvents, { spec }: PersistentVolume, reason: string, message: string): void {
+  const { namespace = '', name, uid = '' } = spec?.claimRef ?? {};
+  if (!name) return;
+  events.record(
+    { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { namespace, name, uid } },
+    'Warning',
+    reason,
+    message,
+  );
 }

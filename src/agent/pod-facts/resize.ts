@@ -94,12 +94,7 @@ export function restartsFor({ resizePolicy = [] }: Container, changed: readonly 
 export function looser(a: CgroupLimits, b: CgroupLimits): CgroupLimits {
   const quota = a.cpuQuotaMicros && b.cpuQuotaMicros ? Math.max(a.cpuQuotaMicros, b.cpuQuotaMicros) : undefined;
   const memory = a.memoryLimitBytes && b.memoryLimitBytes ? Math.max(a.memoryLimitBytes, b.memoryLimitBytes) : undefined;
-  return {
-    ...b,
-    cpuShares: Math.max(a.cpuShares, b.cpuShares),
-    cpuQuotaMicros: quota,
-    memoryLimitBytes: memory,
-  };
+  return { ...b, cpuShares: Math.max(a.cpuShares, b.cpuShares), cpuQuotaMicros: quota, memoryLimitBytes: memory };
 }
 
 /** A memory limit that will be lowered while the container runs. */

@@ -256,32 +256,29 @@ function conditions(
   );
   const unready = [...sidecars, ...containerStatuses].filter((status) => !status.ready).map(({ name }) => name);
   const ended = phase === 'Succeeded' ? { reason: 'PodCompleted' } : phase === 'Failed' ? { reason: 'PodFailed' } : undefined;
-  const containersReady =
+  const notReady =
     ended ??
     (unready.length
       ? { reason: 'ContainersNotReady', message: `containers with unready status: [${unready.join(' ')}]` }
       : undefined);
   const incomplete = initIncomplete(input);
-  const initialized =
-    phase === 'Succeeded'
-      ? make('Initialized', true, { reason: 'PodCompleted' })
-      : incomplete.length
-        ? make('Initialized', false, {
-            reason: 'ContainersNotInitialized',
-            message: `containers with incomplete status: [${incomplete.join(' ')}]`,
-          })
-        : make('Initialized', true);
-  const notReady = containersReady ?? unmetReadinessGate(pod);
+  const initializing = {
+    reason: 'ContainersNotInitialized',
+    message: `containers with incomplete status: [${incomplete.join(' ')}]`,
+  };
+  /** A condition that holds unless there is a reason. */
+  const unless = (type: string, why: { reason: string } | undefined) => make(type, !why, why);
+  const noSandbox = {
+    reason: 'PodSandboxNotReady',
+    message: record.hadSandbox ? 'pod sandbox is not ready' : 'no pod sandbox exists',
+  };
   const own = [
-    input.sandboxReady
-      ? make('PodReadyToStartContainers', true)
-      : make('PodReadyToStartContainers', false, {
-          reason: 'PodSandboxNotReady',
-          message: record.hadSandbox ? 'pod sandbox is not ready' : 'no pod sandbox exists',
-        }),
-    initialized,
-    make('Ready', !notReady, notReady),
-    make('ContainersReady', !containersReady, containersReady),
+    unless('PodReadyToStartContainers', input.sandboxReady ? undefined : noSandbox),
+    phase === 'Succeeded'
+      ? make('Initialized', true, ended)
+      : unless('Initialized', incomplete.length ? initializing : undefined),
+    unless('Ready', notReady ?? unmetReadinessGate(pod)),
+    unless('ContainersReady', notReady),
     ...(mayRestartAll(pod.spec!)
       ? [make('AllContainersRestarting', record.restartsAll !== undefined, ended ?? restarting(record))]
       : []),

@@ -81,11 +81,8 @@ function checkNotRoot(request: UserRequest, numeric: boolean, named: string): vo
   }
   if (request.runAsUser !== undefined) return;
   if (!numeric) {
-    throw new AgentError(
-      'ContainerConfig',
-      `container has runAsNonRoot and image has non-numeric user (${named}), cannot verify user is non-root ${where}`,
-      refused,
-    );
+    const why = `image has non-numeric user (${named}), cannot verify user is non-root`;
+    throw new AgentError('ContainerConfig', `container has runAsNonRoot and ${why} ${where}`, refused);
   }
   if (Number(named) === 0) {
     throw new AgentError('ContainerConfig', `container has runAsNonRoot and image will run as root ${where}`, refused);

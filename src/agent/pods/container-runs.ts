@@ -1,4 +1,5 @@
 /** The containers of a pod: starts, observes, probes and stops their runs. */
+
 import type { Finding } from '../../machinery/findings.ts';
 import { restartPolicyOf } from '../../machinery/pods/after-exit.ts';
 import type { Container, Probe } from '../../machinery/types.ts';
@@ -7,6 +8,7 @@ import { type PodPlan, staysExited } from '../pod-facts/plan.ts';
 import { containersOf, ephemeralOf, type PodContext } from '../pod-facts/pod-context.ts';
 import { type ContainerRun, containerId, leaseLostExit, type RecordOf, type RunOf, restartingAll } from '../pod-facts/record.ts';
 import { hasUserNamespace } from '../pod-facts/user-namespaces.ts';
+import { allOrFirstError } from '../promises.ts';
 import { fieldPathOf, type LaunchParts, launchContainer, noteEnd, noteStart, releaseRun } from './containers/container-launch.ts';
 import { ContainerWaiting } from './containers/container-waiting.ts';
 import { ImagePuller, pullPolicyOf } from './containers/image-puller.ts';
@@ -92,13 +94,7 @@ export class ContainerRuns {
         this.restart(container, run, message, { graceSeconds, finding });
       },
     });
-    this.#stopper = new ContainerStopper({
-      parts,
-      paths,
-      waker,
-      address,
-      observe: (container, run) => this.#observe(container, run),
-    });
+    this.#stopper = new ContainerStopper({ parts, paths, waker, address, observe: this.#observe.bind(this) });
   }
 
   /** Adopts what an earlier agent left running, and removes starts that were interrupted before the process began. */
@@ -266,8 +262,7 @@ export class ContainerRuns {
       }
     }
     // Wait for all of them, so that nothing continues during a teardown.
-    const ends = await Promise.allSettled(stops);
-    for (const end of ends) if (end.status === 'rejected') throw end.reason;
+    await allOrFirstError(stops);
     return stops.length > 0;
   }
 
@@ -312,14 +307,12 @@ export class ContainerRuns {
 
   /** The end of a run is recorded before its remains are removed, so that they are found again after a crash or failure. */
   async #release(container: Container, run: ContainerRun): Promise<void> {
-    const parts = this.#parts;
     const { paths, save } = this.#context;
     const known = this.#releases.get(run.id);
     if (known) return known;
-    const release = (async () => {
-      await releaseRun({ parts, paths }, container.name, run);
-      await save();
-    })().finally(() => this.#releases.delete(run.id));
+    const release = releaseRun({ parts: this.#parts, paths }, container.name, run)
+      .then(save)
+      .finally(() => this.#releases.delete(run.id));
     this.#releases.set(run.id, release);
     return release;
   }
@@ -331,23 +324,9 @@ export class ContainerRuns {
     signal.throwIfAborted();
     try {
       this.waits.begin(container.name);
-      await launchContainer(
-        {
-          parts,
-          pod: this.#context.pod(),
-          record,
-          paths,
-          volumes: setup.volumes,
-          objects,
-          puller: this.#puller,
-          values: this.#context.values(),
-          cgroupParent: setup.cgroupParent,
-          save,
-          signal,
-        },
-        container,
-        attempt,
-      );
+      const { volumes, cgroupParent } = setup;
+      const ofPod = { pod: this.#context.pod(), record, paths, volumes, objects, values: this.#context.values(), cgroupParent };
+      await launchContainer({ ...ofPod, parts, puller: this.#puller, save, signal }, container, attempt);
     } catch (error) {
       if (!(error instanceof ContainerWaiting)) throw error;
       this.waits.delay(container.name, error);
@@ -417,10 +396,8 @@ export class ContainerRuns {
     const pod = this.#context.pod();
     if (this.#stopper.isStopping(run)) return;
     parts.events.record(pod, 'Normal', 'Killing', message, fieldPathOf(pod, container.name), finding);
-    this.#stop(container, run, {
-      quiet: true,
-      ...(graceSeconds === undefined ? {} : { graceSeconds: Number(graceSeconds) }),
-    }).catch((error: unknown) => {
+    const request = { quiet: true, graceSeconds: graceSeconds === undefined ? undefined : Number(graceSeconds) };
+    this.#stop(container, run, request).catch((error: unknown) => {
       if (!this.#options.signal.aborted)
         parts.logger.warn({ error, container: container.name }, 'failed to stop a container for its restart');
     });

@@ -1,9 +1,11 @@
 /** Pod deletion: tracks the remaining grace period, and removes the pod from the API once it has stopped. */
-import { type Clock, delay } from '../../lib/clock.ts';
+
+import type { Clock } from '../../lib/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { pods } from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
+import { waitAtMost } from '../promises.ts';
 
 /** If the API does not accept the last status, the pod still ends after this time. */
 const lastStatusMs = 10_000;
@@ -50,9 +52,7 @@ export class Deletion {
   async finish({ metadata }: Pod, flushed: Promise<void>, signal: AbortSignal): Promise<void> {
     const { client, clock } = this.#parts;
     const { name, namespace, uid } = metadata;
-    const waited = new AbortController();
-    await Promise.race([flushed, delay(clock, lastStatusMs, waited.signal).catch(() => undefined)]);
-    waited.abort();
+    await waitAtMost(clock, lastStatusMs, flushed);
     // A conflict is retried: it is either a concurrent write, or a new pod with this name, which the watch will report.
     await ifFound(client.delete(pods, name, { namespace, gracePeriodSeconds: 0, preconditions: { uid: uid! }, signal }));
   }

@@ -2,7 +2,7 @@
  * Drains a pod's Service traffic before its stop signal. A signalled process closes its connections at once, while a proxy may be
  * sending it a request that is not safe to retry.
  */
-import { type Clock, delay } from '../../lib/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
 import type { EndpointSlice, Pod } from '../../machinery/types.ts';
 
 /**
@@ -31,11 +31,7 @@ export async function drainEndpoints(
   if (!slices().some((slice) => routesTo(pod, slice, isServing))) return;
   // Leave half of a short grace period to the application.
   const graceMs = Number(pod.metadata.deletionGracePeriodSeconds ?? 30) * 1_000;
-  const over = new AbortController();
-  const timer = clock.setTimer(Math.min(timeoutMs, graceMs / 2), () =>
-    over.abort(new Error('timed out waiting for endpoint removal')),
-  );
-  const inTime = AbortSignal.any([signal, over.signal]);
+  const inTime = timeoutSignal(clock, Math.min(timeoutMs, graceMs / 2), signal);
   try {
     while (slices().some((slice) => routesTo(pod, slice, isOffered))) await delay(clock, pollIntervalMs, inTime);
     const revision = Math.max(0, ...slices().map(({ metadata }) => Number(metadata.resourceVersion ?? 0)));
@@ -43,8 +39,6 @@ export async function drainEndpoints(
   } catch {
     // Timed out, or the daemon that tracks the other nodes has just exited. The pod terminates anyway.
     signal.throwIfAborted();
-  } finally {
-    timer.cancel();
   }
   await delay(clock, Math.min(settleMs, graceMs / 2), signal);
 }

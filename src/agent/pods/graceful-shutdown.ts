@@ -13,6 +13,7 @@ import type { Node, Pod } from '../../machinery/types.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { isCritical } from '../eviction/rank.ts';
 import type { NodeStatusUpdater } from '../node-status/node-status-updater.ts';
+import { waitAtMost } from '../promises.ts';
 import type { PodManager } from './pod-manager.ts';
 import type { PodWorker } from './worker.ts';
 
@@ -79,20 +80,15 @@ export class GracefulShutdown {
       await this.#end(worker, Math.max(1, Math.floor(ms / 1_000)));
       left.delete(worker);
     });
-    const done = new AbortController();
-    const over = delay(clock, ms + releaseMs, done.signal).catch(() => undefined);
-    await Promise.race([Promise.all(ends), over]);
-    done.abort();
+    await waitAtMost(clock, ms + releaseMs, Promise.all(ends));
     if (left.size > 0) {
-      logger.warn(
-        { pods: [...left].map(({ pod }) => pod().metadata.name) },
-        'pods did not stop within the shutdown grace period',
-      );
+      const names = [...left].map(({ pod }) => pod().metadata.name);
+      logger.warn({ pods: names }, 'pods did not stop within the shutdown grace period');
     }
   }
 
   async #end(worker: PodWorker, secondsMax: number): Promise<void> {
-    const { options } = this.#parts;
+    const { options, clock } = this.#parts;
     const pod = worker.pod();
     const graceSeconds = Math.min(Number(pod.spec?.terminationGracePeriodSeconds ?? 30), secondsMax);
     const gone = worker.start();
@@ -105,21 +101,10 @@ export class GracefulShutdown {
       await worker.evict({ reason: 'Terminated', message, graceSeconds, disruption: true });
     }
     const moved = action === 'moves' && this.#move(pod, graceSeconds, secondsMax);
-    if (moved && (await this.#soon(moved))) return gone;
+    if (moved && (await waitAtMost(clock, apiMs, moved))) return gone;
     if (action !== 'fails') worker.rest(graceSeconds);
     await Promise.race([worker.ended, gone]);
-    if (moved && (await this.#soon(moved))) await gone;
-  }
-
-  async #soon(moved: Promise<boolean>): Promise<boolean> {
-    const done = new AbortController();
-    const late = delay(this.#parts.clock, apiMs, done.signal).then(
-      () => false,
-      () => false,
-    );
-    const isMoved = await Promise.race([moved, late]);
-    done.abort();
-    return isMoved;
+    if (moved && (await waitAtMost(clock, apiMs, moved))) await gone;
   }
 
   /** False when the API does not accept it. */

@@ -20,15 +20,8 @@ export interface PodLoopOptions {
   signal: AbortSignal;
 }
 
-export async function repeatSteps({
-  step,
-  terminating,
-  isCancelled,
-  waker,
-  clock,
-  logger,
-  signal,
-}: PodLoopOptions): Promise<void> {
+export async function repeatSteps(options: PodLoopOptions): Promise<void> {
+  const { step, terminating, isCancelled, waker, clock, logger, signal } = options;
   const backoff = new Backoff(errorRetryMsMin, errorRetryMsMax);
   while (!signal.aborted) {
     const seen = waker.count;

@@ -10,9 +10,9 @@ import { pods } from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { isAgentError } from '../errors.ts';
 import { preempt } from '../eviction/preemption.ts';
-import type { EvictablePod } from '../eviction/pressure-relief.ts';
 import type { ImageUser } from '../images/types.ts';
 import { type PodRecord, podPaths } from '../pod-facts/record.ts';
+import { succeeds } from '../promises.ts';
 import { imageVolumeId, imageVolumesOf } from './containers/image-volumes.ts';
 import { type StaticPodParts, StaticPods } from './static/static-pods.ts';
 import { PodWorker, type PodWorkerParts } from './worker.ts';
@@ -46,19 +46,10 @@ export class PodManager {
   #running: Promise<void>[] = [];
 
   constructor(parts: PodManagerParts, random: Random) {
-    this.#parts = {
-      ...parts,
-      preempt: (pod, shortage, signal) => preempt(this.evictablePods(), pod, shortage, signal),
-    };
+    this.#parts = { ...parts, preempt: (pod, shortage, signal) => preempt(this.all(), pod, shortage, signal) };
     const { client, clock, logger, options } = parts;
-    this.#informer = new Informer({
-      client,
-      clock,
-      random,
-      logger,
-      resource: pods,
-      fieldSelector: `spec.nodeName=${options.nodeName}`,
-    });
+    const fieldSelector = `spec.nodeName=${options.nodeName}`;
+    this.#informer = new Informer({ client, clock, random, logger, resource: pods, fieldSelector });
     this.#static = new StaticPods(parts, {
       workers: () => [...this.#workers.values()].filter(({ record }) => record.static),
       add: (pod) => this.#add(new PodWorker({ pod, static: true, parts: this.#parts })),
@@ -93,10 +84,11 @@ export class PodManager {
 
   /** Finds a worker by pod name. If a terminating pod and a newer one share the name, returns the newer. */
   find(namespace: string, name: string): PodWorker | undefined {
-    const named = [...this.#workers.values()].filter(
-      ({ pod }) => pod().metadata.namespace === namespace && pod().metadata.name === name,
-    );
-    return named.at(-1);
+    return this.#named(namespace, name).at(-1);
+  }
+
+  #named(namespace: string | undefined, name: string): PodWorker[] {
+    return this.all().filter(({ pod }) => pod().metadata.namespace === namespace && pod().metadata.name === name);
   }
 
   get(uid: string): PodWorker | undefined {
@@ -110,10 +102,6 @@ export class PodManager {
 
   /** The workers in order of arrival. */
   all(): PodWorker[] {
-    return [...this.#workers.values()];
-  }
-
-  evictablePods(): EvictablePod[] {
     return [...this.#workers.values()];
   }
 
@@ -140,10 +128,7 @@ export class PodManager {
    * to the same files corrupt them. Undefined when there is nothing to wait for.
    */
   #endOfOlder({ metadata: { namespace, name } }: Pod): Promise<unknown> | undefined {
-    const older = [...this.#workers.values()].filter(({ pod, record }) => {
-      const { metadata } = pod();
-      return metadata.namespace === namespace && metadata.name === name && !record.static && !record.ended;
-    });
+    const older = this.#named(namespace, name).filter(({ record }) => !record.static && !record.ended);
     return older.length > 0 ? Promise.all(older.map((worker) => Promise.race([worker.ended, worker.start()]))) : undefined;
   }
 
@@ -181,12 +166,8 @@ export class PodManager {
 
   /** Terminates pods that ran here but that the API does not list. */
   async #endUnknown(): Promise<void> {
-    try {
-      await this.#informer.synced(this.#stop.signal);
-    } catch {
-      // Only agent shutdown cancels the wait.
-      return;
-    }
+    // Only agent shutdown cancels the wait.
+    if (!(await succeeds(this.#informer.synced(this.#stop.signal)))) return;
     const known = new Set(this.#informer.list().map(({ metadata }) => metadata.uid!));
     for (const worker of this.#workers.values()) if (!known.has(worker.uid) && !worker.record.static) worker.removed();
     this.#hasSynced = true;

@@ -32,6 +32,7 @@ import { inForce, looser } from '../pod-facts/resize.ts';
 import { hasUserNamespace, mappingOf } from '../pod-facts/user-namespaces.ts';
 import type { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import type { HostPorts } from '../ports/host-ports.ts';
+import { allOrFirstError } from '../promises.ts';
 import type { PodRuntime, Sandboxes } from '../runtime/types.ts';
 import type { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
 import type { KubeletDir } from '../volumes/csi/kubelet-dir.ts';
@@ -107,9 +108,8 @@ export class PodSetup {
     this.#objects = objects;
     const { paths } = context;
     const { executor, client, clock, logger } = parts;
-    const tokens = new PodTokens({ client, clock, logger, tokenKey: parts.tokenKey, volumesDir: paths.volumes });
-    this.#tokens = tokens;
-    const certificates = new PodCertificates({
+    this.#tokens = new PodTokens({ client, clock, logger, tokenKey: parts.tokenKey, volumesDir: paths.volumes });
+    this.#certificates = new PodCertificates({
       client,
       clock,
       logger,
@@ -118,13 +118,12 @@ export class PodSetup {
       volumesDir: paths.volumes,
       onAnswer: () => context.waker.wake(),
     });
-    this.#certificates = certificates;
     const sources = {
       configMap: objects.configMap,
       secret: objects.secret,
       trustBundles: objects.trustBundles,
-      token: (volume: string, path: string) => tokens.get(volume, path),
-      certificate: (volume: string, index: number) => certificates.get(volume, index),
+      token: (volume: string, path: string) => this.#tokens.get(volume, path),
+      certificate: (volume: string, index: number) => this.#certificates.get(volume, index),
     };
     this.volumes = parts.newPodVolumes({
       paths,
@@ -179,8 +178,7 @@ export class PodSetup {
       return this.#prepareVolumes(pod, signal);
     }
     // They do not depend on each other. Wait for both, so that nothing continues during a teardown.
-    const results = await Promise.allSettled([this.#prepareSandbox(pod, signal), this.#prepareVolumes(pod, signal)]);
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    await allOrFirstError([this.#prepareSandbox(pod, signal), this.#prepareVolumes(pod, signal)]);
   }
 
   /** Rejects with AgentError 'Device' while a driver is unavailable or cannot prepare its devices. */

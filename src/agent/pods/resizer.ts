@@ -97,12 +97,9 @@ export class PodResizer {
     const changed = wanted ? changedContainers(wanted.spec!, pod().spec!) : [];
     const isShared = changedAmounts(wanted?.spec?.resources, pod().spec?.resources).length > 0;
     if (!wanted || (changed.length === 0 && !isShared)) return undefined;
-    if (
-      changed.some(
-        ({ name, resources }) =>
-          record.ownProcessors?.[name] && changedAmounts(resources, resourcesIn(pod())(name)).includes('cpu'),
-      )
-    ) {
+    const changesExclusiveCpus = ({ name, resources }: Container) =>
+      record.ownProcessors?.[name] && changedAmounts(resources, resourcesIn(pod())(name)).includes('cpu');
+    if (changed.some(changesExclusiveCpus)) {
       this.#pending = exclusiveCpusRefusal;
       return undefined;
     }

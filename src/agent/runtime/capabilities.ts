@@ -44,7 +44,7 @@ const all = [
   'PERFMON',
   'BPF',
   'CHECKPOINT_RESTORE',
-]; // prettier-ignore
+];
 
 const defaults = [
   'CHOWN',

@@ -12,14 +12,11 @@ export function containerCommand(
   image: ImageConfig,
   env: ReadonlyMap<string, string>,
 ): string[] {
-  const command = container.command?.length ? container.command : undefined;
-  const args = container.args?.length ? container.args : undefined;
+  const { command, args } = container;
   const expand = (list: readonly string[]) => list.map((part) => expandVariables(part, env));
-  const line = command
-    ? [...expand(command), ...expand(args ?? [])]
-    : args
-      ? [...image.entrypoint, ...expand(args)]
-      : [...image.entrypoint, ...image.cmd];
+  const line = command?.length ? expand(command) : [...image.entrypoint];
+  if (args?.length) line.push(...expand(args));
+  else if (!command?.length) line.push(...image.cmd);
   if (line.length === 0) throw new AgentError('ContainerConfig', 'no command specified', about({ type: 'command-missing' }));
   return line.map((part) => withoutNul(part, 'the command'));
 }

@@ -3,8 +3,10 @@
  * log, and writes the exit code to a file, so everything survives the agent. The sequence is create (conmon runs the runtime's create and
  * reports the pid), start, wait for the exit file, delete.
  */
-import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+
+import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readOptional } from '../../host/linux/durable-file.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
 import { AgentError } from '../errors.ts';
@@ -99,11 +101,7 @@ export class ContainerRuntime implements PodRuntime {
     };
     await writeFile(join(bundle, 'config.json'), JSON.stringify(described), { mode: 0o600 });
     const monitored = monitorArguments(options, { command, root: home.root, exitDir: this.exitDir });
-    const { line } = await executor.detach('conmon', monitored, {
-      env: { ...env, _OCI_SYNCPIPE: '3' },
-      cwd: bundle,
-      syncPipe: true,
-    });
+    const { line } = await executor.detach('conmon', monitored, { env, cwd: bundle, syncPipe: true });
     const answer = parseSyncLine(line);
     if (answer.pid <= 0) {
       await this.abandon(podUid, id);
@@ -145,7 +143,7 @@ export class ContainerRuntime implements PodRuntime {
 
   async begun(podUid: string, id: string, bundle: string): Promise<StartedContainer | undefined> {
     if (!(await this.#wasLetGo(id))) return undefined;
-    const pid = Number(await readText(join(bundle, pidFile)));
+    const pid = Number(await readOptional(join(bundle, pidFile)));
     if (!pid) return undefined;
     // After a reboot the pid may belong to any process.
     const own = (await this.#options.cgroups.containerProcesses(podUid, id)).includes(pid);
@@ -239,7 +237,7 @@ export class ContainerRuntime implements PodRuntime {
 
   async readExit(podUid: string, id: string, bundle: string): Promise<MonitorExit | undefined> {
     const file = join(this.exitDir, id);
-    const text = await readText(file);
+    const text = await readOptional(file);
     if (text === undefined || !/^\d+$/.test(text.trim())) return undefined;
     const [info, kills] = await Promise.all([stat(file), this.#options.cgroups.memoryKills(podUid, id)]);
     // conmon also reports an OOM at the pod's limit, whichever container was killed.
@@ -250,7 +248,7 @@ export class ContainerRuntime implements PodRuntime {
 
 /** Whether deletion would run no hooks and only remove directories. Known only for crun, which keeps the config. */
 async function hasOnlyDirs(state: string): Promise<boolean> {
-  const text = await readText(join(state, 'config.json'));
+  const text = await readOptional(join(state, 'config.json'));
   if (!text) return false;
   const { hooks, linux } = JSON.parse(text) as { hooks?: { poststop?: unknown }; linux?: { intelRdt?: unknown } };
   return !hooks?.poststop && !linux?.intelRdt;
@@ -259,6 +257,3 @@ async function hasOnlyDirs(state: string): Promise<boolean> {
 async function isThere(path: string): Promise<boolean> {
   return (await stat(path).catch(ignoring('ENOENT'))) !== undefined;
 }
-
-/** Undefined when the file does not exist. */
-const readText = (file: string) => readFile(file, 'utf8').catch(ignoring('ENOENT'));

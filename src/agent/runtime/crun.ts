@@ -2,11 +2,10 @@
  * A wrapper for crun that prepares two things:
  *
  * - The binary is read-only, so that no container can write to it through /proc. Otherwise crun would mount such a copy in the
- * host's
- *   /tmp and re-execute; killed in between, it would leak the mount.
+ *   host's /tmp and re-execute; killed in between, it would leak the mount.
  * - On hybrid cgroup hosts v2 is hidden, since crun rejects them if v2 has a controller. An empty file system replaces it,
- * because crun
- *   creates directories there and systemd leaves what is below read-only. Other mounts are unchanged, as containers may share theirs.
+ *   because crun creates directories there and systemd leaves what is below read-only. Other mounts are unchanged, as containers
+ *   may share theirs.
  *
  * Written in Perl, as a shell with `unshare` and `umount` takes longer than crun itself.
  */

@@ -74,26 +74,13 @@ export function containerEnvironment(input: EnvInput): Environment {
 
 function* fromSources(input: EnvInput, skipped: string[]): Generator<[string, string]> {
   for (const source of input.container.envFrom ?? []) {
-    const prefix = source.prefix ?? '';
-    let entries: [string, string][] = [];
-    let owner = '';
-    if (source.configMapRef) {
-      const { name = '', optional } = source.configMapRef;
-      const object = input.sources.configMap(name);
-      if (!object && !optional) throw missing('ConfigMap', input, name);
-      entries = Object.entries(object?.data ?? {});
-      owner = shown('ConfigMap', input, name);
-    } else if (source.secretRef) {
-      const { name = '', optional } = source.secretRef;
-      const object = input.sources.secret(name);
-      if (!object && !optional) throw missing('Secret', input, name);
-      entries = Object.entries(object?.data ?? {}).map(([key, value]) => [key, decode(value)]);
-      owner = shown('Secret', input, name);
-    }
-    for (const [key, value] of entries) {
-      const name = prefix + key;
+    const ref = source.configMapRef ?? source.secretRef;
+    if (!ref) continue;
+    const { data, label, text } = sourceOf(input, source.configMapRef ? 'ConfigMap' : 'Secret', ref);
+    for (const [key, value] of Object.entries(data ?? {})) {
+      const name = (source.prefix ?? '') + key;
       if (isEnvVarName(name).length) skipped.push(name);
-      else yield [name, withoutNul(value, `key ${key} of ${owner}`)];
+      else yield [name, withoutNul(text(value), `key ${key} of ${label}`)];
     }
   }
 }
@@ -101,25 +88,14 @@ function* fromSources(input: EnvInput, skipped: string[]): Generator<[string, st
 type ValueFrom = NonNullable<NonNullable<Container['env']>[number]['valueFrom']>;
 
 function valueFrom(input: EnvInput, from: ValueFrom): string | undefined {
-  if (from.configMapKeyRef) {
-    const { name = '', key, optional } = from.configMapKeyRef;
-    const object = input.sources.configMap(name);
-    if (!object && !optional) throw missing('ConfigMap', input, name);
-    const value = ownProperty(object?.data, key);
-    if (value === undefined && !optional) {
-      throw keyMissing(key, 'ConfigMap', shown('ConfigMap', input, name), name);
-    }
-    return value && withoutNul(value, `key ${key} of ${shown('ConfigMap', input, name)}`);
-  }
-  if (from.secretKeyRef) {
-    const { name = '', key, optional } = from.secretKeyRef;
-    const object = input.sources.secret(name);
-    if (!object && !optional) throw missing('Secret', input, name);
-    const value = ownProperty(object?.data, key);
-    if (value === undefined && !optional) {
-      throw keyMissing(key, 'Secret', shown('Secret', input, name), name);
-    }
-    return value && withoutNul(decode(value), `key ${key} of ${shown('Secret', input, name)}`);
+  const ref = from.configMapKeyRef ?? from.secretKeyRef;
+  if (ref) {
+    const { name = '', key, optional } = ref;
+    const kind = from.configMapKeyRef ? 'ConfigMap' : 'Secret';
+    const { data, label, text } = sourceOf(input, kind, ref);
+    const value = ownProperty(data, key);
+    if (value === undefined && !optional) throw keyMissing(key, kind, label, name);
+    return value && withoutNul(text(value), `key ${key} of ${label}`);
   }
   if (from.fileKeyRef) {
     const { volumeName, path, key, optional } = from.fileKeyRef;
@@ -143,20 +119,20 @@ function valueInFile(text: string, key: string, path: string): string | undefine
   }
 }
 
-function missing(kind: 'ConfigMap' | 'Secret', { pod }: EnvInput, name: string): AgentError {
-  const finding = about({ type: 'missing', kind, name, namespace: pod.metadata.namespace ?? '' });
-  return new AgentError('ContainerConfig', `${kind.toLowerCase()} "${name}" not found`, finding);
+/** A referenced object's data, its name for messages, and the function that decodes its values. */
+function sourceOf({ pod, sources }: EnvInput, kind: 'ConfigMap' | 'Secret', ref: { name?: string; optional?: boolean }) {
+  const { name = '', optional } = ref;
+  const { namespace = '' } = pod.metadata;
+  const object = kind === 'Secret' ? sources.secret(name) : sources.configMap(name);
+  if (!object && !optional) {
+    const finding = about({ type: 'missing', kind, name, namespace });
+    throw new AgentError('ContainerConfig', `${kind.toLowerCase()} "${name}" not found`, finding);
+  }
+  const text = (value: string) => (kind === 'Secret' ? rawText(Buffer.from(value, 'base64')) : value);
+  return { data: object?.data, label: `${kind} ${namespace}/${name}`, text };
 }
 
 function keyMissing(key: string, kind: string, sourceLabel: string, name: string): AgentError {
-  return new AgentError(
-    'ContainerConfig',
-    `couldn't find key ${key} in ${sourceLabel}`,
-    about({ type: 'key-missing', kind, name, key }),
-  );
+  const finding = about({ type: 'key-missing', kind, name, key });
+  return new AgentError('ContainerConfig', `couldn't find key ${key} in ${sourceLabel}`, finding);
 }
-
-const shown = (kind: 'ConfigMap' | 'Secret', { pod }: EnvInput, name: string) =>
-  `${kind} ${pod.metadata.namespace ?? ''}/${name}`;
-
-const decode = (base64: string) => rawText(Buffer.from(base64, 'base64'));

@@ -112,7 +112,7 @@ const outputBytesMax = 10 * 1024;
 const tries = 3;
 
 /** Runs a command in a container. One with `timeoutMs` runs through the executor. Rejects only with the signal's reason. */
-export function execIn(
+export async function execIn(
   runtime: CommandLines,
   executor: Executor,
   target: ExecTarget,
@@ -120,20 +120,9 @@ export function execIn(
   { timeoutMs, signal }: { timeoutMs?: number; signal: AbortSignal },
 ): Promise<ExecOutcome> {
   if (timeoutMs === undefined) return execLong(runtime, target, argv, signal);
-  return execOnce(runtime, executor, target, argv, { timeoutMs, signal });
-}
-
-/** Runs a short command in a container: once, or again if the executor was killed. */
-async function execOnce(
-  runtime: CommandLines,
-  executor: Executor,
-  target: ExecTarget,
-  argv: string[],
-  options: { timeoutMs: number; signal: AbortSignal },
-): Promise<ExecOutcome> {
   for (let left = tries; ; left--) {
     try {
-      return await tryExec(runtime, executor, target, argv, options);
+      return await tryExec(runtime, executor, target, argv, { timeoutMs, signal });
     } catch (error) {
       if (!isAgentError(error, 'ExecutorLost')) throw error;
       if (left === 1) return { exitCode: -1, output: errorMessage(error), ran: false };
@@ -152,10 +141,7 @@ async function tryExec(
   try {
     // On a full disk even this fails.
     exec = await prepareExec(runtime, target, argv, { tty: false });
-    const result = await executor.run('+sudden', [exec.command, ...exec.args], {
-      timeoutMs: options.timeoutMs,
-      signal: options.signal,
-    });
+    const result = await executor.run('+sudden', [exec.command, ...exec.args], options);
     const output = (result.stdout + result.stderr).slice(0, outputBytesMax);
     return { exitCode: result.exitCode, output, ran: result.exitCode === 0 || exec.began() };
   } catch (error) {

@@ -15,30 +15,8 @@ export function expandKnownVariables(text: string, known: ReadonlyMap<string, st
 }
 
 function expandWith(text: string, lookUp: (name: string) => string): string {
-  let out = '';
-  let at = 0;
-  while (at < text.length) {
-    const dollar = text.indexOf('$', at);
-    if (dollar < 0 || dollar === text.length - 1) return out + text.slice(at);
-    out += text.slice(at, dollar);
-    const next = text[dollar + 1];
-    if (next === '$') {
-      out += '$';
-      at = dollar + 2;
-    } else if (next === '(') {
-      const end = text.indexOf(')', dollar + 2);
-      if (end < 0) {
-        out += '$(';
-        at = dollar + 2;
-        continue;
-      }
-      const name = text.slice(dollar + 2, end);
-      out += lookUp(name);
-      at = end + 1;
-    } else {
-      out += `$${next}`;
-      at = dollar + 2;
-    }
-  }
-  return out;
+  // A reference ends at the next `)`. Searching only up to the last one keeps the time linear.
+  const end = text.lastIndexOf(')') + 1;
+  const expand = (_: string, name?: string) => (name === undefined ? '$' : lookUp(name));
+  return text.slice(0, end).replace(/\$\$|\$\(([^)]*)\)/g, expand) + text.slice(end).replaceAll('$$', '$');
 }

@@ -64,9 +64,11 @@ export class InstalledRuntimes {
     ownUsers: boolean,
   ): Promise<{ command: string; env: Record<string, string>; rootPath: string }> {
     const home = this.home(handler);
-    if (!ownUsers) return { command: home.binary, env: inheritedEnv(), rootPath: root };
+    // conmon must find the runtime's helper programs; it needs nothing else of our environment.
+    const env = { PATH: searched };
+    if (!ownUsers) return { command: home.binary, env, rootPath: root };
     await mkdir(openRoot, { recursive: true, mode: 0o755 });
-    return { command: ownUsersCommand(home), env: { ...inheritedEnv(), KONTIKI_ROOT: root }, rootPath: openRoot };
+    return { command: ownUsersCommand(home), env: { ...env, KONTIKI_ROOT: root }, rootPath: openRoot };
   }
 
   /** Uses a separate mount namespace, so the mount is not visible elsewhere. */
@@ -90,12 +92,7 @@ export class InstalledRuntimes {
     return [...this.#homes].filter(([, { installed }]) => installed).map(([name]) => name);
   }
 
-  /** A runtime's command line with its state directory, for callers that spawn it themselves. */
-  commandLine(handler: string | undefined, ...args: string[]): { command: string; args: string[] } {
-    return lineOf(this.home(handler), args);
-  }
-
-  /** Like `commandLine`, for the runtime that created the container. */
+  /** The command line of the runtime that created the container, with its state directory. */
   async commandFor(id: string, ...args: string[]): Promise<{ command: string; args: string[] }> {
     const home = (await this.homeOf(id)) ?? this.home(undefined);
     return lineOf(home, args);
@@ -111,7 +108,7 @@ export class InstalledRuntimes {
   async list(): Promise<{ id: string; bundle: string }[]> {
     const all: { id: string; bundle: string }[] = [];
     for (const handler of this.handlers) {
-      const { command, args } = this.commandLine(handler, 'list', '--format', 'json');
+      const { command, args } = lineOf(this.home(handler), ['list', '--format', 'json']);
       const text = await this.#options.executor.check(command, args);
       all.push(...((JSON.parse(text) as typeof all | null) ?? []));
     }
@@ -140,9 +137,4 @@ function programPath(name: string): string | undefined {
     .split(':')
     .map((dir) => join(dir, name))
     .find(isProgram);
-}
-
-/** conmon must find the runtime's helper programs; it needs nothing else of our environment. */
-function inheritedEnv(): Record<string, string> {
-  return { PATH: searched };
 }

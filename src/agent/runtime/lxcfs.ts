@@ -4,7 +4,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorCode } from '../../lib/errors.ts';
+import { ignoring } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
 import { bindMount, type OciMount } from './spec.ts';
 
@@ -31,12 +31,6 @@ export async function lxcfsMounts({ path, required }: LxcfsSettings, taken: Read
 }
 
 async function isThere(file: string): Promise<boolean> {
-  try {
-    await stat(file);
-    return true;
-  } catch (error) {
-    // The last two: the process behind the mount is gone.
-    if (['ENOENT', 'ENOTDIR', 'ENOTCONN', 'ECONNABORTED'].includes(errorCode(error) ?? '')) return false;
-    throw error;
-  }
+  // The last two: the process behind the mount is gone.
+  return (await stat(file).catch(ignoring('ENOENT', 'ENOTDIR', 'ENOTCONN', 'ECONNABORTED'))) !== undefined;
 }

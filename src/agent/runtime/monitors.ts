@@ -2,7 +2,9 @@
  * conmon, one per container: its command line, replies and processes. It holds the standard streams, writes the log, and writes
  * the exit code to a file, so everything survives the agent.
  */
+
 import { join } from 'node:path';
+import { tryParse } from '../../lib/json.ts';
 import type { Cgroups } from '../host/cgroups.ts';
 import { argumentsOf, endProcesses } from '../host/orphans.ts';
 import type { CreateOptions } from './types.ts';
@@ -24,34 +26,21 @@ export function monitorArguments(
   { command, root, exitDir }: { command: string; root: string; exitDir: string },
 ): string[] {
   return [
-    '--api-version',
-    '1',
+    ...['--api-version', '1'],
     // No fork is needed: the executor has already given it a session.
     '--sync',
-    '-c',
-    id,
-    '-u',
-    id,
-    '-n',
-    id,
-    '-r',
-    command,
-    '--runtime-arg',
-    '--root',
-    '--runtime-arg',
-    root,
-    '-b',
-    bundle,
-    '-p',
-    join(bundle, pidFile),
-    '--exit-dir',
-    exitDir,
-    '-0',
-    bundle,
-    '-l',
-    `k8s-file:${logFile}`,
-    '--log-size-max',
-    String(logCeilingBytes),
+    ...['-c', id],
+    ...['-u', id],
+    ...['-n', id],
+    ...['-r', command],
+    ...['--runtime-arg', '--root'],
+    ...['--runtime-arg', root],
+    ...['-b', bundle],
+    ...['-p', join(bundle, pidFile)],
+    ...['--exit-dir', exitDir],
+    ...['-0', bundle],
+    ...['-l', `k8s-file:${logFile}`],
+    ...['--log-size-max', String(logCeilingBytes)],
     '--full-attach',
     '--no-sync-log',
     ...(stdin ? ['-i'] : []),
@@ -76,12 +65,8 @@ export async function isMonitored(cgroups: Cgroups, id: string): Promise<boolean
 
 /** Parses `{"data": PID}` or `{"data": -1, "message": TEXT}` from conmon's sync pipe; an empty line when conmon itself failed. */
 export function parseSyncLine(line: string): { pid: number; message: string } {
-  let answer: { data?: unknown; message?: unknown };
-  try {
-    answer = JSON.parse(line) as typeof answer;
-  } catch {
-    return { pid: -1, message: line.trim() || 'the container monitor (conmon) exited without a response' };
-  }
+  const answer = tryParse(line) as { data?: unknown; message?: unknown } | undefined;
+  if (!answer) return { pid: -1, message: line.trim() || 'the container monitor (conmon) exited without a response' };
   const pid = typeof answer.data === 'number' ? answer.data : -1;
   const message = typeof answer.message === 'string' ? runtimeMessage(answer.message) : 'the runtime gave no reason';
   return { pid, message };
@@ -91,12 +76,6 @@ export function parseSyncLine(line: string): { pid: number; message: string } {
 export function runtimeMessage(text: string): string {
   const last = text.trim().split('\n').at(-1) ?? '';
   const quoted = /msg=("(?:[^"\\]|\\.)*")/.exec(last)?.[1];
-  if (quoted) {
-    try {
-      return JSON.parse(quoted) as string;
-    } catch {
-      return quoted.slice(1, -1);
-    }
-  }
+  if (quoted) return (tryParse(quoted) as string | undefined) ?? quoted.slice(1, -1);
   return last || 'the runtime gave no reason';
 }

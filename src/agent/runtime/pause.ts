@@ -3,6 +3,7 @@
  * reaps its children. It is a tiny generated static executable, alone in its root, so containers find nothing of the host behind
  * `/proc/1/root`.
  */
+
 import { chmod, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
@@ -11,6 +12,7 @@ import { AgentError } from '../errors.ts';
 import { type ProcessIdentity, processStart, signalProcess } from '../host/process-identity.ts';
 import type { Executor } from '../host/types.ts';
 import type { ContainerRuntime } from './container-runtime.ts';
+import { lineOf } from './installed-runtimes.ts';
 import { pauseProgram } from './pause-program.ts';
 import { idMappings } from './spec.ts';
 
@@ -55,7 +57,7 @@ export async function startPause(options: PauseOptions): Promise<ProcessIdentity
   const errors = join(bundle, 'stderr');
   // A long-running process must not hold the executor's pipes.
   const quiet = 'exec "$@" < /dev/null > /dev/null 2> "$0"';
-  const { args } = runtime.installed.commandLine(handler, 'run', '--detach', '--bundle', bundle, '--pid-file', pidFile, id);
+  const { args } = lineOf(runtime.installed.home(handler), ['run', '--detach', '--bundle', bundle, '--pid-file', pidFile, id]);
   const { command, env, rootPath } = await runtime.installed.forRoot(handler, rootfs, options.firstUserId !== undefined);
   await writeFile(join(bundle, 'config.json'), JSON.stringify(describePause(options, rootPath)), { mode: 0o600 });
   const ended = await executor.run('sh', ['-c', quiet, errors, command, ...args], { env });

@@ -2,10 +2,11 @@
  * Resolves paths inside a container's root as the container would. Symlinks in an image can contain absolute paths or `..`, and
  * must never escape to the host.
  */
-import { lstat, readlink } from 'node:fs/promises';
+
 import { dirname, join, normalize, relative } from 'node:path';
-import { errorCode } from '../../lib/errors.ts';
+import { ignoring } from '../../lib/errors.ts';
 import { readInside } from '../host/guest-files.ts';
+import { linkAt } from '../host/links.ts';
 
 const linksMax = 40;
 
@@ -17,7 +18,7 @@ export async function resolveInRoot(root: string, path: string): Promise<string>
   while (rest.length) {
     const [part, ...after] = rest as [string, ...string[]];
     const next = normalize(join(inside, part));
-    const target = await linkTarget(join(root, next));
+    const target = await linkAt(join(root, next)).catch(ignoring('ENOTDIR'));
     if (target === undefined) {
       inside = next;
       rest = after;
@@ -29,15 +30,6 @@ export async function resolveInRoot(root: string, path: string): Promise<string>
     inside = '/';
   }
   return join(root, inside);
-}
-
-async function linkTarget(path: string): Promise<string | undefined> {
-  try {
-    return (await lstat(path)).isSymbolicLink() ? await readlink(path) : undefined;
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return undefined;
-    throw error;
-  }
 }
 
 const readMax = 4 << 20;

@@ -79,11 +79,8 @@ export class NamespaceSandboxes implements Sandboxes {
       const files = mapping ? { user: mapping.namespace, ...namespaces } : namespaces;
       for (const file of Object.values(files)) await writeFile(file, '');
       if (mapping) {
-        await makeUserNamespace(executor, {
-          files: { user: mapping.namespace, ...namespaces },
-          firstId: mapping.firstId,
-          ...(ownName === undefined ? {} : { hostname: ownName }),
-        });
+        const { namespace: user, firstId } = mapping;
+        await makeUserNamespace(executor, { files: { user, ...namespaces }, firstId, hostname: ownName });
       } else await makeNamespaces(executor, namespaces, ownName);
       if (pod.spec?.hostIPC) return;
       const options = ['mode=1777', `size=${shmBytes}`, 'nosuid', 'nodev', 'noexec', ...owner];
@@ -118,7 +115,6 @@ export class NamespaceSandboxes implements Sandboxes {
 }
 
 function isComplete(pod: Pod, paths: PodPaths, mounted: ReadonlySet<string>): boolean {
-  return [...Object.values(namespacesOf(pod, paths)), ...(pod.spec?.hostIPC ? [] : [paths.shm])].every((file) =>
-    mounted.has(file),
-  );
+  const files = [...Object.values(namespacesOf(pod, paths)), ...(pod.spec?.hostIPC ? [] : [paths.shm])];
+  return files.every((file) => mounted.has(file));
 }

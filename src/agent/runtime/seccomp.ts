@@ -4,8 +4,10 @@
  * data directory. Each extra architecture slows container starts, so only the 32-bit sub-architecture is kept, and only if this
  * kernel runs 32-bit programs.
  */
+
 import { existsSync } from 'node:fs';
 import { isAbsolute, join, normalize } from 'node:path';
+import { lazily } from '../../lib/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
 import { readRegular } from '../host/guest-files.ts';
@@ -128,7 +130,8 @@ export interface SeccompOptions {
 /** The node's profiles. RuntimeDefault is cached, since every container needs it. */
 export class SeccompProfiles {
   readonly #options: Required<SeccompOptions>;
-  #default: Promise<SeccompProfile> | undefined;
+  /** A failure is not cached: the package may be installed later. */
+  readonly #default = lazily(() => readProfile(this.#options.defaultFile));
 
   constructor(options: SeccompOptions) {
     this.#options = {
@@ -144,7 +147,7 @@ export class SeccompProfiles {
    * 'ContainerConfig' when the profile is not available.
    */
   async filter(wanted: WantedProfile | undefined, capabilities: ReadonlySet<string>): Promise<OciSeccomp | undefined> {
-    const { supported, compat, dir, defaultFile } = this.#options;
+    const { supported, compat, dir } = this.#options;
     const type = wanted?.type ?? 'RuntimeDefault';
     if (type === 'Unconfined') return undefined;
     if (!supported) throw invalid('this kernel has no seccomp support; only Unconfined can be used');
@@ -156,12 +159,7 @@ export class SeccompProfiles {
       return translateProfile(await readProfile(join(dir, inside)), { capabilities, compat });
     }
     if (type !== 'RuntimeDefault') throw invalid(`unknown type "${type}"`);
-    this.#default ??= readProfile(defaultFile).catch((error: unknown) => {
-      // The package may be installed later.
-      this.#default = undefined;
-      throw error;
-    });
-    return translateProfile(await this.#default, { capabilities, compat });
+    return translateProfile(await this.#default(), { capabilities, compat });
   }
 }
 

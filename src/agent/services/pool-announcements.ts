@@ -89,12 +89,7 @@ export class PoolAnnouncements {
   #wanted(): string[] {
     const { pool, nodeName, services, slices, nodes } = this.#options;
     if (!this.#leased || pool.isEmpty) return [];
-    return announcedHere({
-      pool,
-      nodeName,
-      services: services.byIndex(balancedIndex, ''),
-      nodes: nodes.list(),
-      slicesOf: (service) => slices.byIndex(sliceIndex, keyOf(service)),
-    });
+    const slicesOf = (service: Service) => slices.byIndex(sliceIndex, keyOf(service));
+    return announcedHere({ pool, nodeName, services: services.byIndex(balancedIndex, ''), nodes: nodes.list(), slicesOf });
   }
 }

@@ -8,7 +8,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import { serviceCidrs } from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { unless } from '../../machinery/status.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import { addressesOf } from '../network/ranges.ts';
 import type { PodNetwork, ServiceFrontend } from '../network/types.ts';
@@ -89,7 +89,7 @@ export class ServiceProxy {
   }
 
   /** Resolves once new connections are routed by the EndpointSlices as of this revision. */
-  async led(revision: number, clock: Clock, signal: AbortSignal): Promise<void> {
+  async synced(revision: number, clock: Clock, signal: AbortSignal): Promise<void> {
     while (this.#seenRevision < revision) await delay(clock, pollIntervalMs, signal);
     await this.#writes.settled();
   }
@@ -147,11 +147,6 @@ export class ServiceProxy {
 
 /** Empty if the API server runs an older release that does not let agents read them. */
 export async function serviceRanges(client: Client, signal: AbortSignal): Promise<string[]> {
-  try {
-    const { items } = await client.list(serviceCidrs, { signal });
-    return items.flatMap(({ spec }) => spec?.cidrs ?? []);
-  } catch (error) {
-    if (isReason(error, 'Forbidden')) return [];
-    throw error;
-  }
+  const list = await unless(['Forbidden'], client.list(serviceCidrs, { signal }));
+  return list?.items.flatMap(({ spec }) => spec?.cidrs ?? []) ?? [];
 }

@@ -1,9 +1,12 @@
 /** Measures pod directories in the background, which is slow with many files. Requests wait briefly, then get the previous result. */
+
 import { stat, statfs } from 'node:fs/promises';
-import { type Clock, delay } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { abortable } from '../../lib/deferred.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { DiskMeter } from '../eviction/disk-meter.ts';
+import { waitAtMost } from '../promises.ts';
 
 export interface DirCount {
   usedBytes: number;
@@ -59,16 +62,7 @@ export class DiskStats {
   async counts(dirs: readonly string[]): Promise<ReadonlyMap<string, DirCount>> {
     const { clock, signal } = this.#options;
     this.#keepCounted(dirs, restPerCount, countedMs);
-    if (this.#counting) {
-      const waited = new AbortController();
-      const late = delay(clock, waitMs, AbortSignal.any([waited.signal, signal]));
-      try {
-        await Promise.race([this.#counting, late]);
-      } finally {
-        waited.abort(new Error('counted'));
-        late.catch(() => undefined); // The result is no longer awaited.
-      }
-    }
+    if (this.#counting) await waitAtMost(clock, waitMs, abortable(this.#counting, signal));
     return this.#counts;
   }
 

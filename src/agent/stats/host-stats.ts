@@ -29,12 +29,8 @@ export interface HostSample {
 export async function readHostSample(): Promise<HostSample> {
   const names = ['stat', 'meminfo', 'vmstat', 'loadavg', 'sys/kernel/pid_max', 'sys/kernel/threads-max', 'net/dev', 'net/route'];
   const texts = await Promise.all(names.map((name) => readFile(`/proc/${name}`, 'utf8')));
-  const [stat, meminfo, vmstat, load, pidMax, threadsMax, dev, route] = texts as [string, ...string[]];
-  return hostSample(
-    { stat, meminfo: meminfo!, vmstat: vmstat!, load: load!, pidMax: pidMax!, threadsMax: threadsMax! },
-    dev!,
-    route!,
-  );
+  const [stat = '', meminfo = '', vmstat = '', load = '', pidMax = '', threadsMax = '', dev = '', route = ''] = texts;
+  return hostSample({ stat, meminfo, vmstat, load, pidMax, threadsMax }, dev, route);
 }
 
 type Texts = Record<'stat' | 'meminfo' | 'vmstat' | 'load' | 'pidMax' | 'threadsMax', string>;

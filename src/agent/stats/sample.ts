@@ -64,7 +64,7 @@ export async function samplePod(statsPod: StatsPod, cgroups: UsageCgroups): Prom
 
 /** The CPU time of everything in a sample, by unique keys. */
 function clocksOf({ host, groups, pods }: Sample): Map<string, number> {
-  const clocks = new Map([['machine', host.usage.cpuNanos]]);
+  const clocks = new Map([['host', host.usage.cpuNanos]]);
   for (const [name, usage] of Object.entries(groups)) if (usage) clocks.set(name, usage.cpuNanos);
   for (const { statsPod, usage, containers } of pods) {
     if (usage) clocks.set(statsPod.uid, usage.cpuNanos);

@@ -51,7 +51,7 @@ export function summaryOf(input: SummaryInput): Summary {
 function nodeStats({ nodeName, sample, rates, disk }: SummaryInput): NodeStats {
   const { host, groups } = sample;
   const time = timestamp(sample.wallMs);
-  const cpu = cpuStats('machine', host.usage, time, rates, host.bootedAtMs);
+  const cpu = cpuStats('host', host.usage, time, rates, host.bootedAtMs);
   const { availableBytes: _limited, ...memory } = memoryStats(host.usage, time);
   const names = { pods: 'pods', runtime: 'monitor' } as const;
   const systemContainers = Object.entries(names).flatMap(([name, group]): ContainerStats[] => {
@@ -60,8 +60,6 @@ function nodeStats({ nodeName, sample, rates, disk }: SummaryInput): NodeStats {
     const used = usage && usageStats(group, usage, time, rates, host.bootedAtMs);
     return used ? [{ name, startTime, ...used }] : [];
   });
-  const { imageFs } = disk ?? {};
-  const written = [...(disk?.counts ?? [])];
   return {
     nodeName,
     systemContainers,
@@ -69,22 +67,15 @@ function nodeStats({ nodeName, sample, rates, disk }: SummaryInput): NodeStats {
     cpu,
     memory: { ...memory, availableBytes: Math.max(0, host.memoryBytes - memory.workingSetBytes) },
     ...(host.swapBytes > 0 ? { swap: swapStats(host.usage.swapBytes ?? 0, time, host.swapBytes) } : {}),
-    ...(disk
-      ? {
-          network: networkStats(host.interfaces, host.defaultInterface, time),
-          ...(disk.nodeFs ? { fs: usedOf(disk.nodeFs, time) } : {}),
-          ...(imageFs
-            ? {
-                runtime: {
-                  imageFs: { ...usedOf(imageFs, time), usedBytes: disk.imagesBytes },
-                  containerFs: { ...usedOf(imageFs, time), ...sum(written.map(([, count]) => count)) },
-                },
-              }
-            : {}),
-        }
-      : {}),
+    ...(disk && { network: networkStats(host.interfaces, host.defaultInterface, time) }),
+    ...(disk?.nodeFs && { fs: usedOf(disk.nodeFs, time) }),
+    ...(disk?.imageFs && { runtime: runtimeStats(usedOf(disk.imageFs, time), disk) }),
     ...(host.pids ? { rlimit: { time, maxpid: host.pids.max, curproc: host.pids.used } } : {}),
   };
+}
+
+function runtimeStats(fs: FsStats, { imagesBytes, counts }: DiskSample): NodeStats['runtime'] {
+  return { imageFs: { ...fs, usedBytes: imagesBytes }, containerFs: { ...fs, ...sum([...counts.values()]) } };
 }
 
 function podStats({ statsPod, usage, containers, interfaces }: PodSample, input: SummaryInput): PodStats {
@@ -105,11 +96,8 @@ function podStats({ statsPod, usage, containers, interfaces }: PodSample, input:
   };
 }
 
-function containerStats(
-  statsPod: StatsPod,
-  { name, id, startedAtMs, usage }: ContainerSample,
-  input: SummaryInput,
-): ContainerStats {
+function containerStats(statsPod: StatsPod, container: ContainerSample, input: SummaryInput): ContainerStats {
+  const { name, id, startedAtMs, usage } = container;
   const { sample, rates, disk } = input;
   const time = timestamp(sample.wallMs);
   const { imageFs, nodeFs, counts } = disk ?? {};

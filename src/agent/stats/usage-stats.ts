@@ -68,23 +68,21 @@ export class UsageStats {
 
   /** Rejects when the agent stops. */
   async summary(options: { onlyCpuAndMemory: boolean }): Promise<Summary> {
-    const { nodeName, images } = this.#options;
     const { before, now } = await this.#take();
-    const disk = options.onlyCpuAndMemory ? undefined : await this.#diskSample(now);
-    const writableLayer = (id: string) => images.writableLayer(id);
-    const windowMs = Math.round(now.monotonicMs - before.monotonicMs);
-    return summaryOf({ nodeName, sample: now, rates: ratesBetween(before, now), windowMs, disk, writableLayer });
+    return this.#summaryOf(before, now, options.onlyCpuAndMemory ? undefined : await this.#diskSample(now));
   }
 
   /** The usage since an earlier sample that the caller kept. Directories are measured rarely, as no client is waiting. */
   async since(before: Sample | undefined): Promise<{ summary: Summary; sample: Sample }> {
-    const { nodeName, images } = this.#options;
     const sample = await this.#recentSample();
-    const disk = await this.#diskSample(sample, false);
+    return { sample, summary: this.#summaryOf(before, sample, await this.#diskSample(sample, false)) };
+  }
+
+  #summaryOf(before: Sample | undefined, sample: Sample, disk: DiskSample | undefined): Summary {
+    const { nodeName, images } = this.#options;
     const writableLayer = (id: string) => images.writableLayer(id);
     const windowMs = before ? Math.round(sample.monotonicMs - before.monotonicMs) : 0;
-    const rates = ratesBetween(before, sample);
-    return { sample, summary: summaryOf({ nodeName, sample, rates, windowMs, disk, writableLayer }) };
+    return summaryOf({ nodeName, sample, rates: ratesBetween(before, sample), windowMs, disk, writableLayer });
   }
 
   /** The usage in Prometheus' format. Rejects when the agent stops. */
@@ -115,11 +113,10 @@ export class UsageStats {
 
   /** The kubelet's metrics for itself, its pods and PVC volumes. */
   async kubeletMetrics(): Promise<string> {
+    const { nodeName, driverVolumes, volumeSpace } = this.#options;
     const pods = this.#running();
-    const claims = await claimUsages(pods, this.#options.driverVolumes, this.#options.volumeSpace);
-    return (
-      kubeletMetrics({ nodeName: this.#options.nodeName, version: kubeletVersion, pods }) + agentMetrics() + claimMetrics(claims)
-    );
+    const claims = await claimUsages(pods, driverVolumes, volumeSpace);
+    return kubeletMetrics({ nodeName, version: kubeletVersion, pods }) + agentMetrics() + claimMetrics(claims);
   }
 
   probeMetrics(): string {
@@ -203,7 +200,8 @@ export class UsageStats {
   }
 
   async #diskSample(sample: Sample, waits = true): Promise<DiskSample> {
-    const { dataDir, images } = this.#options;
+    const { dataDir, images, driverVolumes, volumeSpace } = this.#options;
+    const pods = sample.pods.map(({ statsPod }) => statsPod);
     const { all, inMemory } = this.#dirs(sample);
     const volumes = new Map<string, FileSystem>();
     const measure = async (dir: string) => {
@@ -214,11 +212,7 @@ export class UsageStats {
       fileSystemOf(dataDir),
       fileSystemOf(join(dataDir, 'images')),
       waits ? this.#disk.counts(all) : this.#disk.latest(all),
-      claimUsages(
-        sample.pods.map(({ statsPod }) => statsPod),
-        this.#options.driverVolumes,
-        this.#options.volumeSpace,
-      ),
+      claimUsages(pods, driverVolumes, volumeSpace),
       ...inMemory.map(measure),
     ]);
     const imagesBytes = images.uses().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { errorMessage } from '../../lib/errors.ts';
 import { channels } from '../../protocols/streams/stream-frames.ts';
 import { LineCutter, parseLogLine } from './cri-log.ts';
-import { parseSize } from './exec.ts';
+import { parseSize, takeInput } from './exec.ts';
 import { exitStatus, type FrameSocket, failureStatus } from './frame-socket.ts';
 import { logEnd, readLog } from './log-file.ts';
 import type { StreamFlags } from './sessions.ts';
@@ -44,12 +44,9 @@ export async function serveAttach(found: RunningContainer, flags: StreamFlags, s
   socket.listen(
     head,
     (frame) => {
-      if (frame.channel === channels.stdin && relay && !relay.stdin.writableEnded)
-        return relay.stdin.write(Buffer.from(frame.payload));
-      if (frame.channel === channels.close && frame.payload[0] === channels.stdin) relay?.stdin.end();
       const size = frame.channel === channels.resize && container.tty ? parseSize(frame.payload) : undefined;
       if (size) terminal.set(size);
-      return true;
+      return takeInput(frame, relay?.stdin);
     },
     () => gone.abort(),
   );

@@ -23,7 +23,7 @@ export async function serveDriverCall(
   names: readonly string[],
   query: URLSearchParams,
   signal: AbortSignal,
-): Promise<unknown> {
+): Promise<RelayedResponse | { volumes: unknown }> {
   const [driver = '', ...method] = names;
   const name = method.join('/');
   if (request.method === 'GET' && names.length === 0) return { volumes: await driverVolumes.inUse() };
@@ -33,14 +33,10 @@ export async function serveDriverCall(
   const timeoutMs = Number(query.get('timeoutMs')) || timeoutMsDefault;
   try {
     const answer = await drivers.callRaw(driver, name, body, { timeoutMs, signal });
-    return { answer: answer.toString('base64') } satisfies RelayedResponse;
+    return { answer: answer.toString('base64') };
   } catch (error) {
-    if (isGrpcError(error)) return errorAnswer(error.code, String(error.fields.description));
-    if (isAgentError(error, 'Volume')) return errorAnswer('Unavailable', error.message);
+    if (isGrpcError(error)) return { error: { code: error.code, description: String(error.fields.description) } };
+    if (isAgentError(error, 'Volume')) return { error: { code: 'Unavailable', description: error.message } };
     throw error;
   }
-}
-
-function errorAnswer(code: Extract<RelayedResponse, { error: unknown }>['error']['code'], description: string): RelayedResponse {
-  return { error: { code, description } };
 }

@@ -3,9 +3,11 @@
  * pseudo-terminal created here. When the client disconnects, a terminal is hung up. A command without one gets the end of its input and
  * runs on, as in Kubernetes: some clients have no other way to end the input of an upload.
  */
+
 import { spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
 import { errorMessage } from '../../lib/errors.ts';
+import { tryParse } from '../../lib/json.ts';
 import { channels, type Frame } from '../../protocols/streams/stream-frames.ts';
 import { processStart, signalProcess } from '../host/process-identity.ts';
 import { type CommandLines, type ExecCommand, prepareExec } from '../runtime/exec.ts';
@@ -59,7 +61,8 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
   socket.finish(exitStatus(exitCode));
 }
 
-function takeInput(frame: Frame, stdin: Writable | null): boolean {
+/** Passes a frame of input to a program. False: wait for `drain`. */
+export function takeInput(frame: Frame, stdin: Writable | null | undefined): boolean {
   if (frame.channel === channels.stdin && stdin && !stdin.writableEnded) return stdin.write(Buffer.from(frame.payload));
   if (frame.channel === channels.close && frame.payload[0] === channels.stdin) stdin?.end();
   return true;
@@ -130,11 +133,7 @@ function hangUp(exec: ExecCommand, sendSignal: () => void): void {
 
 /** Parses a resize frame; undefined when it is invalid. */
 export function parseSize(payload: Buffer): Size | undefined {
-  try {
-    const { Width, Height } = JSON.parse(payload.toString('utf8')) as { Width?: number; Height?: number };
-    const valid = (n: unknown): n is number => typeof n === 'number' && n > 0 && n < 65_536;
-    return valid(Width) && valid(Height) ? { columns: Math.floor(Width), rows: Math.floor(Height) } : undefined;
-  } catch {
-    return undefined;
-  }
+  const { Width, Height } = (tryParse(payload.toString('utf8')) ?? {}) as { Width?: number; Height?: number };
+  const valid = (n: unknown): n is number => typeof n === 'number' && n > 0 && n < 65_536;
+  return valid(Width) && valid(Height) ? { columns: Math.floor(Width), rows: Math.floor(Height) } : undefined;
 }

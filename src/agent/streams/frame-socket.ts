@@ -2,7 +2,9 @@
  * One end of an upgraded connection that carries frames, with back-pressure in both directions. Data that arrives before `listen`
  * stays in the socket.
  */
+
 import type { Duplex } from 'node:stream';
+import { drained } from '../../lib/drained.ts';
 import type { Status } from '../../machinery/status.ts';
 import {
   channels,
@@ -74,16 +76,7 @@ export class FrameSocket {
   }
 
   drained(): Promise<void> {
-    return new Promise((resolve) => {
-      const done = () => {
-        this.#socket.off('drain', done);
-        this.#socket.off('close', done);
-        resolve();
-      };
-      if (!this.isFull) return resolve();
-      this.#socket.once('drain', done);
-      this.#socket.once('close', done);
-    });
+    return drained(this.#socket);
   }
 
   /** Sends the last frame and closes. */

@@ -94,9 +94,7 @@ function watchFile(file: string, waker: Waker): FSWatcher | undefined {
   }
 }
 
-async function openLog(file: string): Promise<FileHandle | undefined> {
-  return open(file, 'r').catch(ignoring('ENOENT'));
-}
+const openLog = (file: string): Promise<FileHandle | undefined> => open(file, 'r').catch(ignoring('ENOENT'));
 
 /** A new handle when the file was replaced or truncated, otherwise undefined. For a slow reader the file may already have been rotated. */
 async function replaced(file: string, handle: FileHandle | undefined, position: number): Promise<FileHandle | undefined> {

@@ -10,6 +10,7 @@ import type { ContainerRecord, ContainerRun } from '../pod-facts/record.ts';
 import { containerIdShown } from '../pod-facts/status.ts';
 import type { PodManager } from '../pods/pod-manager.ts';
 import type { PodWorker } from '../pods/worker.ts';
+import { succeeds } from '../promises.ts';
 import { LineCutter, LogFormatter, parseLogLine } from './cri-log.ts';
 import { readLog } from './log-file.ts';
 import { type ContainerAddress, findPod } from './targets.ts';
@@ -74,12 +75,7 @@ async function logFileOf({ record, paths }: PodWorker, { pod, container }: Conta
   const run = previous ? previousRun(runs, status) : presentRun(runs);
   if (previous && !run) throw badRequest(`previous terminated container "${container}" in pod "${pod}" not found`);
   const file = run && paths.log(container, run.attempt);
-  const there =
-    file !== undefined &&
-    (await stat(file).then(
-      () => true,
-      () => false,
-    ));
+  const there = file !== undefined && (await succeeds(stat(file)));
   if (run && there && run.state !== 'creating') return { file, run };
   if (run?.exit)
     throw badRequest(`container "${container}" in pod "${pod}" has no log: ${run.exit.reason}: ${run.exit.message ?? ''}`);
@@ -102,10 +98,7 @@ export async function serveLogs(
   const { file, run } = await logFileOf(worker, address, query.previous);
   response.writeHead(200, { 'content-type': 'text/plain; charset=utf-8' });
   response.flushHeaders();
-  if (query.limitBytes === 0) {
-    response.end();
-    return;
-  }
+  if (query.limitBytes === 0) return void response.end();
   const formatter = new LogFormatter(query);
   const cutter = new LineCutter();
   const running = query.follow && !query.previous ? () => run.state === 'running' : undefined;

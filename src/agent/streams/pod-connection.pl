@@ -29,23 +29,23 @@ for my $address (map { pack 'H*', $_ } @addresses) {
 }
 refuse($refusal) if !$server;
 setsockopt($server, 6, 1, 1);                     # TCP_NODELAY
-setsockopt($server, 1, 13, pack 'ii', 1, 0);      # SO_LINGER: to close is to reset
+setsockopt($server, 1, 13, pack 'ii', 1, 0);      # SO_LINGER: closing sends a reset
 close STDERR;
 
 my ($frames, $to_server, $to_agent) = ('', '', '');
-my ($agent_ended, $server_ended, $is_deaf, $was_reset);
+my ($agent_ended, $server_ended, $stopped_reading, $was_reset);
 
-sub take_frames {
+sub read_frames {
   sysread($agent, $frames, $piece, length $frames) or exit 1;
   while (length $frames >= 5 && length $frames >= 5 + unpack 'xN', $frames) {
     my ($channel, $bytes) = unpack 'CN/a*', $frames;
     substr($frames, 0, 5 + length $bytes) = '';
     if ($channel == 255) { $agent_ended = 1 }
-    elsif (!$is_deaf) { $to_server .= $bytes }
+    elsif (!$stopped_reading) { $to_server .= $bytes }
   }
 }
 
-sub take_answer {
+sub read_response {
   my $count = sysread($server, my $bytes, $piece);
   return if !defined $count && $! == $interrupted;
   if ($count) { $to_agent = pack 'CN/a*', 0, $bytes }
@@ -71,13 +71,13 @@ until ($server_ended && $to_agent eq '' && ($was_reset || $agent_ended && $to_se
   vec($writable, fileno $agent, 1) = 1 if $to_agent ne '';
   vec($writable, fileno $server, 1) = 1 if $to_server ne '';
   select($readable, $writable, undef, undef) > 0 or next;
-  take_answer() if vec $readable, fileno $server, 1;
-  take_frames() if vec $readable, fileno $agent, 1;
+  read_response() if vec $readable, fileno $server, 1;
+  read_frames() if vec $readable, fileno $agent, 1;
   give($agent, \$to_agent) or exit 1 if vec $writable, fileno $agent, 1;
   if (vec($writable, fileno $server, 1) && !give($server, \$to_server)) {
     # The server has stopped reading, but its response may still be in flight.
     $was_reset = $! == $reset;
-    $is_deaf = 1;
+    $stopped_reading = 1;
     $to_server = '';
   }
   shutdown($server, 1) if $agent_ended && $to_server eq '';

@@ -61,7 +61,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   /** The body of GET /summary. */
   summary: () => Promise<unknown>;
   /** Resolves once this node routes Service traffic by the EndpointSlices as of this revision. */
-  led: (revision: number, signal: AbortSignal) => Promise<void>;
+  endpointsSynced: (revision: number, signal: AbortSignal) => Promise<void>;
   testConnection: (test: ConnectionTest, signal: AbortSignal) => Promise<ConnectionResult>;
   /** Called when images were added or removed. */
   onImagesChanged: () => void;
@@ -96,10 +96,7 @@ export class StreamsServer {
     const { socketPath } = this.#options;
     await mkdir(dirname(socketPath), { recursive: true });
     await rm(socketPath, { force: true });
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(socketPath, resolve);
-    });
+    await new Promise<void>((resolve, reject) => this.#server.once('error', reject).listen(socketPath, resolve));
     await chmod(socketPath, 0o600);
   }
 
@@ -138,7 +135,7 @@ export class StreamsServer {
     } else if (route === 'GET summary') sendJson(response, 200, await summary());
     else if (route === 'GET dns') sendJson(response, 200, { servers: dns.servers, problem: dns.problem });
     else if (route === 'GET led') {
-      await this.#options.led(Number(names[0]), signal);
+      await this.#options.endpointsSynced(Number(names[0]), signal);
       sendJson(response, 200, {});
     } else if (what === 'images') {
       const answer = await serveImages(this.#options, request, response, names[0], url.searchParams, signal);

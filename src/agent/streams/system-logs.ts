@@ -1,5 +1,5 @@
 /** `GET /system-logs/PATH`: the node's log files, as a kubelet serves them at `/logs/`. A directory returns a page of links. */
-import { type FileHandle, readdir, realpath } from 'node:fs/promises';
+import { readdir, realpath } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -23,16 +23,6 @@ export async function serveSystemLogs(
   if (file !== root && !file.startsWith(`${root}/`)) throw missing();
   // Pods that write logs there could swap the file meanwhile.
   await using pathHandle = await openInside(root, relative(root, file));
-  await servePathHandle(pathHandle, file, response, signal, missing);
-}
-
-async function servePathHandle(
-  pathHandle: FileHandle,
-  name: string,
-  response: ServerResponse,
-  signal: AbortSignal,
-  missing: () => Error,
-): Promise<void> {
   const found = await pathHandle.stat();
   if (found.isDirectory()) {
     const entries = await readdir(pathOf(pathHandle), { withFileTypes: true });
@@ -43,7 +33,7 @@ async function servePathHandle(
   if (!found.isFile()) throw missing();
   const log = found.size > 0 ? await openFile(pathHandle) : undefined;
   response.writeHead(200, {
-    'content-type': name.endsWith('.gz') ? 'application/gzip' : 'text/plain; charset=utf-8',
+    'content-type': file.endsWith('.gz') ? 'application/gzip' : 'text/plain; charset=utf-8',
     'content-length': found.size,
   });
   if (!log) return void response.end();

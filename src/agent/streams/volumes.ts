@@ -56,11 +56,7 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
     const { key, ...endpoint } = await sources.mirrors.way(name, Number(asked.names[2]));
     return sendJson({ ...endpoint, key: Buffer.from(key).toString('hex') });
   }
-  if (route === 'GET replica' && sources.mirrors) {
-    const answer = JSON.stringify({ state: await sources.mirrors.stateOf(name) });
-    response.writeHead(200, { 'content-type': 'application/json' }).end(answer);
-    return;
-  }
+  if (route === 'GET replica' && sources.mirrors) return sendJson({ state: await sources.mirrors.stateOf(name) });
   await using file = await moves.open(name);
   const answer = request.method === 'GET' ? volumeAnswer(file, what, query, signal) : undefined;
   if (!answer) throw failure(404, 'NotFound', `unknown volume endpoint: ${route}`);

@@ -24,24 +24,24 @@ my ($volume, $group, $fchownat) = @ARGV;
 chroot $volume and chdir '/' or die "$volume: $!\n";
 my $device = (lstat '/')[0];
 sub check { $_[0] or $! == 2 or die "$_[1]: $!\n" }
-sub give {
+sub change_group {
   my ($path) = @_;
-  my $place = $path eq '' ? '/' : $path;
-  my @found = lstat $place or return check(0, $place);
+  my $file = $path eq '' ? '/' : $path;
+  my @found = lstat $file or return check(0, $file);
   return if $found[0] != $device;
   my $kind = $found[2] & 0170000;
   if ($kind == 0040000) {
-    opendir(my $entries, $place) or return check(0, $place);
-    while (defined(my $name = readdir $entries)) { give("$path/$name") if $name ne '.' && $name ne '..' }
+    opendir(my $entries, $file) or return check(0, $file);
+    while (defined(my $name = readdir $entries)) { change_group("$path/$name") if $name ne '.' && $name ne '..' }
   }
   # Of a link itself: AT_FDCWD, AT_SYMLINK_NOFOLLOW.
-  check(syscall($fchownat + 0, -100, $place, -1, $group + 0, 0x100) == 0, $place) if $found[5] != $group;
+  check(syscall($fchownat + 0, -100, $file, -1, $group + 0, 0x100) == 0, $file) if $found[5] != $group;
   my $wanted = $kind == 0040000 ? 02770 : $kind == 0100000 ? 0660 : return;
   # The change of the group may have taken rights away.
-  my $mode = (lstat $place)[2] // return;
-  check(chmod($mode & 07777 | $wanted, $place), $place) if ($mode & $wanted) != $wanted;
+  my $mode = (lstat $file)[2] // return;
+  check(chmod($mode & 07777 | $wanted, $file), $file) if ($mode & $wanted) != $wanted;
 }
-give('');
+change_group('');
 `;
 
 /** Changes only files that need it, and stays within the file system. */

@@ -33,48 +33,41 @@ const defaultFileMode = 0o644;
 /** Undefined for volumes whose files the agent does not write. */
 export function volumeFiles(volume: Volume, pod: Pod, sources: VolumeSources, values: FieldValues): VolumeFiles | undefined {
   const { configMap, secret, downwardAPI, projected } = volume;
-  if (configMap) {
-    const mode = configMap.defaultMode ?? defaultFileMode;
-    return configMapFiles({ ...configMap, name: configMap.name ?? '' }, mode, sources);
-  }
-  if (secret) {
-    const mode = secret.defaultMode ?? defaultFileMode;
-    return secretFiles({ ...secret, name: secret.secretName ?? '' }, mode, sources);
-  }
+  if (configMap) return configMapFiles(configMap, configMap.defaultMode ?? defaultFileMode, sources);
+  if (secret) return secretFiles({ ...secret, name: secret.secretName }, secret.defaultMode ?? defaultFileMode, sources);
   if (downwardAPI) return downwardFiles(downwardAPI.items ?? [], pod, downwardAPI.defaultMode ?? defaultFileMode, values);
   if (!projected) return undefined;
   const mode = projected.defaultMode ?? defaultFileMode;
   const files: VolumeFiles = new Map();
   for (const [index, source] of (projected.sources ?? []).entries()) {
     let part: VolumeFiles;
-    if (source.configMap) part = configMapFiles({ ...source.configMap, name: source.configMap.name ?? '' }, mode, sources);
-    else if (source.secret) part = secretFiles({ ...source.secret, name: source.secret.name ?? '' }, mode, sources);
+    if (source.configMap) part = configMapFiles(source.configMap, mode, sources);
+    else if (source.secret) part = secretFiles(source.secret, mode, sources);
     else if (source.downwardAPI) part = downwardFiles(source.downwardAPI.items ?? [], pod, mode, values);
     else if (source.serviceAccountToken) part = tokenFiles(volume.name, source.serviceAccountToken.path, pod, mode, sources);
     else if (source.clusterTrustBundle) part = trustBundleFiles(source.clusterTrustBundle, mode, sources);
     else if (source.podCertificate) {
       part = certificateFiles(source.podCertificate, sources.certificate(volume.name, index), pod, mode);
-    } else
-      throw new AgentError(
-        'Volume',
-        `projected source of volume "${volume.name}" is not supported: ${Object.keys(source).join(', ')}`,
-      );
+    } else {
+      const kinds = Object.keys(source).join(', ');
+      throw new AgentError('Volume', `projected source of volume "${volume.name}" is not supported: ${kinds}`);
+    }
     for (const [path, file] of part) files.set(path, file);
   }
   return files;
 }
 
 interface ObjectSource {
-  name: string;
+  name?: string;
   items?: Item[];
   optional?: boolean;
 }
 
-const missing = (kind: 'ConfigMap' | 'Secret', name: string) =>
+const missing = (kind: 'ConfigMap' | 'Secret', name = '') =>
   new AgentError('Volume', `${kind.toLowerCase()} "${name}" not found`, about({ type: 'missing', kind, name }));
 
 function configMapFiles(source: ObjectSource, mode: number, sources: VolumeSources): VolumeFiles {
-  const object = sources.configMap(source.name);
+  const object = sources.configMap(source.name ?? '');
   if (!object && !source.optional) throw missing('ConfigMap', source.name);
   const data = new Map<string, Buffer>();
   for (const [key, text] of Object.entries(object?.data ?? {})) data.set(key, Buffer.from(text, 'utf8'));
@@ -83,7 +76,7 @@ function configMapFiles(source: ObjectSource, mode: number, sources: VolumeSourc
 }
 
 function secretFiles(source: ObjectSource, mode: number, sources: VolumeSources): VolumeFiles {
-  const object = sources.secret(source.name);
+  const object = sources.secret(source.name ?? '');
   if (!object && !source.optional) throw missing('Secret', source.name);
   const data = new Map(Object.entries(object?.data ?? {}).map(([key, base64]) => [key, Buffer.from(base64, 'base64')]));
   return select(data, source, mode, 'references non-existent secret key');
@@ -167,13 +160,10 @@ type DownwardItem = NonNullable<NonNullable<Volume['downwardAPI']>['items']>[num
 function downwardFiles(items: DownwardItem[], pod: Pod, mode: number, values: FieldValues): VolumeFiles {
   const files: VolumeFiles = new Map();
   for (const item of items) {
-    const text = item.fieldRef
-      ? podField(pod, item.fieldRef.fieldPath, values)
-      : item.resourceFieldRef
-        ? resourceField(pod, undefined, item.resourceFieldRef, values)
-        : '';
-    const file: VolumeFile = { data: Buffer.from(text, 'utf8'), mode: item.mode ?? mode };
-    files.set(safePath(item.path), file);
+    let text = '';
+    if (item.fieldRef) text = podField(pod, item.fieldRef.fieldPath, values);
+    else if (item.resourceFieldRef) text = resourceField(pod, undefined, item.resourceFieldRef, values);
+    files.set(safePath(item.path), { data: Buffer.from(text, 'utf8'), mode: item.mode ?? mode });
   }
   return files;
 }

@@ -2,10 +2,11 @@
  * The service account tokens in a pod's projected volumes: requested at pod start, and renewed at 80% of their lifetime, or at
  * once when the signing key changes. While the API is unavailable, the old ones stay.
  */
-import { readFile } from 'node:fs/promises';
+
 import { join } from 'node:path';
+import { readOptional } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { errorMessage, ignoring } from '../../lib/errors.ts';
+import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import { requestAccountToken, signingKeyOf } from '../../machinery/client/account-tokens.ts';
@@ -74,21 +75,22 @@ export class PodTokens {
 
   /** Requests missing and expiring tokens. AgentError 'Volume' when there is none at all; after an error an old one stays. */
   async ensure(pod: Pod, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#options;
+    const { client, clock, volumesDir } = this.#options;
     for (const [volume, source] of sourcesOf(pod)) {
       const nowMs = clock.monotonicMs();
       const known = this.#tokens.get(keyOf(volume, source.path));
       if (known?.token !== undefined && nowMs < this.#refreshAtMs(known)) continue;
       try {
-        const { token, expiresMs } = await this.#request(pod, source, signal);
+        const { audience, expirationSeconds = defaultSeconds } = source;
+        const { token, expiresMs } = await requestPodToken(client, pod, { audience, expirationSeconds }, signal);
         const goodMs = expiresMs - clock.wallMs();
         // The issuer's clock was ahead: other nodes reject the token until their clocks catch up.
-        const isEarly = isInFuture(goodMs, Number(source.expirationSeconds ?? defaultSeconds) * 1_000);
+        const isEarly = isInFuture(goodMs, Number(expirationSeconds) * 1_000);
         const refreshAtMs = nowMs + (isEarly ? earlyRefreshMs : Math.min(goodMs * refreshAfter, refreshMsMax));
         this.#tokens.set(keyOf(volume, source.path), { token, askedMs: nowMs, refreshAtMs });
       } catch (error) {
         signal.throwIfAborted();
-        const token = known?.token ?? (await this.#written(volume, source.path));
+        const token = known?.token ?? (await readOptional(join(volumesDir, volume, source.path)));
         this.#tokens.set(keyOf(volume, source.path), { token, askedMs: nowMs, refreshAtMs: nowMs + retryMs });
         if (token === undefined) throw new AgentError('Volume', `failed to fetch token: ${errorMessage(error)}`, {}, error);
         this.#options.logger.warn({ error, volume }, 'failed to renew a service account token; retrying');
@@ -105,24 +107,15 @@ export class PodTokens {
     const present = this.#options.tokenKey();
     return token !== undefined && present !== undefined && signingKeyOf(token) !== present;
   }
+}
 
-  #request({ metadata, spec }: Pod, { audience, expirationSeconds = defaultSeconds }: Source, signal: AbortSignal) {
-    const { name, namespace = '', uid } = metadata;
-    return requestAccountToken(this.#options.client, {
-      namespace,
-      account: spec?.serviceAccountName || 'default',
-      spec: {
-        audiences: audience ? [audience] : [],
-        expirationSeconds,
-        boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name, uid },
-      },
-      signal,
-    });
-  }
-
-  async #written(volume: string, path: string): Promise<string | undefined> {
-    return readFile(join(this.#options.volumesDir, volume, path), 'utf8').catch(ignoring('ENOENT'));
-  }
+/** Requests a token of the pod's service account that is bound to the pod. */
+export function requestPodToken(client: Client, { metadata, spec }: Pod, wanted: Omit<Source, 'path'>, signal: AbortSignal) {
+  const { name, namespace = '', uid } = metadata;
+  const { audience, expirationSeconds } = wanted;
+  const boundObjectRef = { apiVersion: 'v1', kind: 'Pod', name, uid };
+  const request = { audiences: audience ? [audience] : [], expirationSeconds, boundObjectRef };
+  return requestAccountToken(client, { namespace, account: spec?.serviceAccountName || 'default', spec: request, signal });
 }
 
 function keyOf(volume: string, path: string): string {

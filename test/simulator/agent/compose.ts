@@ -104,9 +104,12 @@ function composeNetworking({ host }: SimProcess, basis: AgentContext, { node }: 
     dns: idle('dns', [], { servers: [] }),
     ports: idle('ports', ['start', 'stop'], { holderOf: () => undefined }),
     ingress: idle('ingress', ['start']),
-    led: (revision, signal) => proxy.led(revision, clock, signal),
+    endpointsSynced: (revision, signal) => proxy.synced(revision, clock, signal),
     async awaitEndpointSync(revision, signal) {
-      await Promise.all([proxy.led(revision, clock, signal), agentSynced(host.sockets, options.leaseSocket!, revision, signal)]);
+      await Promise.all([
+        proxy.synced(revision, clock, signal),
+        agentSynced(host.sockets, options.leaseSocket!, revision, signal),
+      ]);
     },
     async onNetworkStarted(running) {
       await policies.start();
@@ -141,14 +144,14 @@ function composeServing(
   { host }: SimProcess,
   { options, hostInfo, signal }: AgentContext,
   { ledger }: NodeParts,
-  { led }: NetworkingParts,
+  { endpointsSynced }: NetworkingParts,
   claims: ClaimVolumes,
 ): ComposedAgent['serving'] {
   const answer = async ([what, ...names]: string[], gone: AbortSignal) => {
     const { capacity, usage } = hostInfo;
     if (what === 'summary')
       return { capacity, allocatable: ledger.allocatable, reserved: ledger.reserved(), usage: await usage() };
-    if (what === 'led') return led(Number(names[0]), gone).then(() => ({}));
+    if (what === 'led') return endpointsSynced(Number(names[0]), gone).then(() => ({}));
     if (what === 'stats') return { node: { cpu: { time: new Date(host.clock.wallMs()).toISOString() } } };
     if (what === 'csi') return { volumes: [] };
     throw serviceUnavailable(`/${what} is not simulated`);

@@ -109,7 +109,7 @@ test('the runtime gets limits, namespaces, masks and privileges', () => {
   assert.equal(linux.resources.memory, { limit: 1024, swap: 1024 });
   assert.equal(linux.resources.pids, { limit: 10 });
   assert.equal(spec.linux.sysctl, { 'net.ipv4.ip_unprivileged_port_start': '0' }, 'any user may serve port 80');
-  assert.equal(buildSpec(specInput({}, { hostNetwork: true })).linux.sysctl, {}, 'but not of the machine');
+  assert.equal(buildSpec(specInput({}, { hostNetwork: true })).linux.sysctl, {}, 'but not of the host');
   assert.equal(linux.resources.unified, { 'memory.oom.group': '1' });
   const paged = buildSpec(specInput({ resources: { limits: { 'hugepages-2Mi': '4Mi' } } })).linux.resources;
   assert.equal((paged as Record<string, unknown>).hugepageLimits, [
@@ -185,9 +185,9 @@ test('a command with a TTY gets a default terminal type, unless the container se
 
 test('a host name is as long as the kernel takes it, and one that may not be cut is refused', () => {
   const named = (name: string, spec: Partial<PodSpec> = {}) =>
-    kernelHostnameOf({ metadata: { name, namespace: 'ns' }, spec: { containers: [], ...spec } } as unknown as Pod, 'machine');
+    kernelHostnameOf({ metadata: { name, namespace: 'ns' }, spec: { containers: [], ...spec } } as unknown as Pod, 'node-1');
   assert.is(named(`${'x'.repeat(61)}--${'y'.repeat(9)}`), 'x'.repeat(61));
-  assert.is(named('web', { hostNetwork: true }), 'machine');
+  assert.is(named('web', { hostNetwork: true }), 'node-1');
   assert.is(named('web', { subdomain: 'sub', setHostnameAsFQDN: true }), 'web.sub.ns.svc.cluster.local');
   assert.is(named('web', { hostname: 'other', subdomain: 'sub', hostnameOverride: 'db.example.com' }), 'db.example.com');
   const name = 'x'.repeat(50);

@@ -8,8 +8,9 @@ import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { resourceSlices } from '../../../machinery/resources.ts';
-import { isReason } from '../../../machinery/status.ts';
+import { ifFound } from '../../../machinery/status.ts';
 import { call, callServerStream } from '../../../protocols/grpc/client.ts';
+import type { MessageOf } from '../../../protocols/grpc/wire.ts';
 import { AgentError } from '../../errors.ts';
 import {
   type ClaimRef,
@@ -34,6 +35,9 @@ interface Plugin {
   /** Aborted when the driver is gone. */
   end: AbortController;
 }
+
+/** Keyed by claim uid. */
+type Results = Record<string, { error?: string; devices?: PreparedDevice[] }>;
 
 /** The health of a device, as in a container's status. */
 export interface DeviceHealth {
@@ -107,27 +111,18 @@ export class ClaimDrivers {
   async #watchHealth(driver: string, { socket, end }: Plugin, service: string): Promise<void> {
     const { clock, logger } = this.#options;
     const signal = AbortSignal.any([end.signal, this.#stop.signal]);
+    const onAnswer = ({ devices = [] }: MessageOf<(typeof healthCall)[1]>) => {
+      for (const key of this.#health.keys()) if (key.startsWith(`${driver}/`)) this.#health.delete(key);
+      for (const { device = {}, health = 0, healthCheckTimeoutSeconds: seconds = 0, message = '' } of devices) {
+        const untilMs = clock.monotonicMs() + (seconds > 0 ? seconds : healthSeconds) * 1_000;
+        const reported = { health: healthNames[health] ?? 'Unknown', ...(message && { message: shortened(message) }) };
+        this.#health.set(`${driver}/${device.poolName}/${device.deviceName}`, { reported, untilMs });
+      }
+      this.onHealth();
+    };
     while (!signal.aborted) {
       try {
-        await callServerStream(
-          socket,
-          `${service}/NodeWatchResources`,
-          healthCall,
-          {},
-          {
-            signal,
-            onAnswer: ({ devices = [] }) => {
-              for (const key of this.#health.keys()) if (key.startsWith(`${driver}/`)) this.#health.delete(key);
-              for (const { device = {}, health = 0, healthCheckTimeoutSeconds: seconds = 0, message = '' } of devices) {
-                const untilMs = clock.monotonicMs() + (seconds > 0 ? seconds : healthSeconds) * 1_000;
-                const key = `${driver}/${device.poolName}/${device.deviceName}`;
-                const reported = { health: healthNames[health] ?? 'Unknown', ...(message && { message: shortened(message) }) };
-                this.#health.set(key, { reported, untilMs });
-              }
-              this.onHealth();
-            },
-          },
-        );
+        await callServerStream(socket, `${service}/NodeWatchResources`, healthCall, {}, { signal, onAnswer });
       } catch (error) {
         if (!signal.aborted) logger.debug({ driver, error }, 'DRA driver does not report device health');
       }
@@ -153,12 +148,7 @@ export class ClaimDrivers {
     return plugin;
   }
 
-  async #ask<Name extends keyof typeof claimCalls>(
-    driver: string,
-    name: Name,
-    claims: readonly ClaimRef[],
-    signal: AbortSignal,
-  ): Promise<Record<string, { error?: string; devices?: PreparedDevice[] }>> {
+  async #ask(driver: string, name: keyof typeof claimCalls, claims: readonly ClaimRef[], signal: AbortSignal): Promise<Results> {
     const { socket, service } = this.demand(driver);
     const complain = (what: string, cause?: unknown) =>
       new AgentError('Device', `DRA driver ${driver}: ${name}: ${what}`, { driver }, cause);
@@ -169,7 +159,7 @@ export class ClaimDrivers {
         throw complain(errorMessage(error), error);
       },
     );
-    const given: Record<string, { error?: string; devices?: PreparedDevice[] }> = answer.claims ?? {};
+    const given: Results = answer.claims ?? {};
     for (const { uid, name: claim } of claims) {
       const error = given[uid] ? given[uid].error : 'the driver returned no result for this claim';
       if (error) throw complain(`ResourceClaim ${claim}: ${error}`);
@@ -194,7 +184,7 @@ export class ClaimDrivers {
     this.#removals.set(driver, timer);
   }
 
-  /** Removes the ResourceSlices of this machine whose drivers are gone for too long. Tried again until it is done; never rejects. */
+  /** Removes the ResourceSlices of this node whose drivers are gone for too long. Tried again until it is done; never rejects. */
   async #removeSlices(): Promise<void> {
     const { client, clock, logger, nodeName } = this.#options;
     const { signal } = this.#stop;
@@ -204,9 +194,7 @@ export class ClaimDrivers {
         for (const { metadata, spec } of items) {
           if (this.#plugins.has(spec.driver) || this.#removals.has(spec.driver)) continue;
           logger.info({ driver: spec.driver, slice: metadata.name }, 'removed the ResourceSlice of an unregistered DRA driver');
-          await client.delete(resourceSlices, metadata.name, { signal }).catch((error: unknown) => {
-            if (!isReason(error, 'NotFound')) throw error;
-          });
+          await ifFound(client.delete(resourceSlices, metadata.name, { signal }));
         }
         return;
       } catch (error) {

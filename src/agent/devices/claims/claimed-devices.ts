@@ -3,6 +3,7 @@
  * claim is checkpointed before its drivers are called, so after a crash the agent repeats the call, which drivers allow, and
  * leaks none.
  */
+
 import { join } from 'node:path';
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -21,6 +22,7 @@ import {
 import { resourceClaims } from '../../../machinery/resources.ts';
 import type { Container, ContainerStatus, Pod } from '../../../machinery/types.ts';
 import { AgentError } from '../../errors.ts';
+import { allOrFirstError } from '../../promises.ts';
 import type { EditSource } from '../../runtime/container-edits.ts';
 import type { ClaimDrivers } from './claim-drivers.ts';
 import type { PreparedDevice } from './driver-calls.ts';
@@ -106,9 +108,7 @@ export class ClaimedDevices {
     const run = async () => {
       const known = podUids();
       const gone = [...this.#claims.values()].flatMap(({ pods }) => pods.filter((uid) => !known.has(uid)));
-      const results = await Promise.allSettled([...new Set(gone)].map((uid) => this.release(uid)));
-      const failed = results.find((result) => result.status === 'rejected');
-      if (failed) throw failed.reason;
+      await allOrFirstError([...new Set(gone)].map((uid) => this.release(uid)));
       failures = 0;
     };
     const onError = (error: unknown) =>
@@ -183,11 +183,8 @@ export class ClaimedDevices {
         });
         const foreign = own.has(name) ? claimOwnershipProblem(pod, claim) : undefined;
         if (foreign) throw new AgentError('Device', foreign);
-        if (!isReservedFor(claim, pod))
-          throw new AgentError(
-            'Device',
-            `pod ${podName} (${uid}) is not allowed to use ResourceClaim ${name} (${claim.metadata.uid})`,
-          );
+        const forbidden = `pod ${podName} (${uid}) is not allowed to use ResourceClaim ${name} (${claim.metadata.uid})`;
+        if (!isReservedFor(claim, pod)) throw new AgentError('Device', forbidden);
         if (!claim.status?.allocation) throw new AgentError('Device', `ResourceClaim ${name}: not allocated`);
         return claim;
       }),

@@ -109,7 +109,8 @@ export class RecipeWriter implements LayerTap {
   }
 }
 
-type Part = { literal: Buffer } | { path: string; sizeBytes: number };
+type FilePart = { path: string; sizeBytes: number };
+type Part = { literal: Buffer } | FilePart;
 
 /** The size of the rebuilt tar. AgentError 'ImageExport' when the recipe is unreadable. */
 export async function recipeTarBytes(recipe: string, signal: AbortSignal): Promise<number> {
@@ -164,11 +165,7 @@ async function* parts(recipe: string, signal: AbortSignal): AsyncGenerator<Part>
   }
 }
 
-async function* fileBody(
-  dir: string,
-  { path, sizeBytes }: { path: string; sizeBytes: number },
-  from: number,
-): AsyncGenerator<Buffer> {
+async function* fileBody(dir: string, { path, sizeBytes }: FilePart, from: number): AsyncGenerator<Buffer> {
   const changed = (cause?: unknown) => new AgentError('ImageExport', `layer file ${path} was modified`, { dir, path }, cause);
   const name = Buffer.concat([Buffer.from(`${dir}/`), Buffer.from(path, 'latin1')]);
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;

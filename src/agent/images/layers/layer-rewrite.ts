@@ -101,10 +101,9 @@ function noteWhiteout(path: string, name: string, summary: LayerSummary): void {
 }
 
 function safeHeader(header: TarHeader, path: string, links: ReadonlyMap<string, string>): TarHeader {
-  const attributes = new Map(
-    [...header.attributes].filter(([name]) => name === 'security.capability' || name.startsWith('user.')),
-  );
-  for (const name of attributes.keys()) if (name.startsWith('user.overlay.')) attributes.delete(name);
+  const isSafe = (name: string) =>
+    name === 'security.capability' || (name.startsWith('user.') && !name.startsWith('user.overlay.'));
+  const attributes = new Map([...header.attributes].filter(([name]) => isSafe(name)));
   // A symbolic link may have any target, since it is followed only inside the container. A hard link is created immediately.
   const linkPath = header.type === '1' ? `./${resolvePath(header.linkPath, links)}` : header.linkPath;
   if (header.type === '1' && linkPath === './') throw new TarError(`${header.path}: hard link to the root directory`);

@@ -7,7 +7,7 @@
 import { mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { errorCode, ignoring } from '../../../lib/errors.ts';
+import { ignoring } from '../../../lib/errors.ts';
 import { Semaphore } from '../../../lib/semaphore.ts';
 import { AgentError } from '../../errors.ts';
 import { deleteAll } from '../../host/deletion.ts';
@@ -61,9 +61,7 @@ export class LayerStore {
 
   /** Keeps the layers in `known`, which has their sizes, and removes everything else, including unfinished work. */
   async open(known: ReadonlyMap<string, number>): Promise<void> {
-    await mkdir(join(this.#dir, 'layers'), { recursive: true });
-    await mkdir(join(this.#dir, 'l'), { recursive: true });
-    await mkdir(join(this.#dir, 'recipes'), { recursive: true });
+    for (const name of ['layers', 'l', 'recipes']) await mkdir(join(this.#dir, name), { recursive: true });
     await deleteAll(this.#executor, this.temporaryDir);
     await mkdir(this.temporaryDir, { recursive: true });
     for (const hex of await readdir(join(this.#dir, 'layers'))) {
@@ -190,15 +188,11 @@ export class LayerStore {
       }
       const result = JSON.parse(ended.stdout) as UnpackResult;
       if (result.diffId !== diffId) {
-        throw new AgentError('ImagePull', `digest mismatch for layer ${diffId}: got ${result.diffId}`, {
-          diffId,
-          found: result.diffId,
-        });
+        const found = result.diffId;
+        throw new AgentError('ImagePull', `digest mismatch for layer ${diffId}: got ${found}`, { diffId, found });
       }
-      await rename(recipe, this.recipe(diffId)).catch((error) => {
-        // The recipe was too large to keep, so the image cannot be exported.
-        if (errorCode(error) !== 'ENOENT') throw error;
-      });
+      // A recipe that was too large is missing, so the image cannot be exported.
+      await rename(recipe, this.recipe(diffId)).catch(ignoring('ENOENT'));
       await rename(target, this.path(diffId));
       await this.#link(hexOf(diffId));
       this.#unpacked++;

@@ -105,14 +105,8 @@ function decodePax(body: Buffer): Map<string, Buffer> {
     const space = body.indexOf(32, at);
     const length = Number(body.toString('latin1', at, Math.max(at, space)));
     const equals = body.indexOf(61, space);
-    if (
-      space < 0 ||
-      !Number.isInteger(length) ||
-      length < 5 ||
-      equals < 0 ||
-      at + length > body.length ||
-      equals >= at + length
-    ) {
+    const hasLength = space >= 0 && Number.isInteger(length) && length >= 5 && at + length <= body.length;
+    if (!hasLength || equals < 0 || equals >= at + length) {
       if (body.subarray(at).every((byte) => byte === 0)) break;
       throw new TarError('a pax header is malformed');
     }

@@ -5,6 +5,7 @@
  * known: a deletion becomes a character device 0:0, an opaque directory gets `trusted.overlay.opaque` (kernel:
  * Documentation/filesystems/overlayfs.rst).
  */
+
 import { spawn } from 'node:child_process';
 import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
@@ -13,6 +14,7 @@ import { lstat, open, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
+import { ignoring } from '../../../lib/errors.ts';
 import { compressionOf, signatureBytes } from '../compression.ts';
 import { RecipeWriter } from './layer-recipe.ts';
 import { endMark, type LayerLimits, type LayerSummary, resolvePath, rewriteLayer } from './layer-rewrite.ts';
@@ -159,13 +161,7 @@ function entry(type: string, path: string): TarHeader {
 
 async function lstatInLayer(target: string, path: string) {
   const bytes = Buffer.concat([Buffer.from(`${target}/`), Buffer.from(path, 'latin1')]);
-  try {
-    return await lstat(bytes, { bigint: true });
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw error;
-  }
+  return lstat(bytes, { bigint: true }).catch(ignoring('ENOENT', 'ENOTDIR'));
 }
 
 try {

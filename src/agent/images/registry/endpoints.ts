@@ -141,12 +141,8 @@ export class Endpoints {
     if (others.length === 0) throw this.#failures.length === 1 ? error : this.#refuse(error);
     this.#left = others;
     if (!endpoint.isMirror) return;
-    const fields = {
-      code: 'RegistryMirrorFailed',
-      mirror: endpoint.base,
-      reference: formatReference(this.#options.reference),
-      why,
-    };
+    const reference = formatReference(this.#options.reference);
+    const fields = { code: 'RegistryMirrorFailed', mirror: endpoint.base, reference, why };
     this.#options.logger.warn(fields, 'failed to pull from a registry mirror; trying the next endpoint');
   }
 

@@ -49,7 +49,7 @@ export class TransientError extends Error {
 /** The server cannot be reached or is not trusted. */
 export class Unreachable extends TransientError {}
 
-/** Works like fetch, but throws Unreachable, or Passing when the connection breaks. */
+/** Works like fetch, but throws Unreachable, or TransientError when the connection breaks. */
 export async function registryFetch(url: string | URL, init: RequestInit, tls?: RegistryTls): Promise<Response> {
   trustSystemCas();
   try {
@@ -63,7 +63,7 @@ export async function registryFetch(url: string | URL, init: RequestInit, tls?: 
   }
 }
 
-/** The chunks of a response body. Throws Passing when it is cut off. */
+/** The chunks of a response body. Throws TransientError when it is cut off. */
 export async function* bodyOf({ body, url }: Response): AsyncGenerator<Uint8Array> {
   try {
     for await (const part of body ?? []) yield part;

@@ -1,6 +1,7 @@
 /** Extracts the reason and the requested delay from error responses of registries and token services. */
 
 import { cutText } from '../../../lib/cut-text.ts';
+import { tryParse } from '../../../lib/json.ts';
 import { readUpTo } from '../../../lib/read-all.ts';
 import { bodyOf } from './registry-connections.ts';
 
@@ -20,13 +21,11 @@ export async function reasonOf(response: Response): Promise<string> {
 
 /** The errors of the distribution specification, or the `details` or `message` of some token services. */
 function reasonIn(text: string): string | undefined {
-  try {
-    const { errors, details, message } = JSON.parse(text) as Record<string, unknown>;
-    const messages = Array.isArray(errors) ? errors.map((error) => error?.message || error?.code) : [details ?? message];
-    return messages.filter((each) => typeof each === 'string').join('; ');
-  } catch {
-    return undefined;
-  }
+  const body = tryParse(text);
+  if (body === undefined || body === null) return undefined;
+  const { errors, details, message } = body as Record<string, unknown>;
+  const messages = Array.isArray(errors) ? errors.map((error) => error?.message || error?.code) : [details ?? message];
+  return messages.filter((each) => typeof each === 'string').join('; ');
 }
 
 /** The delay in a Retry-After header (RFC 9110, 10.2.3): seconds or a date. 0 when it is missing or invalid. */

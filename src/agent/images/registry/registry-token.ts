@@ -2,6 +2,7 @@
  * Authentication challenges of registries (RFC 9110, section 11.6.1), and the token services they refer to (distribution: token
  * authentication).
  */
+import { tryParse } from '../../../lib/json.ts';
 import { readUpTo } from '../../../lib/read-all.ts';
 import { bodyOf, type RegistryTls, registryFetch, TransientError } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
@@ -48,7 +49,7 @@ export interface TokenRequest {
 
 const answerBytesMax = 1024 * 1024;
 
-/** The token, or why there is none. Throws Passing for temporary failures. */
+/** The token, or why there is none. Throws TransientError for temporary failures. */
 export async function requestToken(request: TokenRequest): Promise<{ token: string } | { why: string }> {
   const { parameters, scope, basic, refreshToken, tls, insecure, nowMs, signal } = request;
   const url = URL.parse(parameters.realm ?? '');
@@ -82,15 +83,7 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
   }
   const body = await readUpTo(bodyOf(response), answerBytesMax);
   if (body.length > answerBytesMax) return { why: 'the token service response is too large' };
-  return tokenOf(body.toString()) ?? { why: 'the token service response contains no token' };
-}
-
-function tokenOf(text: string): { token: string } | undefined {
-  try {
-    const { token, access_token: accessToken } = JSON.parse(text) as Record<string, unknown>;
-    const found = token ?? accessToken;
-    return typeof found === 'string' && found !== '' ? { token: found } : undefined;
-  } catch {
-    return undefined;
-  }
+  const answer = tryParse(body.toString()) as { token?: unknown; access_token?: unknown } | null | undefined;
+  const token = answer?.token ?? answer?.access_token;
+  return typeof token === 'string' && token !== '' ? { token } : { why: 'the token service response contains no token' };
 }

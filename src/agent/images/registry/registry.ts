@@ -168,25 +168,32 @@ export class Registry {
     method: 'GET' | 'HEAD',
     path: string,
     accept: string,
-    signal: AbortSignal,
+    callerSignal: AbortSignal,
     read: (response: Response, alive: () => void) => Promise<T>,
   ): Promise<T> {
-    const stall = new StallGuard(this.#options.clock, signal);
+    const stalled = new AbortController();
+    const signal = AbortSignal.any([callerSignal, stalled.signal]);
+    const arm = () => this.#options.clock.setTimer(stallMs, () => stalled.abort(new Error(`no data received for ${stallMs} ms`)));
+    let timer = arm();
+    const alive = () => {
+      timer.cancel();
+      timer = arm();
+    };
     try {
       const { mirrorOf } = this.#options.endpoint;
       // A mirror of several registries needs this to know which one is meant; others ignore it.
       const whose = mirrorOf === undefined ? '' : `?ns=${encodeURIComponent(mirrorOf)}`;
       const url = `${this.#api}/${this.#repository}/${path}${whose}`;
-      let response = await this.#send(method, url, accept, stall.signal);
+      let response = await this.#send(method, url, accept, signal);
       if (response.status === 401) {
         await response.body?.cancel();
-        this.#authorization = await this.#authorize(response.headers.get('www-authenticate') ?? '', stall.signal);
-        response = await this.#send(method, url, accept, stall.signal);
+        this.#authorization = await this.#authorize(response.headers.get('www-authenticate') ?? '', signal);
+        response = await this.#send(method, url, accept, signal);
       }
       if (response.ok) this.#served = true;
-      return await read(response, () => stall.alive());
+      return await read(response, alive);
     } finally {
-      stall.end();
+      timer.cancel();
     }
   }
 
@@ -224,16 +231,8 @@ export class Registry {
     const scope = `repository:${this.#repository}:pull`;
     const refreshToken = credentials?.username === identityTokenUser ? credentials.password : undefined;
     const nowMs = this.#options.clock.wallMs();
-    const answer = await requestToken({
-      parameters: bearer.parameters,
-      scope,
-      basic,
-      refreshToken,
-      tls,
-      insecure,
-      nowMs,
-      signal,
-    });
+    const { parameters } = bearer;
+    const answer = await requestToken({ parameters, scope, basic, refreshToken, tls, insecure, nowMs, signal });
     if ('token' in answer) return `Bearer ${answer.token}`;
     throw this.#refuseImage(answer.why);
   }
@@ -250,38 +249,5 @@ export class Registry {
   #refuseImage(why: string, { namesServer = false } = {}): AgentError {
     const reference = formatReference(this.#options.reference);
     return new AgentError('ImagePull', `${reference}: ${why}`, { reference, why, namesServer });
-  }
-}
-
-class Stalled extends Error {
-  constructor() {
-    super(`no data received for ${stallMs} ms`);
-  }
-}
-
-/** Aborts when the caller does, or when no data has arrived for `stallMs`. */
-class StallGuard {
-  readonly #clock: Clock;
-  readonly #abort = new AbortController();
-  readonly signal: AbortSignal;
-  #timer: { cancel(): void };
-
-  constructor(clock: Clock, signal: AbortSignal) {
-    this.#clock = clock;
-    this.signal = AbortSignal.any([signal, this.#abort.signal]);
-    this.#timer = this.#arm();
-  }
-
-  alive(): void {
-    this.#timer.cancel();
-    this.#timer = this.#arm();
-  }
-
-  end(): void {
-    this.#timer.cancel();
-  }
-
-  #arm() {
-    return this.#clock.setTimer(stallMs, () => this.#abort.abort(new Stalled()));
   }
 }

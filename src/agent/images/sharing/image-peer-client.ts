@@ -126,13 +126,11 @@ export class ImagePeerClient {
       return (await this.ask<HeldLayers>(node, { layers }, one)).head;
     });
     const sources = new LayerSources({ ...this.#options, own, ask: this.ask.bind(this) });
-    for (const [node, held] of found)
-      if (held)
-        sources.add(
-          node,
-          held.present.map((at) => diffIds[at]),
-          held.busy,
-        );
+    for (const [node, held] of found) {
+      if (!held) continue;
+      const present = held.present.map((at) => diffIds[at]);
+      sources.add(node, present, held.busy);
+    }
     return sources;
   }
 

@@ -54,10 +54,7 @@ export class ImageShareServer {
   listen(): Promise<void> {
     const { socket } = this.#options;
     rmSync(socket, { force: true });
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(socket, resolve);
-    });
+    return new Promise((resolve, reject) => this.#server.once('error', reject).listen(socket, resolve));
   }
 
   async close(): Promise<void> {

@@ -96,33 +96,29 @@ export class LayerSources {
     signal: AbortSignal,
   ): Promise<{ sizeBytes: number; nodes: string[] } | undefined> {
     const tried = new Set<string>();
-    const handle = await open(file, 'w', 0o600);
+    await using handle = await open(file, 'w', 0o600);
     let part = new PartialLayer(handle);
     let isResumed = true;
     const beginAnew = async () => {
       part = new PartialLayer(handle);
       await handle.truncate(0);
     };
-    try {
-      for (let node = this.#next(diffId, tried); node; node = this.#next(diffId, tried)) {
-        tried.add(node.id);
-        if (!isResumed) await beginAnew();
-        if (!(await this.#receive(node, diffId, part, waiting, signal))) continue;
-        const nodes = part.from.map(({ nodeName }) => nodeName);
-        if (part.digest() === diffId) return { sizeBytes: part.bytes, nodes };
-        this.#options.logger.warn({ layer: diffId, machines: nodes }, 'discarded a layer from other nodes: digest mismatch');
-        if (part.from.length === 1) this.#wrong.add(node.id);
-        else {
-          // The corrupt part is unknown, so each node must now send the whole layer.
-          isResumed = false;
-          tried.clear();
-        }
-        await beginAnew();
+    for (let node = this.#next(diffId, tried); node; node = this.#next(diffId, tried)) {
+      tried.add(node.id);
+      if (!isResumed) await beginAnew();
+      if (!(await this.#receive(node, diffId, part, waiting, signal))) continue;
+      const nodes = part.from.map(({ nodeName }) => nodeName);
+      if (part.digest() === diffId) return { sizeBytes: part.bytes, nodes };
+      this.#options.logger.warn({ layer: diffId, machines: nodes }, 'discarded a layer from other nodes: digest mismatch');
+      if (part.from.length === 1) this.#wrong.add(node.id);
+      else {
+        // The corrupt part is unknown, so each node must now send the whole layer.
+        isResumed = false;
+        tried.clear();
       }
-      return undefined;
-    } finally {
-      await handle.close();
+      await beginAnew();
     }
+    return undefined;
   }
 
   #next(diffId: string, tried: ReadonlySet<string>): ImagePeer | undefined {

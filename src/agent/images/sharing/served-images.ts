@@ -1,5 +1,7 @@
 /** The part of the node's image store that other nodes may pull. */
+
 import { access } from 'node:fs/promises';
+import { succeeds } from '../../promises.ts';
 import type { ImageMarks } from '../image-marks.ts';
 import type { ImageRecords } from '../image-records.ts';
 import { rebuildLayer, recipeTarBytes } from '../layers/layer-recipe.ts';
@@ -66,16 +68,9 @@ export class ServedImages {
     return Promise.all(
       tokens.map(async (token) => {
         const diffId = byToken.get(token);
-        return diffId !== undefined && (await this.#hasRecipe(diffId)) ? diffId : undefined;
+        // The layer's tar cannot be rebuilt without its recipe.
+        return diffId !== undefined && (await succeeds(access(layers.recipe(diffId)))) ? diffId : undefined;
       }),
-    );
-  }
-
-  /** The layer's tar cannot be rebuilt without its recipe. */
-  #hasRecipe(diffId: string): Promise<boolean> {
-    return access(this.#options.layers.recipe(diffId)).then(
-      () => true,
-      () => false,
     );
   }
 

@@ -24,12 +24,8 @@ export function fuseMountPoint(path: string, logger: Logger): MountPoint {
 
 /** Creates the empty file that the volume is mounted over. It survives a node crash. */
 async function createMountPoint(path: string): Promise<void> {
-  const file = await open(path, 'a', 0o600);
-  try {
-    if ((await file.stat()).size > 0) throw new AgentError('Volume', `another volume exists at ${path}`);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'a', 0o600);
+  if ((await file.stat()).size > 0) throw new AgentError('Volume', `another volume exists at ${path}`);
 }
 
 /** Unmounts the volumes of a process that has died. Until then every access to them fails. */

@@ -5,7 +5,7 @@
 import { constants, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { open, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ignoring } from '../../../lib/errors.ts';
+import { ignoring, tolerating } from '../../../lib/errors.ts';
 import type { PodPaths } from '../record.ts';
 
 /** The name of the previous log file. */
@@ -65,10 +65,6 @@ export function purgeOldLogs(agentDir: string): number {
 }
 
 function dirsIn(dir: string): string[] {
-  try {
-    const entries = readdirSync(dir, { withFileTypes: true });
-    return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-  } catch (error) {
-    return ignoring('ENOENT')(error) ?? [];
-  }
+  const entries = tolerating(['ENOENT'], () => readdirSync(dir, { withFileTypes: true })) ?? [];
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }

@@ -56,15 +56,12 @@ export function admit(pod: Pod, context: AdmissionContext): Refusal | undefined 
 }
 
 /** Ports are reserved last. */
-function misplacement(
-  pod: Pod,
-  { node, hostPorts, holderOf = () => undefined, isStatic }: AdmissionContext,
-): Refusal | undefined {
+function misplacement(pod: Pod, { node, hostPorts, holderOf, isStatic }: AdmissionContext): Refusal | undefined {
   if (isUnwanted(pod, node)) return failed('NodeAffinity', "node(s) didn't match Pod's node affinity/selector");
   if (!isStatic && isRepelled(pod, node)) return failed('TaintToleration', "node(s) had taints that the pod didn't tolerate");
   const tunnelPort = hostPorts.tunnelPortOf(pod);
   if (tunnelPort) return failed('NodePorts', `UDP port ${tunnelPort} is reserved on every node for the pod network tunnel`);
-  if (holderOf(pod) || !hostPorts.reserve(pod))
+  if (holderOf?.(pod) || !hostPorts.reserve(pod))
     return failed('NodePorts', "node(s) didn't have free ports for the requested pod ports");
   return undefined;
 }

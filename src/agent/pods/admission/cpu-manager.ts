@@ -2,6 +2,7 @@
  * The static CPU policy (`cpuManager: static`): gives containers exclusive CPUs and keeps all others off them. Allocations are
  * stored in the pod's record, so they survive an agent restart.
  */
+import { mutex } from '../../../lib/keyed-mutex.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import type { Cgroups } from '../../host/cgroups.ts';
 import { type CpuLedger, wantsExclusiveCpus } from '../../pod-facts/exclusive-cpus.ts';
@@ -25,7 +26,7 @@ export class CpuManager {
   readonly #ledger: CpuLedger | undefined;
   /** The containers with exclusive CPUs, by runtime ID. */
   readonly #owners = new Map<string, Owner>();
-  #assigned: Promise<void> = Promise.resolve();
+  readonly #serially = mutex();
 
   /** Without a ledger, all containers share all CPUs. */
   constructor(parts: CpuManagerParts, ledger: CpuLedger | undefined) {
@@ -103,9 +104,6 @@ export class CpuManager {
       const { podUid: uid = '', container = '' } = this.#owners.get(id) ?? {};
       return this.cpusOf(uid, container);
     };
-    const assign = () => this.#parts.cgroups.assignCpus(choose, podUid);
-    const assigned = this.#assigned.then(assign);
-    this.#assigned = assigned.catch(() => undefined);
-    return assigned;
+    return this.#serially(() => this.#parts.cgroups.assignCpus(choose, podUid));
   }
 }

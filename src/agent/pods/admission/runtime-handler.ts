@@ -1,7 +1,7 @@
 /** Selects a pod's container runtime: that of its RuntimeClass, or the configured one. */
 import type { Client } from '../../../machinery/client/client.ts';
 import { runtimeClasses } from '../../../machinery/resources.ts';
-import { isReason } from '../../../machinery/status.ts';
+import { ifFound } from '../../../machinery/status.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import { AgentError } from '../../errors.ts';
 import { about } from '../../findings.ts';
@@ -20,24 +20,13 @@ export interface HandlerParts {
 export async function runtimeHandler(pod: Pod, { client, runtime }: HandlerParts, signal: AbortSignal): Promise<string> {
   const name = pod.spec?.runtimeClassName;
   if (!name) return runtime.handler;
-  let wanted: string;
-  try {
-    wanted = (await client.get(runtimeClasses, name, { signal })).handler;
-  } catch (error) {
-    if (!isReason(error, 'NotFound')) throw error;
-    throw new AgentError(
-      'Sandbox',
-      `runtimeclass.node.k8s.io "${name}" not found`,
-      about({ type: 'missing', kind: 'RuntimeClass', name }),
-      error,
-    );
+  const runtimeClass = await ifFound(client.get(runtimeClasses, name, { signal }));
+  if (!runtimeClass) {
+    const finding = about({ type: 'missing', kind: 'RuntimeClass', name });
+    throw new AgentError('Sandbox', `runtimeclass.node.k8s.io "${name}" not found`, finding);
   }
-  const found = runtime.handlers.find((handler) => handler === wanted);
-  if (found) return found;
-  const why = `failed to get sandbox runtime: no runtime for "${wanted}" is configured`;
-  throw new AgentError(
-    'Sandbox',
-    `rpc error: code = Unknown desc = ${why}`,
-    about({ type: 'runtime-handler-missing', handler: wanted }),
-  );
+  const { handler } = runtimeClass;
+  if (runtime.handlers.includes(handler)) return handler;
+  const why = `failed to get sandbox runtime: no runtime for "${handler}" is configured`;
+  throw new AgentError('Sandbox', `rpc error: code = Unknown desc = ${why}`, about({ type: 'runtime-handler-missing', handler }));
 }

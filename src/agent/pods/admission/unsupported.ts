@@ -19,7 +19,8 @@ const nodeAbilities: Abilities = { ...kernelSecurity, pause: pauseSupported };
 
 /** The rejection, which is final. Undefined when everything is supported. */
 export function unsupported(spec: PodSpec, abilities: Pick<Abilities, 'pause'> = nodeAbilities): Refusal | undefined {
-  if (spec.shareProcessNamespace && !abilities.pause) return option('spec.shareProcessNamespace', 'on this architecture');
+  if (spec.shareProcessNamespace && !abilities.pause)
+    return { reason: 'UnsupportedOption', message: 'spec.shareProcessNamespace is not supported on this architecture' };
   if (spec.os?.name === 'windows') {
     return { reason: 'PodOSNotSupported', message: "Failed to admit pod as the OS field doesn't match node OS" };
   }
@@ -33,8 +34,4 @@ export function blocked(spec: PodSpec, { apparmor }: Pick<Abilities, 'apparmor'>
   const types = all.map(({ securityContext }) => securityContext?.appArmorProfile?.type ?? 'Unconfined');
   if (types.every((type) => type === 'Unconfined')) return undefined;
   return { reason: 'AppArmor', message: 'Cannot enforce AppArmor: AppArmor is not enabled on the host' };
-}
-
-function option(field: string, where: string): Refusal {
-  return { reason: 'UnsupportedOption', message: `${field} is not supported ${where}` };
 }

@@ -72,13 +72,8 @@ export class ImagePuller {
     const present = trackedDigest === undefined || found?.digests.includes(trackedDigest) ? found : undefined;
     // A pod that may not pull an image must not run it just because another pod has pulled it here.
     if (present && images.isOpenTo(present, reference, keyring)) {
-      events.record(
-        pod,
-        'Normal',
-        'Pulled',
-        `Container image "${reference}" already present on machine and can be accessed by the pod`,
-        fieldPath,
-      );
+      const message = `Container image "${reference}" already present on machine and can be accessed by the pod`;
+      events.record(pod, 'Normal', 'Pulled', message, fieldPath);
       return present;
     }
     if (policy === 'Never') {
@@ -95,14 +90,8 @@ export class ImagePuller {
     const startMs = clock.monotonicMs();
     events.record(pod, 'Normal', 'Pulling', `Pulling image "${reference}"`, fieldPath);
     try {
-      const image = await this.#withProgress(
-        pod,
-        reference,
-        fieldPath,
-        runtimeOperation('pull_image', () =>
-          images.pull(reference, keyring, signal, trackedDigest ? { pointsTo: trackedDigest } : {}),
-        ),
-      );
+      const pull = () => images.pull(reference, keyring, signal, trackedDigest ? { pointsTo: trackedDigest } : {});
+      const image = await this.#withProgress(pod, reference, fieldPath, runtimeOperation('pull_image', pull));
       const took = goDuration(clock.monotonicMs() - startMs);
       const pulled = `Successfully pulled image "${reference}" in ${took} (${took} including waiting). Image size: ${image.sizeBytes} bytes.`;
       events.record(pod, 'Normal', 'Pulled', [pulled, ...originText(image)].join(' '), fieldPath);

@@ -1,4 +1,5 @@
 /** Extracts registry credentials from a pod's pull secrets. Pure. */
+import { tryParse } from '../../../lib/json.ts';
 import type { Secret } from '../../../machinery/types.ts';
 import type { Reference } from '../../images/reference.ts';
 import type { Keyring, PullCredentials } from '../../images/types.ts';
@@ -35,13 +36,9 @@ function registriesOf(secret: Secret | undefined): Record<string, RegistryEntry>
   const legacy = secret?.data?.['.dockercfg'];
   const text = current ?? legacy;
   if (!text) return {};
-  try {
-    const parsed = JSON.parse(Buffer.from(text, 'base64').toString('utf8')) as Record<string, unknown>;
-    return ((current ? parsed.auths : parsed) ?? {}) as Record<string, RegistryEntry>;
-  } catch {
-    // Like Kubernetes, continue without credentials; the registry then reports what is missing.
-    return {};
-  }
+  // Like Kubernetes, continue without the credentials of a malformed secret; the registry then reports what is missing.
+  const parsed = tryParse(Buffer.from(text, 'base64').toString('utf8')) as Record<string, unknown> | null | undefined;
+  return ((current ? parsed?.auths : parsed) ?? {}) as Record<string, RegistryEntry>;
 }
 
 /** Keys are hosts or URLs, with or without a path. Docker Hub has several names. An API version path is ignored. */

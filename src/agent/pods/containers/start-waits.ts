@@ -1,17 +1,20 @@
 /** Tracks why a pod's containers are waiting, and when their start is retried. */
+
 import type { Clock } from '../../../lib/clock.ts';
 import type { Container } from '../../../machinery/types.ts';
 import { isRestarted, type PodPlan, type Waiting } from '../../pod-facts/plan.ts';
 import type { PodContext } from '../../pod-facts/pod-context.ts';
 import type { PodEvents } from '../../pod-facts/pod-events.ts';
-import { BackOffEvents } from './back-off-events.ts';
+import { fieldPathOf, podLabel } from './container-launch.ts';
 import type { ContainerWaiting } from './container-waiting.ts';
 import { isAboutImage } from './image-puller.ts';
 
 export class StartWaits {
   readonly #context: PodContext;
   readonly #clock: Clock;
-  readonly #backOffs: BackOffEvents;
+  readonly #events: PodEvents;
+  /** The runs whose back-off was reported, by container. */
+  readonly #reported = new Map<string, string>();
   #waiting: Record<string, Waiting> = {};
   /** When each container may be retried. Monotonic, so that a clock step does not prolong the wait. */
   readonly #retryAtMs = new Map<string, number>();
@@ -19,7 +22,7 @@ export class StartWaits {
   constructor(context: PodContext, { clock, events }: { clock: Clock; events: PodEvents }) {
     this.#context = context;
     this.#clock = clock;
-    this.#backOffs = new BackOffEvents(events);
+    this.#events = events;
   }
 
   get reasons(): Readonly<Record<string, Waiting>> {
@@ -35,9 +38,18 @@ export class StartWaits {
     }
     const kept = Object.entries(this.#waiting).filter(([name]) => this.#retryAtMs.has(name));
     this.#waiting = { ...Object.fromEntries(kept), ...plan.waiting };
-    const { pod, record } = this.#context;
-    for (const [name, { reason }] of Object.entries(plan.waiting))
-      if (reason === 'CrashLoopBackOff') this.#backOffs.report(pod(), name, record.containers[name]);
+    for (const [name, { reason }] of Object.entries(plan.waiting)) if (reason === 'CrashLoopBackOff') this.#reportBackOff(name);
+  }
+
+  /** Records one event for each back-off of a container, however often the worker checks during it. */
+  #reportBackOff(container: string): void {
+    const { current: run, backOffMs = 0 } = this.#context.record.containers[container] ?? {};
+    if (!run || this.#reported.get(container) === run.id) return;
+    this.#reported.set(container, run.id);
+    const pod = this.#context.pod();
+    const message = `Back-off restarting failed container ${container} in pod ${podLabel(pod)}`;
+    const finding = { type: 'restart-delayed', container, seconds: Math.round(backOffMs / 1_000) } as const;
+    this.#events.record(pod, 'Warning', 'BackOff', message, fieldPathOf(pod, container), finding);
   }
 
   /** The next retry of a waiting container (wall time). */

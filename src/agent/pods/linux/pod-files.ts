@@ -1,4 +1,5 @@
 /** Writes a pod's /etc/hosts, /etc/hostname and /etc/resolv.conf. */
+
 import { access, chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { familyOf } from '../../../lib/addresses.ts';
@@ -6,6 +7,7 @@ import type { Pod } from '../../../machinery/types.ts';
 import { hostResolver } from '../../dns/host-resolver.ts';
 import { type Resolver, resolverOf } from '../../dns/pod-resolver.ts';
 import type { PodPaths } from '../../pod-facts/record.ts';
+import { succeeds } from '../../promises.ts';
 import {
   fullNameOf,
   hostnameOf,
@@ -17,11 +19,7 @@ import {
   podFiles,
 } from '../pod-files.ts';
 
-export const podFilesExist = ({ files }: PodPaths): Promise<boolean> =>
-  access(join(files, lastFile)).then(
-    () => true,
-    () => false,
-  );
+export const podFilesExist = ({ files }: PodPaths): Promise<boolean> => succeeds(access(join(files, lastFile)));
 
 /** Writes the files that containers mount, and returns problems with resolv.conf. */
 export async function writePodFiles(pod: Pod, request: PodFilesRequest): Promise<Resolver['complaints']> {
@@ -29,13 +27,12 @@ export async function writePodFiles(pod: Pod, request: PodFilesRequest): Promise
   await mkdir(paths.files, { recursive: true, mode: 0o755 });
   const hostsFile = pod.spec?.hostNetwork ? await readFile('/etc/hosts', 'utf8').catch(() => '') : '';
   const names = [...new Set([fullNameOf(pod, nodeName), hostnameOf(pod, nodeName)])];
-  await writeFile(join(paths.files, 'hosts'), hostsText(pod, names, ips, hostsFile) + nodeAliasLines(pod, nodeIp), {
-    mode: 0o644,
-  });
-  await writeFile(join(paths.files, 'hostname'), `${kernelHostnameOf(pod, nodeName)}\n`, { mode: 0o644 });
+  const write = (name: string, text: string) => writeFile(join(paths.files, name), text, { mode: 0o644 });
+  await write('hosts', hostsText(pod, names, ips, hostsFile) + nodeAliasLines(pod, nodeIp));
+  await write('hostname', `${kernelHostnameOf(pod, nodeName)}\n`);
   const node = await hostResolver(resolvConf, { hostNetwork: pod.spec?.hostNetwork });
   const { text, complaints } = resolverOf(pod, node, clusterDns, ips.map(familyOf));
-  await writeFile(join(paths.files, lastFile), text, { mode: 0o644 });
+  await write(lastFile, text);
   if (mapping) for (const name of podFiles) await chown(join(paths.files, name), mapping.firstId, mapping.firstId);
   return complaints;
 }

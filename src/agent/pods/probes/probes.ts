@@ -5,6 +5,7 @@
 
 import { delay } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { Semaphore } from '../../../lib/semaphore.ts';
 import type { Finding } from '../../../machinery/findings.ts';
 import type { Container, Pod, Probe } from '../../../machinery/types.ts';
 import type { Executor } from '../../host/types.ts';
@@ -52,9 +53,7 @@ interface Probed {
 }
 
 /** The limit on concurrent exec probes per node, since each starts a process in a container. */
-const execAtOnceMax = 8;
-let execInFlight = 0;
-const execWaiting: (() => void)[] = [];
+const execSlots = new Semaphore(8);
 
 export class PodProbes {
   readonly #options: PodProbesOptions;
@@ -219,19 +218,13 @@ export class PodProbes {
       return parts.grpcProbe({ host: address(), port, service: service ?? '' }, timeoutMs, signal);
     }
     if (!probe.exec) return { ok: false, message: 'this probe type is not supported' };
-    await acquireExecSlot(signal);
-    try {
-      const target = { id: run.id, bundle: paths.bundle(container.name, run.attempt) };
-      // Uses only literal values from the spec, as the kubelet does.
-      const known = new Map((container.env ?? []).map(({ name, value = '' }) => [name, value]));
-      const command = (probe.exec.command ?? []).map((word) => expandVariables(word, known));
-      const outcome = await parts.runtime.exec(target, command, { timeoutMs, signal });
-      const ok = outcome.exitCode === 0;
-      return { ok, message: ok ? '' : outcome.output.trim(), ...(outcome.ran ? {} : { unknown: true }) };
-    } finally {
-      execInFlight--;
-      execWaiting.shift()?.();
-    }
+    const target = { id: run.id, bundle: paths.bundle(container.name, run.attempt) };
+    // Uses only literal values from the spec, as the kubelet does.
+    const known = new Map((container.env ?? []).map(({ name, value = '' }) => [name, value]));
+    const command = (probe.exec.command ?? []).map((word) => expandVariables(word, known));
+    const outcome = await execSlots.run(signal, () => parts.runtime.exec(target, command, { timeoutMs, signal }));
+    const ok = outcome.exitCode === 0;
+    return { ok, message: ok ? '' : outcome.output.trim(), ...(outcome.ran ? {} : { unknown: true }) };
   }
 }
 
@@ -241,17 +234,6 @@ function unhealthy({ spec }: Pod, { name }: Container, probe: 'startup' | 'liven
     ? `Init container ${name} failed ${probe} probe`
     : `Container ${name} failed ${probe} probe, will be restarted`;
   return { message, finding: { type: 'probe-gave-up', probe, container: name } };
-}
-
-async function acquireExecSlot(signal: AbortSignal): Promise<void> {
-  while (execInFlight >= execAtOnceMax) {
-    await new Promise<void>((resolve) => execWaiting.push(resolve));
-    if (signal.aborted) {
-      execWaiting.shift()?.();
-      throw signal.reason;
-    }
-  }
-  execInFlight++;
 }
 
 /** The loops end when the container or its liveness probes do. */

@@ -54,12 +54,8 @@ export function podOfManifest(content: Uint8Array | string, { file, nodeName, no
   setPodSpecDefaults(spec);
   setPodOnlyDefaults(spec, { account: false });
   const full = `${name}-${nodeName}`;
-  const problems = problemsOf(
-    full,
-    namespace,
-    [...(spec.initContainers ?? []), ...spec.containers],
-    new Set(namesIn(spec.volumes)),
-  );
+  const volumes = new Set(spec.volumes?.map(({ name }) => name));
+  const problems = problemsOf(full, namespace, [...(spec.initContainers ?? []), ...spec.containers], volumes);
   if (spec.containers.length === 0) problems.push('spec.containers: Required value');
   for (const what of apiReferencesOf(spec)) problems.push(`static pods may not reference ${what}`);
   if (problems.length > 0) throw new Error(problems.join('; '));
@@ -76,8 +72,6 @@ export function podOfManifest(content: Uint8Array | string, { file, nodeName, no
   };
   return { pod, warnings };
 }
-
-const namesIn = (list: { name: string }[] | undefined) => (list ?? []).map(({ name }) => name);
 
 /** Errors that would break the agent, or leave a container without something it references. The API fully validates the mirror pod. */
 function problemsOf(name: string, namespace: string, containers: Container[], volumes: ReadonlySet<string>): string[] {

@@ -3,14 +3,17 @@
  * workers and the mirror pods are reconciled. A mirror pod reflects its static pod, never the reverse. A changed manifest is a
  * new pod, which starts when the old one has terminated.
  */
+
 import { Backoff } from '../../../lib/backoff.ts';
 import { RepeatingTask } from '../../../lib/repeating-task.ts';
 import type { Client } from '../../../machinery/client/client.ts';
+import { keyOf } from '../../../machinery/client/informer-cache.ts';
 import { configHashAnnotation, isMirrorPod, mirrorAnnotation } from '../../../machinery/pods/mirror-pods.ts';
 import { pods } from '../../../machinery/resources.ts';
 import { isReason, StatusError, unless } from '../../../machinery/status.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
+import { succeeds } from '../../promises.ts';
 import { NodeProblemReporter, type ProblemParts } from '../node-problem-reporter.ts';
 import type { PodWorker } from '../worker.ts';
 
@@ -81,10 +84,7 @@ export class StaticPods {
   start(): void {
     this.#reading?.start();
     // The Node owns the mirror pods. Only agent shutdown cancels the wait.
-    this.#parts.nodeKnown(this.#stop.signal).then(
-      () => this.kick(),
-      () => undefined,
-    );
+    void succeeds(this.#parts.nodeKnown(this.#stop.signal)).then((isKnown) => isKnown && this.kick());
     this.kick();
   }
 
@@ -162,11 +162,8 @@ export class StaticPods {
       const refusal = worker.terminating ? undefined : await this.#create(worker.pod());
       if (refusal) refusals.push(refusal);
     }
-    this.#refusedMirrors.report(
-      refusals.map(
-        ({ message }) => `a static pod is running, but its mirror pod was rejected, so kubectl does not show it: ${message}`,
-      ),
-    );
+    const problem = 'a static pod is running, but its mirror pod was rejected, so kubectl does not show it';
+    this.#refusedMirrors.report(refusals.map(({ message }) => `${problem}: ${message}`));
     const kept = (await removed).find((result) => result.status === 'rejected');
     if (refusals[0] || kept) throw refusals[0] ?? kept?.reason;
   }
@@ -203,14 +200,7 @@ export class StaticPods {
 
   async #remove({ metadata: { name, namespace, uid } }: Pod): Promise<void> {
     const { client } = this.#parts;
-    const preconditions = { uid: uid! };
-    await unless(
-      ['NotFound', 'Conflict'],
-      client.delete(pods, name, { namespace, gracePeriodSeconds: 0, preconditions, signal: this.#stop.signal }),
-    );
+    const options = { namespace, gracePeriodSeconds: 0, preconditions: { uid: uid! }, signal: this.#stop.signal };
+    await unless(['NotFound', 'Conflict'], client.delete(pods, name, options));
   }
-}
-
-function keyOf({ metadata: { namespace, name } }: Pod): string {
-  return `${namespace}/${name}`;
 }

@@ -5,7 +5,7 @@
 
 import { Backoff } from '../../../lib/backoff.ts';
 import { type Clock, delay, type Timer } from '../../../lib/clock.ts';
-import { type Deferred, deferred } from '../../../lib/deferred.ts';
+import { abortable, type Deferred, deferred } from '../../../lib/deferred.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Random } from '../../../lib/random.ts';
 import type { Client } from '../../../machinery/client/client.ts';
@@ -127,13 +127,7 @@ export class StatusWriter {
     if (this.#settled()) return;
     const idle = deferred<void>();
     this.#idle.push(idle);
-    const onAbort = () => idle.reject(signal.reason);
-    signal.addEventListener('abort', onAbort, { once: true });
-    try {
-      await idle.promise;
-    } finally {
-      signal.removeEventListener('abort', onAbort);
-    }
+    await abortable(idle.promise, signal);
   }
 
   #settled(): boolean {
@@ -213,7 +207,7 @@ const ownFields = [
   'ephemeralContainerStatuses',
   'resources',
   'allocatedResources',
-] as const; // prettier-ignore
+] as const;
 
 /** Missing and undefined members are equal. Usually even the serialized forms are. */
 

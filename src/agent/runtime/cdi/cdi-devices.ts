@@ -2,11 +2,13 @@
  * The node's CDI devices. Specs are read each time a container needs a device, since tools such as nvidia-ctk regenerate them at
  * every boot or driver change.
  */
+
 import { access, readdir, stat } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { errorCode, errorMessage, ignoring } from '../../../lib/errors.ts';
 import { AgentError } from '../../errors.ts';
 import { readRegular } from '../../host/guest-files.ts';
+import { succeeds } from '../../promises.ts';
 import type { ContainerEdits, DeviceNode } from '../container-edits.ts';
 import { readHostDevice } from '../host-devices.ts';
 import { hookStages, type OciHooks, type OciMount } from '../spec.ts';
@@ -49,12 +51,8 @@ export async function cdiEdits(devices: readonly string[], dirs: readonly string
     const general = begun.has(found) ? undefined : found.specification.containerEdits;
     begun.add(found);
     for (const one of [general, device.containerEdits]) {
-      if (one)
-        edits.push(
-          await resolve(one, `${labelOf(name)}: ${found.file}`).catch((error: unknown) =>
-            fail(name, `${found.file}: ${errorMessage(error)}`, error),
-          ),
-        );
+      const failed = (error: unknown) => fail(name, `${found.file}: ${errorMessage(error)}`, error);
+      if (one) edits.push(await resolve(one, `${labelOf(name)}: ${found.file}`).catch(failed));
     }
   }
   return edits;
@@ -169,13 +167,7 @@ const propagation = /^r?(private|slave|shared|unbindable)$/;
 async function resolveMount({ hostPath, containerPath, type = '', options = [] }: CdiMount): Promise<OciMount> {
   const binds = options.some((option) => bindOptions.includes(option));
   if (!binds && !['', 'none', 'bind'].includes(type)) return { destination: containerPath, type, source: hostPath, options };
-  if (
-    !(await access(hostPath).then(
-      () => true,
-      () => false,
-    ))
-  )
-    throw new Error(`${hostPath} does not exist`);
+  if (!(await succeeds(access(hostPath)))) throw new Error(`${hostPath} does not exist`);
   const more = [...(binds ? [] : ['rbind']), ...(options.some((option) => propagation.test(option)) ? [] : ['rprivate'])];
   return { destination: containerPath, type: 'bind', source: hostPath, options: [...options, ...more] };
 }

@@ -1,4 +1,5 @@
 /** Validating readers for the fields of a file. An invalid value is rejected with its path in the file. Pure. */
+import { isObject } from '../../../lib/json.ts';
 import { nearest } from '../../../lib/nearest.ts';
 import { Unquoted } from '../../../machinery/bodies/yaml-text.ts';
 
@@ -14,7 +15,7 @@ export type Reader<T> = (value: unknown, context: FieldContext) => T;
 /** Field names are case-insensitive, as in Go, for which such files are written. */
 export function group<T extends object>(
   fields: { [K in keyof T]-?: Reader<NonNullable<T[K]>> },
-  needed: readonly (keyof T & string)[],
+  needed: readonly (keyof T & string)[] = [],
 ): Reader<T> {
   const names = Object.keys(fields);
   return (value, context) => {
@@ -34,8 +35,7 @@ export function group<T extends object>(
 }
 
 export function fieldsOf(value: unknown, context: FieldContext): [string, unknown][] {
-  const isGroup = typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Unquoted);
-  if (!isGroup) throw invalidField(context, 'must be an object');
+  if (!isObject(value) || value instanceof Unquoted) throw invalidField(context, 'must be an object');
   return Object.entries(value);
 }
 

@@ -125,30 +125,23 @@ const classOfService = text((value) => {
   if (value === '/') return undefined;
   return value.length >= 4_096 || value === '.' || value === '..' || /[/\n]/.test(value) ? 'must be a file name' : undefined;
 });
-const edits = group<CdiEdits>(
-  {
-    env: list(variable),
-    deviceNodes: list(deviceNode),
-    mounts: list(mount),
-    hooks: list(hook),
-    additionalGids: since('0.7.0', list(id)),
-    intelRdt: since(
-      '0.7.0',
-      group<NonNullable<CdiEdits['intelRdt']>>(
-        {
-          closID: classOfService,
-          l3CacheSchema: text(),
-          memBwSchema: text(),
-          schemata: since('1.1.0', list(text())),
-          enableMonitoring: since('1.1.0', flag),
-        },
-        [],
-      ),
-    ),
-    netDevices: since('1.1.0', list(group({ hostInterfaceName: filled, name: filled }, ['hostInterfaceName', 'name']))),
-  },
-  [],
-);
+const intelRdt = group<NonNullable<CdiEdits['intelRdt']>>({
+  closID: classOfService,
+  l3CacheSchema: text(),
+  memBwSchema: text(),
+  schemata: since('1.1.0', list(text())),
+  enableMonitoring: since('1.1.0', flag),
+});
+
+const edits = group<CdiEdits>({
+  env: list(variable),
+  deviceNodes: list(deviceNode),
+  mounts: list(mount),
+  hooks: list(hook),
+  additionalGids: since('0.7.0', list(id)),
+  intelRdt: since('0.7.0', intelRdt),
+  netDevices: since('1.1.0', list(group({ hostInterfaceName: filled, name: filled }, ['hostInterfaceName', 'name']))),
+});
 const annotations: Reader<Record<string, string>> = since('0.6.0', (value, context) => {
   const read = map(text())(value, context);
   for (const key of Object.keys(read)) {
@@ -158,14 +151,8 @@ const annotations: Reader<Record<string, string>> = since('0.6.0', (value, conte
   return read;
 });
 const device: Reader<CdiDevice> = (value, context) => {
-  const read = group<CdiDevice>(
-    {
-      name: text((given) => (new RegExp(`^${deviceName}$`).test(given) ? undefined : 'is not a valid device name')),
-      annotations,
-      containerEdits: edits,
-    },
-    ['name', 'containerEdits'],
-  )(value, context);
+  const name = text((given) => (new RegExp(`^${deviceName}$`).test(given) ? undefined : 'is not a valid device name'));
+  const read = group<CdiDevice>({ name, annotations, containerEdits: edits }, ['name', 'containerEdits'])(value, context);
   if (/^\d/.test(read.name)) needVersion('0.5.0', within(context, 'name'));
   if (Object.values(read.containerEdits).every((list) => Array.isArray(list) && list.length === 0)) {
     throw invalidField(within(context, 'containerEdits'), 'is empty');

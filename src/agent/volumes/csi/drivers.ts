@@ -167,12 +167,8 @@ export class Drivers {
     const { dir, logger } = this.#options;
     const options = { timeoutMs: registerMs, signal: this.#stop.signal };
     try {
-      const {
-        type,
-        name = '',
-        endpoint,
-        supportedVersions = [],
-      } = await callDriver(path, 'pluginregistration.Registration/GetInfo', {}, options);
+      const info = await callDriver(path, 'pluginregistration.Registration/GetInfo', {}, options);
+      const { type, name = '', endpoint, supportedVersions = [] } = info;
       const notifyStatus = (error: string) => {
         const status = { pluginRegistered: error === '', error };
         return callDriver(path, 'pluginregistration.Registration/NotifyRegistrationStatus', status, options);

@@ -2,15 +2,15 @@
 
 import { Backoff } from '../../../lib/backoff.ts';
 import { type Clock, delay } from '../../../lib/clock.ts';
-import { requestAccountToken } from '../../../machinery/client/account-tokens.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { CsiDriver, VolumeAttachment } from '../../../machinery/kind-types.ts';
-import { csiDrivers, type Resource, secrets, volumeAttachments } from '../../../machinery/resources.ts';
+import { csiDrivers, secrets, volumeAttachments } from '../../../machinery/resources.ts';
 import { ifFound } from '../../../machinery/status.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
-import type { KubeObject, Pod } from '../../../machinery/types.ts';
+import type { Pod } from '../../../machinery/types.ts';
 import { attachmentName } from '../../../protocols/csi/volumes.ts';
 import { AgentError } from '../../errors.ts';
+import { requestPodToken } from '../pod-tokens.ts';
 import type { SecretName, VolumeRequest } from './volume-request.ts';
 
 export interface VolumeObjectsOptions {
@@ -34,7 +34,7 @@ export class VolumeObjects {
 
   /** Undefined for a driver without a CSIDriver object. */
   driver(name: string, signal: AbortSignal): Promise<CsiDriver | undefined> {
-    return this.#find(csiDrivers, name, signal);
+    return ifFound(this.#options.client.get(csiDrivers, name, { signal }));
   }
 
   /** Waits until the volume is attached here, and returns the controller's publish context. AgentError 'Volume'. */
@@ -64,33 +64,20 @@ export class VolumeObjects {
   }
 
   /** The tokens of the pod's service account that the driver asks for, as an attribute or a secret of the volume. */
-  async tokens({ metadata, spec }: Pod, about: CsiDriver | undefined, signal: AbortSignal): Promise<Record<string, string>> {
+  async tokens(pod: Pod, about: CsiDriver | undefined, signal: AbortSignal): Promise<Record<string, string>> {
     const requests = about?.spec.tokenRequests ?? [];
     if (requests.length === 0) return {};
-    const { name, namespace = '', uid } = metadata;
     const tokens: Record<string, { token: string; expirationTimestamp: string }> = {};
     for (const { audience, expirationSeconds } of requests) {
-      const { token, expiresMs } = await requestAccountToken(this.#options.client, {
-        namespace,
-        account: spec?.serviceAccountName || 'default',
-        spec: {
-          audiences: audience ? [audience] : [],
-          ...(expirationSeconds === undefined ? {} : { expirationSeconds }),
-          boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name, uid },
-        },
-        signal,
-      });
+      const { token, expiresMs } = await requestPodToken(this.#options.client, pod, { audience, expirationSeconds }, signal);
       tokens[audience] = { token, expirationTimestamp: timestamp(expiresMs) };
     }
     return { 'csi.storage.k8s.io/serviceAccount.tokens': JSON.stringify(tokens) };
   }
 
   #attachment({ driver, handle }: Named, signal: AbortSignal): Promise<VolumeAttachment | undefined> {
-    return this.#find(volumeAttachments, attachmentName(driver, handle, this.#options.nodeName), signal);
-  }
-
-  async #find<T extends KubeObject>(resource: Resource<T>, name: string, signal: AbortSignal): Promise<T | undefined> {
-    return ifFound(this.#options.client.get(resource, name, { signal }));
+    const { client, nodeName } = this.#options;
+    return ifFound(client.get(volumeAttachments, attachmentName(driver, handle, nodeName), { signal }));
   }
 }
 

@@ -63,16 +63,12 @@ async function run(task: VolumeBackupTask): Promise<VolumeBackupOutcome> {
     id,
     ...(owner && { owner: { recipient: owner.recipient, secret: await secretIn(owner.secretFile) } }),
   };
-  const file = await open(task.file);
-  try {
-    const blocks = inChunks(readBlocks(file, 0, Number.POSITIVE_INFINITY), archiveBlockBytes);
-    const outcome = await archiveFile(archive, task.savedMs, blocks, task.about);
-    // Pruning may fail by design: a stolen node cannot abuse append-only credentials.
-    const unremoved = await removeOldArchives(archive, task.keep).then(() => undefined, errorMessage);
-    return { ...outcome, ...(unremoved !== undefined && { unremoved }) };
-  } finally {
-    await file.close();
-  }
+  await using file = await open(task.file);
+  const blocks = inChunks(readBlocks(file, 0, Number.POSITIVE_INFINITY), archiveBlockBytes);
+  const outcome = await archiveFile(archive, task.savedMs, blocks, task.about);
+  // Pruning may fail by design: a stolen node cannot abuse append-only credentials.
+  const unremoved = await removeOldArchives(archive, task.keep).then(() => undefined, errorMessage);
+  return { ...outcome, ...(unremoved !== undefined && { unremoved }) };
 }
 
 try {

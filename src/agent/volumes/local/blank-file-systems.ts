@@ -2,10 +2,12 @@
  * Empty file system templates for new volumes, one per recently used size, as sparse files. Copying one takes a few milliseconds;
  * mkfs takes many disk writes.
  */
+
 import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sync } from '../../../lib/sync.ts';
 import type { Executor } from '../../host/types.ts';
-import { ignoreMissing, sizeOf, sync } from './volume-files.ts';
+import { ignoreMissing, sizeOf } from './volume-files.ts';
 
 export interface BlankFileSystemsOptions {
   /** Must contain nothing else. */

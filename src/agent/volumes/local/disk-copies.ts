@@ -2,14 +2,16 @@
  * The files of volumes that move between nodes: `.copying` while being written, `.copied` when complete, and `.resting` on the
  * source, where it can no longer be mounted. All are next to the volumes of local-disk.ts.
  */
+
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData } from '../../../lib/removal.ts';
+import { sync } from '../../../lib/sync.ts';
 import { AgentError } from '../../errors.ts';
 import type { Executor } from '../../host/types.ts';
-import { sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
+import { sizeOf, unfinishedGrowth } from './volume-files.ts';
 
 export interface DiskCopiesOptions {
   executor: Executor;

@@ -16,7 +16,7 @@ import {
   stallTimeoutMs,
 } from '../../../machinery/volumes/io-fault.ts';
 import { localVolumeOf, volumeFileName } from '../../../machinery/volumes/local.ts';
-import type { PodEvents } from '../../pod-facts/pod-events.ts';
+import { type PodEvents, warnClaim } from '../../pod-facts/pod-events.ts';
 import type { IoProgress, LoopDevice } from './loop-devices.ts';
 
 export interface IoMonitorOptions {
@@ -98,15 +98,13 @@ export class IoMonitor {
     return faults;
   }
 
-  async #report({ metadata, spec }: PersistentVolume, fault: IoFault | undefined, signal: AbortSignal): Promise<void> {
+  async #report(volume: PersistentVolume, fault: IoFault | undefined, signal: AbortSignal): Promise<void> {
     const { client, events } = this.#options;
+    const { metadata } = volume;
     const value = fault ? ioFaultValue(fault) : null;
     if (value === (metadata.annotations?.[ioFaultAnnotation] ?? null)) return;
     const patch = { metadata: { uid: metadata.uid, annotations: { [ioFaultAnnotation]: value } } };
     await ifFound(client.patch(persistentVolumes, metadata.name, 'merge', patch, { subresource: 'status', signal }));
-    const { namespace = '', name, uid = '' } = spec?.claimRef ?? {};
-    if (!fault || !name) return;
-    const claim = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { namespace, name, uid } };
-    events.record(claim, 'Warning', ioFaultReason(fault), `the volume ${ioFaultText(fault)}; ${ioFaultFix(fault)}`);
+    if (fault) warnClaim(events, volume, ioFaultReason(fault), `the volume ${ioFaultText(fault)}; ${ioFaultFix(fault)}`);
   }
 }

@@ -11,6 +11,7 @@ import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { mutex } from '../../../lib/keyed-mutex.ts';
 import { type Logger, silentLogger } from '../../../lib/logger.ts';
 import { destroy, type RemovalReason } from '../../../lib/removal.ts';
+import { sync } from '../../../lib/sync.ts';
 import { formatBytes } from '../../../machinery/quantity.ts';
 import { volumeFileName } from '../../../machinery/volumes/local.ts';
 import { AgentError } from '../../errors.ts';
@@ -22,7 +23,7 @@ import { DiskSnapshots } from './disk-snapshots.ts';
 import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
 import { initialAllocation, isSparse, ThinProvisioner } from './thin-provisioner.ts';
-import { fullDisk, ignoreMissing, outgrowsFileSystem, sizeOf, sync, unfinishedGrowth } from './volume-files.ts';
+import { fullDisk, ignoreMissing, outgrowsFileSystem, sizeOf, unfinishedGrowth } from './volume-files.ts';
 import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
 export interface LocalDiskOptions {

@@ -2,6 +2,7 @@
  * Reconciles this node's local volumes with their PersistentVolumes: creates, grows and removes them, and updates their status.
  * The next agent repeats unfinished work.
  */
+
 import { type Clock, delay } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Random } from '../../../lib/random.ts';
@@ -13,7 +14,6 @@ import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { formatBytes, quantityValue } from '../../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
 import { conflict, ifFound, notFound } from '../../../machinery/status.ts';
-import type { KubeObject } from '../../../machinery/types.ts';
 import { fillsUpAnnotation, fillsUpValue, fullText } from '../../../machinery/volumes/filling-up.ts';
 import {
   isAwaitingBackup,
@@ -32,6 +32,8 @@ import { dirToDelete } from '../../../machinery/volumes/temporary-dirs.ts';
 import { fromTrash, isDeleted, trashRetentionOf } from '../../../machinery/volumes/trash.ts';
 import type { ReadFromNode, ReadRecipient } from '../../api-queries.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
+import { type PodEvents, warnClaim } from '../../pod-facts/pod-events.ts';
+import { succeeds } from '../../promises.ts';
 import { DiskFullForecast } from './disk-full-forecast.ts';
 import { disposalOf, nodesOf } from './disposal.ts';
 import type { LocalDisk } from './local-disk.ts';
@@ -55,8 +57,7 @@ export interface LocalVolumesOptions {
   removeTemporary?: (path: string, removal: Removal) => Promise<void>;
   nodeName: string;
   client: Client;
-  /** Never throws, never waits. */
-  events: { record(about: KubeObject, type: 'Normal' | 'Warning', reason: string, message: string): void };
+  events: PodEvents;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -137,11 +138,7 @@ export class LocalVolumes {
     const trash = disk.trash.run(signal);
     const watching = this.volumes.start(signal);
     // Two volumes may use the same files, so nothing is removed before all volumes are known.
-    const isSynced = await this.volumes.synced(signal).then(
-      () => true,
-      () => false,
-    );
-    if (isSynced) {
+    if (await succeeds(this.volumes.synced(signal))) {
       const work = this.#queue.run(workers, (name) => this.#reconcile(name, signal), signal);
       await Promise.all([work, this.moves.run(signal), this.#pollUsage(signal), this.#scheduled?.run(signal)]);
     }
@@ -366,10 +363,8 @@ export class LocalVolumes {
     }
   }
 
-  #warn({ spec }: PersistentVolume, reason: string, message: string): void {
-    const { namespace = '', name = '', uid = '' } = spec?.claimRef ?? {};
-    const about = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { namespace, name, uid } };
-    this.#options.events.record(about, 'Warning', reason, message);
+  #warn(volume: PersistentVolume, reason: string, message: string): void {
+    warnClaim(this.#options.events, volume, reason, message);
   }
 
   /** Whether a snapshot or another copy of the volume still needs its content. */

@@ -23,11 +23,11 @@ export function spaceShares(free: number, users: readonly SpaceConsumer[]): (num
     users.map(({ spare, held }) => spare + held),
   );
   const wanted = users.map(({ spare, held }) => Math.min(spare + held, share));
-  const isPoor = users.map(({ spare }, index) => spare < wanted[index]! * 0.75);
+  const needsMore = users.map(({ spare }, index) => spare < wanted[index]! * 0.75);
   // Other volumes may not return as much as they should.
-  const most = Math.max(0, free) / isPoor.filter(Boolean).length;
+  const most = Math.max(0, free) / needsMore.filter(Boolean).length;
   return users.map(({ spare, held }, index) => {
-    if (isPoor[index]) return enough(spare, Math.min(wanted[index]!, spare + most));
+    if (needsMore[index]) return enough(spare, Math.min(wanted[index]!, spare + most));
     const least = Math.max(wanted[index]!, Math.min(spareMin, spare + held));
     return spare > least * 1.5 ? enough(spare, least) : undefined;
   });

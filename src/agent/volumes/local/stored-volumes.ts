@@ -6,6 +6,7 @@
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeDurably } from '../../../host/linux/durable-file.ts';
+import { tryParse } from '../../../lib/json.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
 import { ifThere, readTrash } from './trash-files.ts';
 
@@ -88,10 +89,5 @@ export class VolumeClaims {
 /** A damaged file loses only names, and is rewritten. */
 function readClaims(agentDir: string): Record<string, string> {
   const text = ifThere(() => readFileSync(join(agentDir, volumeClaims), 'utf8'));
-  try {
-    return Object.assign(Object.create(null), JSON.parse(text ?? '{}'));
-  } catch (error) {
-    if (error instanceof SyntaxError) return Object.create(null);
-    throw error;
-  }
+  return Object.assign(Object.create(null), tryParse(text ?? '{}'));
 }

@@ -96,12 +96,12 @@ export class ThinProvisioner {
   async #mountSparse(file: string, flags: string, target: string): Promise<void> {
     await mkdir(this.#held, { recursive: true, mode: 0o700 });
     const spare = Math.max(sparseMin, (await this.#unpromised()) / 4);
-    const gift = { file, bytes: spare };
-    this.#pendingAllocations.add(gift);
+    const allocation = { file, bytes: spare };
+    this.#pendingAllocations.add(allocation);
     try {
       await this.#locked(file, [...this.#program('mount', file, spare), flags, target]);
     } finally {
-      this.#pendingAllocations.delete(gift);
+      this.#pendingAllocations.delete(allocation);
     }
     this.#another.abort();
   }
@@ -186,18 +186,19 @@ export class ThinProvisioner {
     const shares = spaceShares(await this.#unpromised(), volumes);
     for (const [index, { file, spare }] of volumes.entries()) {
       const share = shares[index];
-      if (share === undefined || isPaused(file) || [...this.#pendingAllocations].some((gift) => gift.file === file)) continue;
-      const gift = { file, bytes: Math.max(0, share - spare) };
-      this.#pendingAllocations.add(gift);
+      if (share === undefined || isPaused(file) || [...this.#pendingAllocations].some((allocation) => allocation.file === file))
+        continue;
+      const allocation = { file, bytes: Math.max(0, share - spare) };
+      this.#pendingAllocations.add(allocation);
       // A volume that is frozen for a snapshot must not block the others.
-      this.#locked(file, [...this.#program('lend', file, share), String(gift.bytes)])
+      this.#locked(file, [...this.#program('lend', file, share), String(allocation.bytes)])
         .catch((error) => {
-          gift.bytes = 0;
+          allocation.bytes = 0;
           logger.warn({ file, error }, "failed to adjust a volume's allocated space; retrying");
           // This may persist, for example while the volume of a partitioned node keeps failing.
           return delay(clock, failedMs, signal).catch(() => undefined);
         })
-        .finally(() => this.#pendingAllocations.delete(gift));
+        .finally(() => this.#pendingAllocations.delete(allocation));
     }
   }
 

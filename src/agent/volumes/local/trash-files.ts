@@ -6,6 +6,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { tolerating } from '../../../lib/errors.ts';
+import { tryParse } from '../../../lib/json.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { removeDataSync, removeScratchSync } from '../../../lib/removal.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
@@ -75,13 +76,8 @@ export function yieldTrashSync(dir: string, bytes: number, logger: Logger): bool
 }
 
 function readRecord(file: string): TrashRecord | undefined {
-  try {
-    const record = JSON.parse(ifThere(() => readFileSync(recordFile(file), 'utf8')) ?? 'null') as TrashRecord | null;
-    return record && Number.isFinite(record.trashedAtMs) && record.retentionMs > 0 ? record : undefined;
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+  const record = tryParse(ifThere(() => readFileSync(recordFile(file), 'utf8')) ?? 'null') as TrashRecord | null | undefined;
+  return record && Number.isFinite(record.trashedAtMs) && record.retentionMs > 0 ? record : undefined;
 }
 
 export function ifThere<T>(read: () => T): T | undefined {

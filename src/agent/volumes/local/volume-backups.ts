@@ -52,17 +52,13 @@ export class VolumeBackups {
   ): Promise<void> {
     const { handle } = this.#find(name);
     const recipient = forOwner ? await this.#options.recipient(signal) : undefined;
-    const copy = await this.#options.disk.snapshots.take(handle, signal, 'temporary').catch(roomless);
+    const copy = await this.#options.disk.snapshots.take(handle, signal, 'temporary').catch(throwInsufficientStorage);
     try {
-      const file = await open(copy);
-      try {
-        const compressed = createZstdCompress({ params: { [constants.ZSTD_c_checksumFlag]: 1 } });
-        const packed = pipeline(readBlocks(file, 0, Number.POSITIVE_INFINITY), compressed, { signal });
-        const backup = recipient ? Readable.from(encrypted(compressed, recipient), { objectMode: false }) : compressed;
-        await Promise.all([packed, send(backup)]);
-      } finally {
-        await file.close();
-      }
+      await using file = await open(copy);
+      const compressed = createZstdCompress({ params: { [constants.ZSTD_c_checksumFlag]: 1 } });
+      const packed = pipeline(readBlocks(file, 0, Number.POSITIVE_INFINITY), compressed, { signal });
+      const backup = recipient ? Readable.from(encrypted(compressed, recipient), { objectMode: false }) : compressed;
+      await Promise.all([packed, send(backup)]);
     } finally {
       await rm(copy, { force: true });
     }
@@ -90,7 +86,9 @@ export class VolumeBackups {
     if ((isProvisioned(volume) && !isMissing(volume)) || (await disk.copies.hasCopy(handle)))
       throw conflict(persistentVolumes, name, 'the volume already contains data');
     await disk.copies.dropUnfinished(handle);
-    const file = await disk.copies.openCopy(handle, quantityValue(volume.spec?.capacity?.storage ?? '0')).catch(roomless);
+    const file = await disk.copies
+      .openCopy(handle, quantityValue(volume.spec?.capacity?.storage ?? '0'))
+      .catch(throwInsufficientStorage);
     let at = 0;
     try {
       await pipeline(
@@ -109,7 +107,7 @@ export class VolumeBackups {
       if ((await file.stat()).size < at) await file.truncate(at);
     } catch (error) {
       await disk.copies.dropUnfinished(handle);
-      if (isAgentError(fullDisk(error), 'Volume')) roomless(fullDisk(error));
+      if (isAgentError(fullDisk(error), 'Volume')) throwInsufficientStorage(fullDisk(error));
       throw badRequest(`the backup is corrupt or incomplete: ${errorMessage(error)}`);
     } finally {
       await file.close();
@@ -128,7 +126,7 @@ export class VolumeBackups {
   }
 }
 
-function roomless(error: unknown): never {
+function throwInsufficientStorage(error: unknown): never {
   if (!isAgentError(error, 'Volume')) throw error;
   throw failure(507, 'InternalError', error.message);
 }

@@ -12,16 +12,12 @@ export const unfinishedGrowth = (file: string) => `${file}.grows`;
  * less than that does not count.
  */
 export async function outgrowsFileSystem(file: string): Promise<boolean> {
-  const handle = await open(file);
-  try {
-    const { buffer: block } = await handle.read(Buffer.alloc(1_024), 0, 1_024, 1_024);
-    const blockBytes = 1_024 << block.readUInt32LE(0x18);
-    const used = (block.readUInt32LE(0x4) + block.readUInt32LE(0x150) * 2 ** 32) * blockBytes;
-    const unusedMax = (block.readUInt32LE(0x20) * blockBytes) / 8;
-    return (await handle.stat()).size - used > unusedMax;
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(file);
+  const { buffer: block } = await handle.read(Buffer.alloc(1_024), 0, 1_024, 1_024);
+  const blockBytes = 1_024 << block.readUInt32LE(0x18);
+  const used = (block.readUInt32LE(0x4) + block.readUInt32LE(0x150) * 2 ** 32) * blockBytes;
+  const unusedMax = (block.readUInt32LE(0x20) * blockBytes) / 8;
+  return (await handle.stat()).size - used > unusedMax;
 }
 
 export async function sizeOf(file: string): Promise<number | undefined> {
@@ -37,13 +33,4 @@ const isNoSpaceMessage = (stderr: unknown) => typeof stderr === 'string' && stde
 export function fullDisk(error: unknown): unknown {
   const isFull = errorCode(error) === 'ENOSPC' || (isAgentError(error, 'CommandFailed') && isNoSpaceMessage(error.fields.stderr));
   return isFull ? new AgentError('Volume', 'the disk is full', {}, error) : error;
-}
-
-export async function sync(path: string): Promise<void> {
-  const handle = await open(path);
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }

@@ -1,5 +1,7 @@
 /** This node's side of volume moves, as source and as target: see src/machinery/volumes/moving.ts. */
+
 import type { FileHandle } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import type { Clock } from '../../../lib/clock.ts';
 import { writeAll } from '../../../lib/file-bytes.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -120,7 +122,7 @@ export class VolumeMoves {
     const now = await client.get(persistentVolumes, name, { signal });
     const node = localVolumeOf(now)?.node;
     if (node === undefined || node === nodeName || moveOf(now)?.to === nodeName || isMissing(now)) return;
-    const answer = await joined(await read(node, `/volumes/${name}/stored`, signal));
+    const answer = await buffer(await read(node, `/volumes/${name}/stored`, signal));
     // The queue retries with backoff.
     if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}; keeping the local copy`);
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
@@ -142,16 +144,12 @@ export class VolumeMoves {
     const isResting = move.step === 'resting';
     // Copying again makes a complete copy an unfinished one, so the source must still have the volume.
     if (await copies.hasCopy(handle))
-      await joined(await read(move.from, `/volumes/${volume.metadata.name}/blocks?from=0&count=1`, signal));
+      await buffer(await read(move.from, `/volumes/${volume.metadata.name}/blocks?from=0&count=1`, signal));
     try {
       const size = Number(volume.metadata.annotations?.[localSize]);
-      const file = await copies.openCopy(handle, size);
-      try {
-        if (isResting) await this.#finish(file, volume, move.from, signal);
-        else await this.#preCopy(file, volume, move.from, signal);
-      } finally {
-        await file.close();
-      }
+      await using file = await copies.openCopy(handle, size);
+      if (isResting) await this.#finish(file, volume, move.from, signal);
+      else await this.#preCopy(file, volume, move.from, signal);
     } catch (failure) {
       const error = fullDisk(failure);
       if (!isAgentError(error, 'Volume')) throw error;
@@ -182,7 +180,7 @@ export class VolumeMoves {
   async #finish(file: FileHandle, volume: PersistentVolume, from: string, signal: AbortSignal): Promise<void> {
     const { theirs } = await this.#bringUpToDate(file, volume, from, signal);
     await file.sync();
-    const ours = await joined(digestsOf(file, signal));
+    const ours = await buffer(digestsOf(file, signal));
     if (!ours.equals(theirs))
       throw new AgentError('CorruptState', `checksum mismatch in the copy of ${volume.metadata.name}; copying again`);
   }
@@ -192,8 +190,8 @@ export class VolumeMoves {
     const { read } = this.#options;
     const path = `/volumes/${volume.metadata.name}`;
     const [theirs, ours] = await Promise.all([
-      joined(await read(from, `${path}/digests`, signal)),
-      joined(digestsOf(file, signal)),
+      buffer(await read(from, `${path}/digests`, signal)),
+      buffer(digestsOf(file, signal)),
     ]);
     const runs = differences(theirs, ours);
     const changed = runs.reduce((sum, { count }) => sum + count, 0);
@@ -208,12 +206,6 @@ export class VolumeMoves {
     }
     return { theirs, changed };
   }
-}
-
-async function joined(pieces: AsyncIterable<Buffer>): Promise<Buffer> {
-  const all: Buffer[] = [];
-  for await (const piece of pieces) all.push(piece);
-  return Buffer.concat(all);
 }
 
 /** Serves `digests` of the whole volume, or the content of some `blocks`. Undefined for other requests. */

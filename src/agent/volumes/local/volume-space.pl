@@ -1,7 +1,7 @@
 # Controls how much of a volume is allocated on the node's disk. FILE holds the volume's ext4 and may be sparse. Run it under FILE's
 # lock.
 #   volume-space.pl mount FILE HELD BYTES FALLOCATE OPTIONS TARGET   mounts it with BYTES free
-#   volume-space.pl lend FILE HELD BYTES FALLOCATE MOST              while mounted: makes BYTES free, adding at most MOST,
+#   volume-space.pl lend FILE HELD BYTES FALLOCATE MAX               while mounted: makes BYTES free, adding at most MAX,
 #                                                                   however much is written meanwhile
 #   volume-space.pl release FILE HELD BYTES FALLOCATE                once unused; BYTES stay for the next mount
 # All unallocated blocks belong to HELD, a balloon file in the volume, so the kernel gives them to no writer. Whatever fills the disk
@@ -14,7 +14,7 @@ use File::Basename qw(basename dirname);
 
 my ($command, $file, $held, $bytes, $fallocate, @rest) = @ARGV;
 my ($options, $target) = $command eq 'mount' ? @rest : ();
-my ($most) = $command eq 'lend' ? @rest : (0);
+my ($max_added) = $command eq 'lend' ? @rest : (0);
 my $block = 4096;
 # Where the volume is briefly mounted, to create HELD.
 my $root = "$held.fs";
@@ -81,23 +81,23 @@ sub free_bytes {
 
 # Allocates space on the disk before releasing it to the volume. False when the disk is full.
 sub give {
-  my ($image, $room, $more) = @_;
-  my $size = -s $room;
+  my ($image, $balloon, $more) = @_;
+  my $size = -s $balloon;
   my $after = $size > $more ? $size - $more : 0;
-  for (reverse extents($room, $after, $size)) {
+  for (reverse extents($balloon, $after, $size)) {
     my ($logical, $physical, $length) = @$_;
     reserve($image, $physical, $length) or return 0;
-    truncate($room, $logical) or die "truncate: $!\n";
+    truncate($balloon, $logical) or die "truncate: $!\n";
   }
   return 1;
 }
 
 sub take {
-  my ($image, $room, $less) = @_;
+  my ($image, $balloon, $less) = @_;
   # With concurrent writers it may get only a part.
-  allocate($room, 0, -s $room, $less);
+  allocate($balloon, 0, -s $balloon, $less);
   # The whole file: an earlier attempt may have been interrupted before this step.
-  return_to_disk($image, extents($room, 0, -s $room));
+  return_to_disk($image, extents($balloon, 0, -s $balloon));
 }
 
 sub return_to_disk {
@@ -107,9 +107,9 @@ sub return_to_disk {
 
 # Allocates everything except HELD's blocks, including the holes of a sparse copy. False when the disk is full.
 sub fill {
-  my ($image, $room) = @_;
+  my ($image, $balloon) = @_;
   my $at = 0;
-  for (sort { $a->[1] <=> $b->[1] } extents($room, 0, -s $room)) {
+  for (sort { $a->[1] <=> $b->[1] } extents($balloon, 0, -s $balloon)) {
     reserve($image, $at, $_->[1] - $at) or return 0;
     $at = $_->[1] + $_->[2];
   }
@@ -171,22 +171,22 @@ sub hold {
     leave_root();
   }
   return unless $has_holes;
-  my $room = opened($held);
-  $take_all->($room);
-  if (!(fill($image, $room) && give($image, $room, $bytes))) {
-    return_to_disk($image, extents($room, 0, -s $room));
-    if (!fill($image, $room)) {
+  my $balloon = opened($held);
+  $take_all->($balloon);
+  if (!(fill($image, $balloon) && give($image, $balloon, $bytes))) {
+    return_to_disk($image, extents($balloon, 0, -s $balloon));
+    if (!fill($image, $balloon)) {
       my $why = $!;
-      close $room;
+      close $balloon;
       run('umount', $held);
       die "$file: $why\n";
     }
-    give($image, $room, $bytes);
+    give($image, $balloon, $bytes);
   }
-  return_to_disk($image, extents($room, 0, -s $room));
+  return_to_disk($image, extents($balloon, 0, -s $balloon));
 }
 
-$_ = int($_ / $block) * $block for $bytes, $most;
+$_ = int($_ / $block) * $block for $bytes, $max_added;
 my ($is_held, @users) = -e $held ? mounts() : (0);
 if ($command eq 'mount') {
   hold($is_held) unless $is_held && @users;
@@ -195,10 +195,10 @@ if ($command eq 'mount') {
 leave_root() if $command eq 'release';
 exit 0 if !$is_held || ($command eq 'release' && @users);
 sub change {
-  my ($image, $room) = (opened($file), opened($held));
+  my ($image, $balloon) = (opened($file), opened($held));
   my $more = $bytes - free_bytes();
-  if ($more < 0) { take($image, $room, -$more) }
-  elsif ($command eq 'lend') { give($image, $room, $more < $most ? $more : $most) }
+  if ($more < 0) { take($image, $balloon, -$more) }
+  elsif ($command eq 'lend') { give($image, $balloon, $more < $max_added ? $more : $max_added) }
 }
 if ($command eq 'release') {
   # A failed volume must be released too.

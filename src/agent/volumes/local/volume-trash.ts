@@ -2,6 +2,7 @@
  * Keeps the files of deleted volumes until their retention ends, the disk runs short, or they are restored or purged. See
  * src/machinery/volumes/trash.ts.
  */
+
 import { mkdir, rename, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeAtomic } from '../../../host/linux/durable-file.ts';
@@ -10,6 +11,7 @@ import { errorCode } from '../../../lib/errors.ts';
 import { mutex } from '../../../lib/keyed-mutex.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData, removeScratch } from '../../../lib/removal.ts';
+import { sync } from '../../../lib/sync.ts';
 import type { TrashedVolume } from '../../../machinery/volumes/deleted-volumes.ts';
 import { volumeFileName } from '../../../machinery/volumes/local.ts';
 import { callNumbers } from '../../host/system-calls.ts';
@@ -26,7 +28,7 @@ import {
   trashSuffix,
 } from './trash-files.ts';
 import { trashFloor, trashPollMs } from './trash-space.ts';
-import { sizeOf, sync } from './volume-files.ts';
+import { sizeOf } from './volume-files.ts';
 
 export interface VolumeTrashOptions {
   /** The volumes directory. */

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode } from '../../../lib/errors.ts';
+import { ignoring } from '../../../lib/errors.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import { isReason } from '../../../machinery/status.ts';
 import type { Pod, Volume } from '../../../machinery/types.ts';
@@ -116,13 +116,8 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       if (volume?.spec?.csi && !localVolumeOf(volume)) await mountByDriver(volumeContext, volume, signal);
     },
 
-    async source({ dir }) {
-      return (await linkAt(dir)) ?? dir;
-    },
-
-    async device({ dir }) {
-      return (await linkAt(dir)) ?? dir;
-    },
+    source: targetOf,
+    device: targetOf,
 
     isReadOnly: ({ persistentVolumeClaim }) => persistentVolumeClaim?.readOnly === true,
   };
@@ -166,6 +161,8 @@ export const noPlugin = (volume: string) =>
 /** Exists until fsGroup is fully applied to a mounted volume: that takes long, and the agent may exit meanwhile. */
 const fsGroupPendingFile = (dir: string) => `${dir}.ungiven`;
 
+const targetOf = async ({ dir }: VolumeContext) => (await linkAt(dir)) ?? dir;
+
 const isBlock = ({ spec }: PersistentVolume) => spec?.volumeMode === 'Block';
 
 /** Why the volume's mode does not match its use as a directory or a device; undefined if it does. */
@@ -177,10 +174,8 @@ function wrongUse({ pod, volume: { name } }: VolumeContext, volume: PersistentVo
 
 /** Unlike a hostPath, the directory is never created: an empty one must not stand in for an unmounted disk. */
 async function checkLocalPath(path: string, isDevice: boolean): Promise<void> {
-  const found = await stat(path).catch((error: unknown) => {
-    if (errorCode(error) === 'ENOENT') throw new AgentError('Volume', `path "${path}" does not exist`);
-    throw error;
-  });
+  const found = await stat(path).catch(ignoring('ENOENT'));
+  if (!found) throw new AgentError('Volume', `path "${path}" does not exist`);
   if (isDevice && !found.isBlockDevice()) throw new AgentError('Volume', `path "${path}" is not a block device`);
   if (!isDevice && !found.isDirectory()) throw new AgentError('Volume', `path "${path}" is not a directory`);
 }

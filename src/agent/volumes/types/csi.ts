@@ -3,11 +3,7 @@ import type { DriverVolumes } from '../csi/driver-volumes.ts';
 import { inlineRequest } from '../csi/volume-request.ts';
 import type { VolumeType } from '../volume-type.ts';
 
-export interface CsiVolumesOptions {
-  driverVolumes: DriverVolumes;
-}
-
-export function csiVolumes({ driverVolumes }: CsiVolumesOptions): VolumeType {
+export function csiVolumes({ driverVolumes }: { driverVolumes: DriverVolumes }): VolumeType {
   return {
     async setUp({ pod, volume }, signal) {
       if (await driverVolumes.stands(driverVolumes.pathOf(pod, volume.name))) return;

@@ -1,7 +1,7 @@
 /** Volumes whose files the agent writes: ConfigMaps, Secrets, fields of the pod, tokens. */
 import { chmod, mkdir } from 'node:fs/promises';
 import type { Clock } from '../../../lib/clock.ts';
-import { AgentError } from '../../errors.ts';
+import { isAgentError } from '../../errors.ts';
 import type { Executor } from '../../host/types.ts';
 import type { FieldValues } from '../../pod-facts/pod-fields.ts';
 import { isWritten, writeVolume } from '../atomic-writer.ts';
@@ -24,7 +24,7 @@ export function fileVolumes({ executor, clock, sources, values }: FileVolumesOpt
     try {
       return volumeFiles(volume, pod, sources, values())!;
     } catch (error) {
-      if (error instanceof AgentError && error.code === 'Volume' && (await isWritten(dir))) return undefined;
+      if (isAgentError(error, 'Volume') && (await isWritten(dir))) return undefined;
       throw error;
     }
   };

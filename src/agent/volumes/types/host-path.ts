@@ -1,6 +1,8 @@
 /** hostPath volumes. */
+
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
+import { ownProperty } from '../../../lib/own-property.ts';
 import { AgentError } from '../../errors.ts';
 import type { KubeletDir } from '../csi/kubelet-dir.ts';
 import { provideHostFile } from '../host-file.ts';
@@ -25,43 +27,29 @@ export function hostPathVolumes({ kubeletDir }: HostPathVolumesOptions): VolumeT
   };
 }
 
+const typeChecks = {
+  Directory: { method: 'isDirectory', name: 'directory' },
+  DirectoryOrCreate: { method: 'isDirectory', name: 'directory' },
+  File: { method: 'isFile', name: 'file' },
+  FileOrCreate: { method: 'isFile', name: 'file' },
+  Socket: { method: 'isSocket', name: 'socket file' },
+  CharDevice: { method: 'isCharacterDevice', name: 'character device' },
+  BlockDevice: { method: 'isBlockDevice', name: 'block device' },
+} as const;
+
 /** The path must have the requested type; `…OrCreate` creates it. Without a type, a missing path becomes a directory. */
 export async function checkHostPath(path: string, type: string): Promise<void> {
   const found = await stat(path).catch(ignoring('ENOENT'));
-  const wrong = (what: string) => new AgentError('Volume', `hostPath type check failed: ${path} is not a ${what}`);
-  switch (type) {
-    case '':
-      if (!found) await mkdir(path, { recursive: true, mode: 0o755 });
-      return;
-    case 'DirectoryOrCreate':
-      if (!found) await mkdir(path, { recursive: true, mode: 0o755 });
-      else if (!found.isDirectory()) throw wrong('directory');
-      return;
-    case 'FileOrCreate':
-      if (!found) {
-        // The parent directory must already exist.
-        await writeFile(path, '', { mode: 0o644, flag: 'a' }).catch((error: unknown) => {
-          if (errorCode(error) !== 'ENOENT') throw error;
-          throw new AgentError('Volume', `open ${path}: no such file or directory`);
-        });
-      } else if (!found.isFile()) throw wrong('file');
-      return;
-    case 'Directory':
-      if (!found?.isDirectory()) throw wrong('directory');
-      return;
-    case 'File':
-      if (!found?.isFile()) throw wrong('file');
-      return;
-    case 'Socket':
-      if (!found?.isSocket()) throw wrong('socket file');
-      return;
-    case 'CharDevice':
-      if (!found?.isCharacterDevice()) throw wrong('character device');
-      return;
-    case 'BlockDevice':
-      if (!found?.isBlockDevice()) throw wrong('block device');
-      return;
-    default:
-      throw new AgentError('Volume', `unknown hostPath type "${type}"`);
+  if (!found && (type === '' || type === 'DirectoryOrCreate')) await mkdir(path, { recursive: true, mode: 0o755 });
+  else if (!found && type === 'FileOrCreate') {
+    // The parent directory must already exist.
+    await writeFile(path, '', { mode: 0o644, flag: 'a' }).catch((error: unknown) => {
+      if (errorCode(error) !== 'ENOENT') throw error;
+      throw new AgentError('Volume', `open ${path}: no such file or directory`);
+    });
+  } else if (type !== '') {
+    const check = ownProperty(typeChecks, type);
+    if (!check) throw new AgentError('Volume', `unknown hostPath type "${type}"`);
+    if (!found?.[check.method]()) throw new AgentError('Volume', `hostPath type check failed: ${path} is not a ${check.name}`);
   }
 }

@@ -5,19 +5,14 @@
 import type { Volume } from '../../../machinery/types.ts';
 import type { VolumeType } from '../volume-type.ts';
 import { type ClaimVolumesOptions, claimVolumes } from './claim.ts';
-import { type CsiVolumesOptions, csiVolumes } from './csi.ts';
+import { csiVolumes } from './csi.ts';
 import { emptyDirVolumes } from './empty-dir.ts';
 import { type FileVolumesOptions, fileVolumes } from './files.ts';
 import { type HostPathVolumesOptions, hostPathVolumes } from './host-path.ts';
 import { type ImageVolumesOptions, imageVolumes } from './image.ts';
-import { type NfsVolumesOptions, nfsVolumes } from './nfs.ts';
+import { nfsVolumes } from './nfs.ts';
 
-export type VolumeTypesOptions = ClaimVolumesOptions &
-  CsiVolumesOptions &
-  HostPathVolumesOptions &
-  FileVolumesOptions &
-  ImageVolumesOptions &
-  NfsVolumesOptions;
+export type VolumeTypesOptions = ClaimVolumesOptions & HostPathVolumesOptions & FileVolumesOptions & ImageVolumesOptions;
 
 /** Returns a function that finds the type of a volume; undefined when there is none. */
 export function volumeTypes(options: VolumeTypesOptions): (volume: Volume) => VolumeType | undefined {

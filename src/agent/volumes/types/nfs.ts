@@ -1,19 +1,16 @@
 /** NFS volumes. The host needs the mount helper from Debian's package nfs-common. */
+
 import { mkdir } from 'node:fs/promises';
-import { isIPv6 } from 'node:net';
+import { hostPort } from '../../../lib/addresses.ts';
 import type { Volume } from '../../../machinery/types.ts';
 import { AgentError } from '../../errors.ts';
 import type { Executor } from '../../host/types.ts';
 import type { VolumeType } from '../volume-type.ts';
 
-export interface NfsVolumesOptions {
-  executor: Executor;
-}
-
 /** An unresponsive server blocks only its own pods. */
 const answerMsMax = 60_000;
 
-export function nfsVolumes({ executor }: NfsVolumesOptions): VolumeType {
+export function nfsVolumes({ executor }: { executor: Executor }): VolumeType {
   return {
     async setUp({ volume, dir, isMounted }, signal) {
       if (!isMounted) await mountNfs(executor, { source: volume.nfs!, dir, signal });
@@ -33,7 +30,7 @@ export interface NfsMount {
 export async function mountNfs(executor: Executor, { source, dir, mountOptions = [], signal }: NfsMount): Promise<void> {
   const { server, path, readOnly } = source;
   const options = [...mountOptions, ...(readOnly ? ['ro'] : [])];
-  const from = `${isIPv6(server) ? `[${server}]` : server}:${path}`;
+  const from = hostPort(server, path);
   await mkdir(dir, { recursive: true });
   const args = ['-t', 'nfs', ...(options.length > 0 ? ['-o', options.join()] : []), '--', from, dir];
   const { exitCode, stderr } = await executor.run('mount', args, { timeoutMs: answerMsMax, signal });

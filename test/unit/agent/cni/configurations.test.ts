@@ -143,7 +143,7 @@ test('a mistake in the annotation is named', () => {
   }
 });
 
-test('wishes reach the plugins that can fulfil them, and others are refused', () => {
+test('capability requests reach the plugins that support them, and others are refused', () => {
   const [requested] = selectedNetworks(podWith([{ name: 'home', ips: ['10.0.0.5/24'], 'cni-args': { a: 1 } }]));
   const [plugin] = withCapabilityArgs([{ type: 'macvlan', ipam: { type: 'static' }, args: { cni: { b: 2 } } }], requested!);
   assert.equal([plugin!.capabilities, plugin!.args], [{ ips: true }, { cni: { b: 2, a: 1 } }]);

@@ -17,7 +17,7 @@ test('a sandbox has the namespaces that the pod asks for', () => {
   assert.equal(namespacesOf({}), { network: 0, ipc: 0, pid: 1 });
   assert.equal(namespacesOf({ shareProcessNamespace: true, hostIPC: true }), { network: 0, ipc: 2, pid: 0 });
   assert.equal(namespacesOf({ hostNetwork: true, hostPID: true }), { network: 2, ipc: 0, pid: 2 });
-  assert.equal([sandboxOf({}).hostname, sandboxOf({ hostNetwork: true }).hostname], ['web', undefined], "the machine's stays");
+  assert.equal([sandboxOf({}).hostname, sandboxOf({ hostNetwork: true }).hostname], ['web', undefined], "the host's stays");
   const { annotations, linux, logDirectory } = sandboxOf({});
   assert.equal([annotations, linux?.cgroupParent, logDirectory], [{ note: 'x' }, '/pods/u', paths.dir]);
 });

@@ -26,7 +26,7 @@ test('behind a stub pods ask the servers that the stub asks, as they are at the 
   writeFileSync(behind[0]!, 'nameserver 10.0.0.2\nnameserver fe80::1%eth0\nsearch cloud.internal\n');
   assert.equal(await resolve(), { text: 'nameserver 10.0.0.2\nsearch cloud.internal\n', complaints: [] });
   writeFileSync(behind[0]!, 'nameserver 10.0.0.3\n');
-  assert.is((await resolve()).text, 'nameserver 10.0.0.3\n', 'the machine has moved to another network');
+  assert.is((await resolve()).text, 'nameserver 10.0.0.3\n', 'the node has moved to another network');
   assert.is((await resolve({ hostNetwork: true })).text, 'nameserver 127.0.0.53\nsearch lan\noptions edns0 trust-ad\n');
   writeFileSync(behind[0]!, stub);
   writeFileSync(behind[2]!, 'nameserver 192.168.1.1\n');

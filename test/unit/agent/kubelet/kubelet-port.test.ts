@@ -92,7 +92,7 @@ test('only who may use the fitting subresource of the node gets an answer', asyn
     assert.is((await ask(port, '/images', admin))[0], 404, 'the agent answers that to the API alone');
     assert.is((await ask(port, '/pods', { ...admin, method: 'POST' }))[0], 405);
     const node = { certificate: await issue('system:node:two', ['system:nodes'], 'client') };
-    assert.is((await ask(port, '/pods', node))[0], 403, 'machines do not look into each other');
+    assert.is((await ask(port, '/pods', node))[0], 403, "nodes may not read each other's kubelet API");
   } finally {
     await kubelet.close();
   }

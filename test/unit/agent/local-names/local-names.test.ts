@@ -116,7 +116,7 @@ test('a conflicting name is probed again, reported if the conflict lasts, and re
     [['photos.local', ['192.0.2.1']]],
   );
   for (const pauseMs of [2_000, 5_000, 60_000]) {
-    assert.equal(events, [], 'another machine of the cluster may be giving it up');
+    assert.equal(events, [], 'another node of the cluster may be giving it up');
     report({ type: 'taken', by: '192.0.2.77' });
     await clock.advance(pauseMs);
   }
@@ -129,7 +129,7 @@ test('a conflicting name is probed again, reported if the conflict lasts, and re
   ended = 0;
   names.setLeased(false);
   await clock.advance(1);
-  assert.is(ended, 1, 'without the lease another machine announces it');
+  assert.is(ended, 1, 'without the lease another node announces it');
 });
 
 test.run();

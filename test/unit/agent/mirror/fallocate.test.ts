@@ -10,7 +10,7 @@ import { errorCode } from '../../../../src/lib/errors.ts';
 const mebibyte = 1 << 20;
 
 test('ranges of a file are allocated and deallocated in request order', async () => {
-  const dir = mkdtempSync(join(tmpdir(), 'file-room-'));
+  const dir = mkdtempSync(join(tmpdir(), 'fallocate-'));
   const file = await open(join(dir, 'file'), 'w+');
   try {
     await file.truncate(64 * mebibyte);

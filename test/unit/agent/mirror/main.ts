@@ -1,4 +1,4 @@
-/** `npm run sim:volumes -- --seed 1 --runs 10000`: simulates a mirrored volume, one seed per run, until the first failure. */
+/** `npm run sim:volumes -- --seed 1 --runs 10000`: simulates a replicated volume, one seed per run, until the first failure. */
 import { parseArgs } from 'node:util';
 import { simulate } from './simulation.ts';
 

@@ -47,7 +47,7 @@ test('a writer is stopped when the cluster was restored under it, also if both r
   for (const record of [restored, { ...restored, step: 2 }]) assert.ok(await stops(record, record));
 });
 
-test('other nodes are told that a replica is lost while only the writer has its deleted file open', async () => {
+test('other nodes learn that a replica is lost while only the writer has its deleted file open', async () => {
   const isOffered = async (size: number | undefined) => {
     const mirrors = new Mirrors({
       files: { sizeOf: async () => size },

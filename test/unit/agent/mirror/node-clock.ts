@@ -1,9 +1,9 @@
-/** The clock of one machine, which can be frozen: nothing happens there then, and everything that was due at once afterwards. */
+/** A node's clock. While it is frozen no timer fires; the overdue ones fire when it thaws. */
 import type { Clock } from '../../../../src/lib/clock.ts';
 
 export class NodeClock implements Clock {
   readonly #clock: Clock;
-  /** What has been due since it was frozen. */
+  /** The overdue timers. Undefined unless frozen. */
   #due: (() => void)[] | undefined;
 
   constructor(clock: Clock) {

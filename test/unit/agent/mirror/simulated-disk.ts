@@ -48,7 +48,7 @@ export class SimulatedDisk implements VolumeReplica {
     this.#state = { term: 0, line: isFirst ? 1 : 0, common: isFirst ? 1 : 0 };
   }
 
-  wake(): void {
+  open(): void {
     const incarnation = this.#incarnation;
     const store = {
       writeState: async (state: ReplicaState) => {
@@ -109,7 +109,7 @@ export class SimulatedDisk implements VolumeReplica {
   }
 
   /** This and the next two methods apply while the node is down. */
-  putBack({ stored, state, marks }: DiskImage): void {
+  restore({ stored, state, marks }: DiskImage): void {
     this.#stored.set(stored);
     this.#content = Buffer.from(stored);
     this.#state = state;
@@ -119,7 +119,7 @@ export class SimulatedDisk implements VolumeReplica {
   /** Mimics FileReplica when the data file is missing. */
   loseFile(): void {
     const { term, line } = this.#state;
-    this.putBack({ stored: Buffer.alloc(this.size), state: { term, line, common: 0 }, marks: this.#marks });
+    this.restore({ stored: Buffer.alloc(this.size), state: { term, line, common: 0 }, marks: this.#marks });
   }
 
   wipe(): void {
@@ -171,10 +171,10 @@ export class SimulatedDisk implements VolumeReplica {
     if (this.isFull && this.#random.float() < 0.3) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' });
   }
 
-  async #work(life: number): Promise<void> {
+  async #work(incarnation: number): Promise<void> {
     const hangsMs = Math.max(0, this.hangsUntilMs - this.#clock.monotonicMs());
     await delay(this.#clock, hangsMs + this.#random.float() * (this.#random.float() < 0.01 ? 300 : 3));
-    if (life !== this.#incarnation) await new Promise(() => {});
+    if (incarnation !== this.#incarnation) await new Promise(() => {});
   }
 }
 

@@ -2,16 +2,16 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { simulate } from './simulation.ts';
 
-const test = suite('mirrored volumes in a simulation');
+const test = suite('replicated volumes in a simulation');
 
-test('no acknowledged write is lost silently, whatever fails or is put back', async () => {
+test('no acknowledged write is lost silently, whatever fails or is rolled back', async () => {
   const sum: Record<string, number> = {};
-  const untried = () => Object.keys(sum).filter((what) => sum[what] === 0 && what !== 'unrecoverable');
+  const uncovered = () => Object.keys(sum).filter((what) => sum[what] === 0 && what !== 'unrecoverable');
   // A protocol change alters what each seed does, so seeds run until every fault and reaction has occurred.
-  for (let seed = 1; seed <= 60 || (untried().length > 0 && seed <= 1_500); seed++) {
+  for (let seed = 1; seed <= 60 || (uncovered().length > 0 && seed <= 1_500); seed++) {
     for (const [what, count] of Object.entries(await simulate(seed))) sum[what] = (sum[what] ?? 0) + count;
   }
-  assert.equal(untried(), []);
+  assert.equal(uncovered(), []);
 });
 
 test('a checkpoint that is repeated on a full disk does not set a replica back', async () => {

@@ -3,7 +3,7 @@
  * the record, and have slow, full and failing disks. Each run also draws some `disasters`. No node is fenced on failover, so the
  * protocol alone protects the data. A seed reproduces its run.
  *
- * Until a disk or the record is put back, whoever begins to write must find each acknowledged write, and nothing that the writer before did not
+ * Until a disk or the record is rolled back, whoever begins to write must find each acknowledged write, and nothing that the writer before did not
  * see. After an accepted loss it must find what a disk may hold after a power failure. Replicas that are called equal must be, and none may be
  * called diverged. Whatever has happened, the volume must recover once the faults end, and each acknowledged write must then be in it or in an
  * orphan, unless a fault has destroyed it (test/support/volume-ledger.ts).
@@ -34,7 +34,7 @@ import { channelPair } from './simulated-channel.ts';
 import { blockBytes, blocks, type DiskImage, regionBlocks, SimulatedDisk } from './simulated-disk.ts';
 
 const names = ['a', 'b', 'c'];
-const quiet = { debug() {}, info() {}, warn() {}, error() {} } as never;
+const silentLogger = { debug() {}, info() {}, warn() {}, error() {} } as never;
 
 const disasters = ['restoredRecord', 'restoredDisk', 'lostFile', 'rejoin', 'hungDisk', 'flippedBlock'] as const;
 type Disaster = (typeof disasters)[number];
@@ -48,7 +48,7 @@ export type Outcome = Record<(typeof counted)[number], number>;
 const recoveryMs = 120_000;
 const wholeVolume = { from: 0, bytes: Number.POSITIVE_INFINITY, bytesPerSecond: 1e6 };
 
-interface Life {
+interface Incarnation {
   follower: Follower;
   writer?: Writer;
   isStarting?: boolean;
@@ -71,21 +71,21 @@ class Simulation {
   readonly #clock: EventClock;
   readonly #clocks = new Map<string, NodeClock>();
   readonly #disks = new Map<string, SimulatedDisk>();
-  readonly #incarnations = new Map<string, Life>();
+  readonly #incarnations = new Map<string, Incarnation>();
   /** Partitioned pairs; `cluster` is where the record is. */
-  readonly #cuts = new Set<string>();
+  readonly #partitions = new Set<string>();
   /** The last acknowledged write of each block. */
-  #promised = new Uint32Array(blocks);
+  #acknowledged = new Uint32Array(blocks);
   /** What the writer had acknowledged when each write began. */
-  readonly #promisedAt: Uint32Array[] = [new Uint32Array(blocks)];
+  readonly #acknowledgedAt: Uint32Array[] = [new Uint32Array(blocks)];
   /** What the last writer found. */
   #found = { term: 0, line: 1, numbers: new Uint32Array(blocks) as Uint32Array, upTo: 0 };
   readonly #ledger = new Ledger(blocks);
   readonly #orphans: Uint32Array[] = [];
   /** Earlier states to roll back to. */
-  readonly #pasts: { record: ReplicaRecord; disks: Map<string, DiskImage> }[] = [];
+  readonly #snapshots: { record: ReplicaRecord; disks: Map<string, DiskImage> }[] = [];
   /** `restored`: the record was rolled back. `blind`: a rollback that only a replica which is down may reveal. */
-  #putBack: 'nothing' | 'restored' | 'blind' = 'nothing';
+  #rollback: 'nothing' | 'restored' | 'blind' = 'nothing';
   /** Counts operator decisions about the replicas. */
   #decisions = 0;
   #isHealing = false;
@@ -105,10 +105,10 @@ class Simulation {
   async run(ms: number): Promise<void> {
     const endMs = this.#clock.monotonicMs() + ms;
     void this.#schedule();
-    void this.#disturb();
+    void this.#injectFaults();
     void this.#runLeader();
-    void this.#strike(disasters.filter(() => this.#chance(0.3)));
-    for (const name of names) void this.#tend(name);
+    void this.#injectDisasters(disasters.filter(() => this.#chance(0.3)));
+    for (const name of names) void this.#runAgent(name);
     while (this.#clock.monotonicMs() < endMs && !this.#failure) await this.#clock.next();
     this.#isHealing = true;
     this.#recover().catch((error) => (this.#failure ??= error));
@@ -141,7 +141,7 @@ class Simulation {
       if (Object.values(found.differing).some((bytes) => bytes > 0)) {
         if (this.outcome.flippedBlock === 0) throw new Error('in-sync replicas differ');
         this.outcome.differencesFound++;
-        this.#decideAsPerson('choose', this.#pick(current));
+        this.#decideAsOperator('choose', this.#pick(current));
         continue;
       }
       const [first, ...others] = current.map((name) => this.#disks.get(name)!);
@@ -161,7 +161,7 @@ class Simulation {
   }
 
   /** What is certain to be on the other usable disks, and in orphans. */
-  #copiesBeside(name: string): Uint32Array[] {
+  #dataElsewhere(name: string): Uint32Array[] {
     const disks = [...this.#disks].filter(([other, { state }]) => other !== name && isUsable(state));
     return [...disks.map(([, disk]) => disk.storedNumbers), ...this.#orphans];
   }
@@ -172,9 +172,12 @@ class Simulation {
     void this.#pause(ms).then(() => this.#start(name));
   }
 
-  async #strike(kinds: readonly Disaster[]): Promise<void> {
+  async #injectDisasters(kinds: readonly Disaster[]): Promise<void> {
     while (kinds.length > 0) {
-      this.#pasts.push({ record: this.#record, disks: new Map([...this.#disks].map(([name, disk]) => [name, disk.image()])) });
+      this.#snapshots.push({
+        record: this.#record,
+        disks: new Map([...this.#disks].map(([name, disk]) => [name, disk.image()])),
+      });
       await this.#pause(6_000);
       if (this.#isHealing) return;
       if (this.#chance(0.5)) continue;
@@ -183,20 +186,20 @@ class Simulation {
       // Losing the only replica usually leaves nothing to test.
       if (isAlone && (kind === 'lostFile' || kind === 'restoredDisk') && this.#chance(0.9)) continue;
       this.outcome[kind]++;
-      this.#suffer(kind, name);
+      this.#injectDisaster(kind, name);
     }
   }
 
-  #suffer(kind: Disaster, name: string): void {
+  #injectDisaster(kind: Disaster, name: string): void {
     const disk = this.#disks.get(name)!;
     switch (kind) {
       case 'restoredRecord': {
         for (const each of names) this.#takeDown(each, 8_000);
-        const { record } = this.#pick(this.#pasts);
+        const { record } = this.#pick(this.#snapshots);
         // `snapshot restore` marks the record. Restoring the control plane's disks from images does not.
         const isMarked = this.#chance(0.7);
         const isNamed = names.every((each) => !isUsable(this.#disks.get(each)!.state) || replicaNodesOf(record).includes(each));
-        this.#putBack = isMarked && isNamed && this.#orphans.length === 0 && this.#putBack !== 'blind' ? 'restored' : 'blind';
+        this.#rollback = isMarked && isNamed && this.#orphans.length === 0 && this.#rollback !== 'blind' ? 'restored' : 'blind';
         this.#record = (isMarked && changedReplicaRecord(record, { type: 'restore' })) || { ...record };
         return;
       }
@@ -204,14 +207,14 @@ class Simulation {
         this.#takeDown(name, 3_000);
         // After a power failure of all nodes, the stale one may start first.
         if (this.#chance(0.5)) for (const each of names) this.#takeDown(each, 15_000);
-        disk.putBack(this.#pick(this.#pasts).disks.get(name)!);
-        this.#ledger.putBack(isUsable(disk.state) ? disk.numbers : new Uint32Array(blocks), this.#copiesBeside(name));
-        this.#putBack = 'blind';
+        disk.restore(this.#pick(this.#snapshots).disks.get(name)!);
+        this.#ledger.putBack(isUsable(disk.state) ? disk.numbers : new Uint32Array(blocks), this.#dataElsewhere(name));
+        this.#rollback = 'blind';
         return;
       case 'lostFile':
         this.#takeDown(name, 6_000);
         disk.loseFile();
-        this.#ledger.destroyed(this.#copiesBeside(name));
+        this.#ledger.destroyed(this.#dataElsewhere(name));
         return;
       case 'rejoin':
         this.#takeDown(name, 15_000);
@@ -235,7 +238,7 @@ class Simulation {
   }
 
   /** The replica states of the nodes that `asker` reaches. */
-  #survey(asker: string, asked: readonly string[]): Map<string, ReplicaState | undefined> {
+  #queryStates(asker: string, asked: readonly string[]): Map<string, ReplicaState | undefined> {
     const reached = asked.filter((name) => name === asker || (this.#isReachable(asker) && this.#isReachable(name)));
     return new Map(reached.map((name) => [name, this.#stateOf(name)]));
   }
@@ -250,22 +253,22 @@ class Simulation {
   }
 
   /** What a node's agent does besides starting terms. */
-  async #tend(name: string): Promise<void> {
+  async #runAgent(name: string): Promise<void> {
     for (;;) {
       await this.#pause(3_000, undefined, name);
-      const life = this.#incarnations.get(name);
-      if (!life || life.writer || life.isStarting || !this.#isReachable(name)) continue;
+      const incarnation = this.#incarnations.get(name);
+      if (!incarnation || incarnation.writer || incarnation.isStarting || !this.#isReachable(name)) continue;
       const [record, own] = [this.#record, this.#stateOf(name)];
       if (record.writer === name) this.#apply({ type: 'end', term: record.term, equal: false });
       else if (record.current.includes(name) && !isAsRecorded(own, record))
         this.#apply({ type: 'lose', machine: name, at: 'then' });
       if (!own || replicaNodesOf(record).includes(name)) continue;
-      const { step } = planUnlisted(own, record, this.#survey(name, record.current));
+      const { step } = planUnlisted(own, record, this.#queryStates(name, record.current));
       if (step !== 'wait') this.#remove(name, { isKept: step === 'orphan' });
     }
   }
 
-  #decideAsPerson(type: 'choose' | 'accept-loss', node: string): void {
+  #decideAsOperator(type: 'choose' | 'accept-loss', node: string): void {
     const next = changedReplicaRecord(this.#record, { type, machine: node, at: 'then' });
     if (!next) return;
     this.#decisions++;
@@ -274,7 +277,7 @@ class Simulation {
   }
 
   #start(name: string): void {
-    this.#disks.get(name)!.wake();
+    this.#disks.get(name)!.open();
     this.#incarnations.set(name, {
       follower: new Follower(this.#disks.get(name)!, this.#clocks.get(name)!),
       ended: new AbortController(),
@@ -282,21 +285,21 @@ class Simulation {
   }
 
   #crash(name: string): void {
-    const life = this.#incarnations.get(name);
-    if (!life) return;
+    const incarnation = this.#incarnations.get(name);
+    if (!incarnation) return;
     this.#incarnations.delete(name);
-    life.ended.abort(new Error('crashed'));
+    incarnation.ended.abort(new Error('crashed'));
     this.#disks.get(name)!.crash();
-    life.writer?.stop();
+    incarnation.writer?.stop();
   }
 
-  #isCut(one: string, other: string): boolean {
-    return this.#cuts.size > 0 && this.#cuts.has([one, other].sort().join());
+  #isPartitioned(one: string, other: string): boolean {
+    return this.#partitions.size > 0 && this.#partitions.has([one, other].sort().join());
   }
 
   /** Whether the cluster can reach the node. */
   #isReachable(name: string): boolean {
-    return this.#incarnations.has(name) && !this.#clocks.get(name)!.isFrozen && !this.#isCut(name, 'cluster');
+    return this.#incarnations.has(name) && !this.#clocks.get(name)!.isFrozen && !this.#isPartitioned(name, 'cluster');
   }
 
   #chance(part: number): boolean {
@@ -310,7 +313,7 @@ class Simulation {
   }
 
   /** Injects and clears faults. */
-  async #disturb(): Promise<void> {
+  async #injectFaults(): Promise<void> {
     for (;;) {
       await this.#pause(5_000);
       if (this.#isHealing) return;
@@ -318,8 +321,8 @@ class Simulation {
       const other = [...names, 'cluster'].filter((each) => each !== name)[this.#random.int(names.length)]!;
       const pair = [name, other].sort().join();
       if (this.#chance(0.5)) {
-        this.#cuts.add(pair);
-        void this.#pause(8_000).then(() => this.#cuts.delete(pair));
+        this.#partitions.add(pair);
+        void this.#pause(8_000).then(() => this.#partitions.delete(pair));
       } else if (this.#chance(0.3)) {
         this.#clocks.get(name)!.freeze();
         void this.#pause(12_000).then(() => this.#clocks.get(name)!.thaw());
@@ -351,10 +354,10 @@ class Simulation {
       const isThere = (name: string) => this.#incarnations.has(name) && isUsable(this.#disks.get(name)!.state);
       // An operator who does not want to wait.
       if (conflict) {
-        if (this.#chance(0.2)) this.#decideAsPerson('choose', this.#pick(Object.keys(conflict)));
+        if (this.#chance(0.2)) this.#decideAsOperator('choose', this.#pick(Object.keys(conflict)));
       } else if (!current.some(isThere)) {
-        if (this.#chance(0.1)) for (const node in behind) if (isThere(node)) this.#decideAsPerson('accept-loss', node);
-      } else if (unverified && this.#chance(0.01)) this.#decideAsPerson('choose', current.find(isThere)!);
+        if (this.#chance(0.1)) for (const node in behind) if (isThere(node)) this.#decideAsOperator('accept-loss', node);
+      } else if (unverified && this.#chance(0.01)) this.#decideAsOperator('choose', current.find(isThere)!);
       if (isOnHold(this.#record) || !this.#chance(this.#isHealing && replicaNodesOf(this.#record).length < 2 ? 0.5 : 0.02))
         continue;
       const node = names[this.#random.int(names.length)]!;
@@ -375,7 +378,7 @@ class Simulation {
     // Other nodes notice later, if at all.
     for (const name of names) {
       void this.#pause(300, undefined, name).then(() => {
-        if (!this.#isCut(name, 'cluster')) this.#incarnations.get(name)?.writer?.follow(next);
+        if (!this.#isPartitioned(name, 'cluster')) this.#incarnations.get(name)?.writer?.follow(next);
       });
     }
   }
@@ -384,7 +387,7 @@ class Simulation {
   async #change(name: string, change: ReplicaRecordChange, signal: AbortSignal): Promise<ReplicaRecord> {
     const arrives = async () => {
       await this.#pause(this.#chance(0.1) ? 3_000 : 20, signal, name);
-      if (this.#isCut(name, 'cluster')) throw new Error('lost');
+      if (this.#isPartitioned(name, 'cluster')) throw new Error('lost');
     };
     return changeRecord(
       {
@@ -394,7 +397,7 @@ class Simulation {
         },
         replace: async (before, after) => {
           const request = this.#pause(this.#chance(0.1) ? 3_000 : 20).then(() => {
-            if (this.#isCut(name, 'cluster')) throw new Error('lost');
+            if (this.#isPartitioned(name, 'cluster')) throw new Error('lost');
             if (this.#record !== before) return false;
             this.#decide(after);
             return true;
@@ -414,7 +417,7 @@ class Simulation {
   }
 
   /** The agent may exit before it replies, while its last request is in flight. */
-  async #ask(name: string, change: ReplicaRecordChange, signal: AbortSignal): Promise<ReplicaRecord> {
+  async #changeThroughAgent(name: string, change: ReplicaRecordChange, signal: AbortSignal): Promise<ReplicaRecord> {
     const agent = new AbortController();
     const answer = this.#change(name, change, AbortSignal.any([signal, agent.signal]));
     if (!this.#chance(0.2)) return answer;
@@ -430,26 +433,26 @@ class Simulation {
       await this.#pause(200);
       const { writer, current } = this.#record;
       const name = writer ?? current[this.#random.int(current.length)]!;
-      const life = this.#incarnations.get(name);
-      if (!life || life.writer || this.#clocks.get(name)!.isFrozen) continue;
-      life.isStarting = true;
+      const incarnation = this.#incarnations.get(name);
+      if (!incarnation || incarnation.writer || this.#clocks.get(name)!.isFrozen) continue;
+      incarnation.isStarting = true;
       // A node's pending disk requests never complete after a crash.
-      await abortable(this.#use(name, life), life.ended.signal).catch((error) => {
-        if (!life.ended.signal.aborted && errorCode(error) !== 'ENOSPC') this.#failure ??= error;
+      await abortable(this.#use(name, incarnation), incarnation.ended.signal).catch((error) => {
+        if (!incarnation.ended.signal.aborted && errorCode(error) !== 'ENOSPC') this.#failure ??= error;
       });
-      life.isStarting = false;
+      incarnation.isStarting = false;
     }
   }
 
-  async #use(name: string, life: Life): Promise<void> {
-    const { signal } = life.ended;
+  async #use(name: string, incarnation: Incarnation): Promise<void> {
+    const { signal } = incarnation.ended;
     const record = await this.#begin(name, signal);
     if (!record) return;
     const disk = this.#disks.get(name)!;
     const decisions = this.#decisions;
     try {
       if (disk.state.line < record.line) await disk.regions.setState({ line: record.line });
-      await life.follower.end(record.term);
+      await incarnation.follower.end(record.term);
     } catch (error) {
       if (errorCode(error) !== 'EIO') throw error;
       return this.#apply({ type: 'end', term: record.term, equal: false });
@@ -465,14 +468,14 @@ class Simulation {
         record,
         timeline: `${name}-${this.outcome.terms}`,
         clock: this.#clocks.get(name)!,
-        logger: quiet,
+        logger: silentLogger,
         bytesPerSecond: 1e6,
         markEveryMs: 2_000,
       },
-      change: (change) => this.#ask(name, change, signal),
+      change: (change) => this.#changeThroughAgent(name, change, signal),
       connect: (node, stopped) => this.#connect(name, node, AbortSignal.any([signal, stopped])),
     });
-    life.writer = writer;
+    incarnation.writer = writer;
     void this.#write(name, writer, { signal, decisions })
       .catch(() => {
         if (writer.hasFailed && disk.hangsUntilMs > this.#clock.monotonicMs()) this.outcome.hangFailovers++;
@@ -481,7 +484,7 @@ class Simulation {
       .then(() => writer.settled())
       .finally(() => {
         writer.stop();
-        if (life.writer === writer) delete life.writer;
+        if (incarnation.writer === writer) delete incarnation.writer;
       });
   }
 
@@ -489,11 +492,12 @@ class Simulation {
   async #begin(name: string, signal: AbortSignal): Promise<ReplicaRecord | undefined> {
     const before = this.#record;
     await this.#pause(20, signal, name);
-    const next = planStart(before, name, this.#survey(name, replicaNodesOf(before)), new Date(0).toISOString());
+    const next = planStart(before, name, this.#queryStates(name, replicaNodesOf(before)), new Date(0).toISOString());
     await this.#pause(this.#chance(0.1) ? 3_000 : 20, signal, name);
-    if (next.step === 'wait' || this.#record !== before || this.#isCut(name, 'cluster')) return undefined;
+    if (next.step === 'wait' || this.#record !== before || this.#isPartitioned(name, 'cluster')) return undefined;
     const { type } = next.change;
-    if (this.#putBack === 'nothing' && (type === 'diverge' || type === 'reconcile')) throw new Error(`${type} without a restore`);
+    if (this.#rollback === 'nothing' && (type === 'diverge' || type === 'reconcile'))
+      throw new Error(`${type} without a restore`);
     if (type === 'diverge') this.outcome.conflicts++;
     if (next.change.type === 'reconcile' && next.change.newest !== name) this.outcome.corrections++;
     this.#apply(next.change);
@@ -503,17 +507,17 @@ class Simulation {
   #check(name: string, { current, equal, term, line }: ReplicaRecord): void {
     const disk = this.#disks.get(name)!;
     const { numbers } = disk;
-    const missed = this.#putBack === 'blind' ? undefined : this.#ledger.missedOn(numbers);
+    const missed = this.#rollback === 'blind' ? undefined : this.#ledger.missedOn(numbers);
     if (missed !== undefined) throw new Error(`term ${term} on ${name} lacks write ${missed}, which was acknowledged`);
-    if (this.#putBack !== 'nothing') return;
+    if (this.#rollback !== 'nothing') return;
     const last = this.#found;
     if (line !== last.line) {
       this.outcome.losses++;
-      this.#promised = this.#promisedAt[Math.max(...numbers)]!.slice();
+      this.#acknowledged = this.#acknowledgedAt[Math.max(...numbers)]!.slice();
     }
     for (const [block, number] of numbers.entries()) {
       const where = `term ${term} on ${name}: block ${block} has write ${number}`;
-      if (number < this.#promised[block]!) throw new Error(`${where}, ${this.#promised[block]} was acknowledged`);
+      if (number < this.#acknowledged[block]!) throw new Error(`${where}, ${this.#acknowledged[block]} was acknowledged`);
       const isUnseenWrite = number !== last.numbers[block] && number <= last.upTo;
       if (isUnseenWrite && line === last.line)
         throw new Error(`${where}, the writer of term ${last.term} found ${last.numbers[block]}`);
@@ -528,8 +532,8 @@ class Simulation {
   async #write(name: string, writer: Writer, { signal, decisions }: { signal: AbortSignal; decisions: number }): Promise<void> {
     const paceMs = this.#pick([100, 500, 1_000, 3_000]);
     let isEnding = false;
-    let promised = this.#promised.slice();
-    const program = async (from: number, to: number) => {
+    let acked = this.#acknowledged.slice();
+    const client = async (from: number, to: number) => {
       const written = new Map<number, number>();
       let region = from;
       while (!isEnding) {
@@ -539,7 +543,7 @@ class Simulation {
         if (this.#chance(0.02)) region = from + regionBlocks * this.#random.int((to - from) / regionBlocks);
         const block = region + this.#random.int(regionBlocks);
         const number = this.#ledger.write(block, this.#disks.get(name)!.numberIn(block));
-        this.#promisedAt[number] = promised;
+        this.#acknowledgedAt[number] = acked;
         const data = Buffer.alloc(blockBytes);
         data.writeUInt32LE(number);
         const failure = await writer.write(block * blockBytes, data).catch((error) => error);
@@ -551,31 +555,31 @@ class Simulation {
         await writer.flush();
         signal.throwIfAborted();
         this.outcome.flushes++;
-        promised = promised.slice();
+        acked = acked.slice();
         // An operator may have abandoned this node.
         const isGivenUp = this.#decisions !== decisions;
         for (const [each, last] of written) {
-          promised[each] = last;
+          acked[each] = last;
           this.#ledger.acknowledge(last, { isGivenUp, nowMs: this.#clock.monotonicMs() });
           // Another writer may have built on the write before this node received the reply.
-          if (!isGivenUp) this.#promised[each] = Math.max(last, this.#promised[each]!);
+          if (!isGivenUp) this.#acknowledged[each] = Math.max(last, this.#acknowledged[each]!);
         }
         written.clear();
       }
     };
     const size = blocks / 4;
-    const programs = [0, 1, 2, 3].map((each) => program(each * size, (each + 1) * size));
+    const clients = [0, 1, 2, 3].map((each) => client(each * size, (each + 1) * size));
     void this.#pause(20_000).then(() => {
       isEnding = true;
     });
-    await Promise.all(programs);
+    await Promise.all(clients);
     await writer.close();
     const { writer: next, equal, current, term } = this.#record;
-    if (next || !equal || this.#putBack !== 'nothing' || this.outcome.lostFile > 0) return;
+    if (next || !equal || this.#rollback !== 'nothing' || this.outcome.lostFile > 0) return;
     const former = current.find((name) => this.#disks.get(name)!.regions.state.term < term);
     if (former) this.#failure ??= new Error(`${former} is called equal, and has not seen term ${term}`);
     const [first, ...others] = current.map((name) => this.#disks.get(name)!);
-    for (const other of others) if (!other.equals(first!)) this.#failure ??= new Error(`${current} differ after a peaceful end`);
+    for (const other of others) if (!other.equals(first!)) this.#failure ??= new Error(`${current} differ after a clean close`);
   }
 
   async #connect(from: string, to: string, signal: AbortSignal) {
@@ -583,16 +587,16 @@ class Simulation {
     const own = this.#stateOf(to);
     const isIdle = this.#isReachable(to) && !this.#incarnations.get(to)!.writer && !this.#incarnations.get(to)!.isStarting;
     if (isIdle && own && isAbandoned(to, own, this.#record)) this.#remove(to, { isKept: true });
-    const life = this.#incarnations.get(to);
+    const incarnation = this.#incarnations.get(to);
     // A node that is still writing has not learned that its term is over.
-    if (!life || life.writer || this.#isCut(from, to)) throw new Error(`${to} cannot be reached`);
-    const isUp = () => !this.#isCut(from, to);
+    if (!incarnation || incarnation.writer || this.#isPartitioned(from, to)) throw new Error(`${to} cannot be reached`);
+    const isUp = () => !this.#isPartitioned(from, to);
     const [ours, theirs] = channelPair<ToReplica, FromReplica>(this.#clock, this.#random, isUp, [
       { signal, clock: this.#clocks.get(from)! },
-      { signal: life.ended.signal, clock: this.#clocks.get(to)! },
+      { signal: incarnation.ended.signal, clock: this.#clocks.get(to)! },
     ]);
-    void life.follower.follow(theirs).catch((error) => {
-      if (!life.ended.signal.aborted) this.#failure ??= error;
+    void incarnation.follower.follow(theirs).catch((error) => {
+      if (!incarnation.ended.signal.aborted) this.#failure ??= error;
     });
     return ours;
   }

@@ -45,9 +45,9 @@ test('a replica that has missed more terms than the history holds is older', () 
 });
 
 test('a disk from before the first checkpoint does not cover what was written since, whatever its term', () => {
-  const putBack = { ...blank, term: 5 };
-  assert.not.ok(covers(putBack, old));
-  assert.not.ok(covers(used(putBack, 'other', 50), old));
+  const rolledBack = { ...blank, term: 5 };
+  assert.not.ok(covers(rolledBack, old));
+  assert.not.ok(covers(used(rolledBack, 'other', 50), old));
   assert.not.ok(covers(old, { ...used(blank, 'same term', 2), common: blank.common }));
 });
 

@@ -32,7 +32,7 @@ class Pair {
   isConnected = true;
 
   constructor() {
-    for (const disk of Object.values(this.disks)) disk.wake();
+    for (const disk of Object.values(this.disks)) disk.open();
   }
 
   change(change: ReplicaRecordChange) {
@@ -137,8 +137,8 @@ test('a writer on an outdated disk stops instead of overwriting the newer replic
   await pair.save(first, 0);
   await pair.wait(3_000);
   first.stop();
-  pair.disks.a.putBack(image);
-  pair.disks.a.wake();
+  pair.disks.a.restore(image);
+  pair.disks.a.open();
   assert.ok((await pair.begin('a')).isStopped);
   assert.is.not(pair.disks.b.numberIn(0), 0);
 });
@@ -151,8 +151,8 @@ test('a replica gets what was written without it, although the new writer had no
   await pair.run(first.close());
   // The node failed before it stored that mark.
   const image = pair.disks.b.image();
-  pair.disks.b.putBack({ ...image, state: { ...image.state, common } });
-  pair.disks.b.wake();
+  pair.disks.b.restore({ ...image, state: { ...image.state, common } });
+  pair.disks.b.open();
   pair.isConnected = false;
   const second = await pair.begin('b');
   await pair.save(second, 5 * regionBlocks);

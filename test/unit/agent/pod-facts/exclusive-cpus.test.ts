@@ -134,7 +134,7 @@ function check(ledger: CpuLedger, running: ReadonlyMap<string, { spec: PodSpec; 
   for (const { spec, own = {} } of running.values()) {
     const ofPod = new Set(Object.values(own).flatMap(parseList));
     for (const id of ofPod) {
-      assert.not.ok(taken.has(id) || shared.includes(id), `processor ${id} belongs to two`);
+      assert.not.ok(taken.has(id) || shared.includes(id), `CPU ${id} belongs to two`);
       taken.add(id);
     }
     const staying = [...spec.initContainers!.filter(({ restartPolicy }) => restartPolicy), ...spec.containers];

@@ -52,7 +52,7 @@ test('a pod does not wait out the back-off of a watch that was forbidden while n
   await client.create(configMaps, { metadata: { name: 'kube-root-ca.crt', namespace: 'a' }, data: { text: 'yes' } });
   const list = client.list.bind(client);
   client.list = async () => {
-    throw forbidden(configMaps, '', 'no pod of the machine needs it');
+    throw forbidden(configMaps, '', 'no pod of the node needs it');
   };
   const stopping = new AbortController();
   const { signal } = stopping;

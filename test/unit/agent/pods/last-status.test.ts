@@ -85,7 +85,7 @@ async function success(api: FakeApi): Promise<void> {
 
 test("an agent reports a pod's final status that its predecessor died before reporting", async () => {
   const { api, parts } = node();
-  const { pod, record } = await podOf(api, 'untold', { phase: 'Running' });
+  const { pod, record } = await podOf(api, 'unreported', { phase: 'Running' });
   const worker = new PodWorker({ pod, record: { ...record, ended: true }, parts });
   void worker.start();
   worker.update(pod);

@@ -8,7 +8,7 @@ import { readInRoot } from '../../../../src/agent/runtime/root-path.ts';
 
 test('only regular files of an image are read, and nothing is waited for', async () => {
   const root = mkdtempSync(join(tmpdir(), 'ktk-root-'));
-  mkdirSync(join(root, 'etc', 'folder'), { recursive: true });
+  mkdirSync(join(root, 'etc', 'directory'), { recursive: true });
   const path = (name: string) => join(root, 'etc', name);
   writeFileSync(path('passwd'), 'root:x:0:0');
   writeFileSync(path('huge'), '');
@@ -17,7 +17,7 @@ test('only regular files of an image are read, and nothing is waited for', async
   symlinkSync('/etc/passwd', path('link'));
   symlinkSync('../../../../../../proc/self/environ', path('outside'));
   const read = (name: string) => readInRoot(root, `/etc/${name}`);
-  assert.equal(await Promise.all(['passwd', 'link', 'outside', 'none', 'folder'].map(read)), [
+  assert.equal(await Promise.all(['passwd', 'link', 'outside', 'none', 'directory'].map(read)), [
     'root:x:0:0',
     'root:x:0:0',
     '',

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import { serveSystemLogs } from '../../../../src/agent/streams/system-logs.ts';
 import { StatusError } from '../../../../src/machinery/status.ts';
 
-const test = suite('log files of a machine');
+const test = suite('log files of a node');
 let dir: string;
 let server: Server;
 

@@ -54,7 +54,7 @@ function setUp(volumesDir = dir) {
       return { get, isSynced: () => true, synced: async () => {}, release: () => {} };
     },
   };
-  const node = () => ({ metadata: { name: 'n', uid: 'machine' } });
+  const node = () => ({ metadata: { name: 'n', uid: 'node-uid' } });
   const certificates = new PodCertificates({
     client,
     clock,
@@ -90,7 +90,7 @@ test('a pod waits for its first certificate, keeps it until the next one is ther
     serviceAccountName: 'robot',
     serviceAccountUID: 'account',
     nodeName: 'n',
-    nodeUID: 'machine',
+    nodeUID: 'node-uid',
   } as never);
   const { key, chain: shown } = certificates.get('own', 0)!;
   assert.match(key, /^-----BEGIN PRIVATE KEY-----\n/);

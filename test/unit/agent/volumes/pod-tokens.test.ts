@@ -85,14 +85,14 @@ test('when another key signs, each token is replaced at once, and asked for agai
   const { clock, state, tokens, asked } = setUp();
   state.signsWith = 'old';
   await tokens.ensure(pod, signal);
-  assert.ok(tokens.areCurrent(pod), 'nobody has told the key yet');
+  assert.ok(tokens.areCurrent(pod), 'the key is not known yet');
   await clock.advance(60_000);
   state.key = 'new';
   assert.not.ok(tokens.areCurrent(pod));
   assert.ok(tokens.dueAtMs(pod) <= clock.wallMs());
   await tokens.ensure(pod, signal);
   assert.is(asked.length, 4);
-  assert.not.ok(tokens.areCurrent(pod), 'a machine that lags has answered');
+  assert.not.ok(tokens.areCurrent(pod), 'a node that lags has answered');
   assert.is(tokens.dueAtMs(pod), clock.wallMs() + 10_000);
   state.signsWith = 'new';
   await clock.advance(10_000);

@@ -2,9 +2,10 @@
  * Allocates ID ranges for user namespaces: 65,536 per pod, disjoint from other pods' and from IDs that the host assigns
  * elsewhere. A pod keeps its range in its record until it is fully removed.
  */
+
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { ignoring } from '../../../../lib/errors.ts';
+import { readOptional } from '../../../../host/linux/durable-file.ts';
 import { AgentError } from '../../../errors.ts';
 import { idsPerNamespace } from '../../../host/user-namespaces.ts';
 
@@ -60,7 +61,7 @@ function meets([otherFirst, count]: IdRange, first: number): boolean {
 
 /** The subordinate IDs of the host's users, and the IDs of running pods of any agent. */
 async function othersIds(): Promise<IdRange[]> {
-  const texts = await Promise.all(['/etc/subuid', '/etc/subgid'].map(readOptionalText));
+  const texts = await Promise.all(['/etc/subuid', '/etc/subgid'].map(async (file) => (await readOptional(file)) ?? ''));
   return [...texts.flatMap(parseSubordinateIds), ...mountedIds(await readFile('/proc/self/mountinfo', 'utf8'))];
 }
 
@@ -76,8 +77,4 @@ export function parseSubordinateIds(text: string): IdRange[] {
     const [, first, count] = /^[^:#]+:(\d+):(\d+)\s*$/.exec(line) ?? [];
     return first === undefined ? [] : [[Number(first), Number(count)]];
   });
-}
-
-async function readOptionalText(file: string): Promise<string> {
-  return (await readFile(file, 'utf8').catch(ignoring('ENOENT'))) ?? '';
 }

@@ -12,13 +12,9 @@ import type { LaunchParts } from '../container-launch.ts';
 
 export type NodeFacts = Pick<LaunchParts, 'bounding' | 'seccomp' | 'appArmor' | 'hostDevices' | 'nodeMemoryBytes' | 'hugePages'>;
 
-export async function nodeFacts(parts: {
-  executor: Executor;
-  cgroups: Cgroups;
-  hostInfo: HostInfo;
-  dataDir: string;
-  logger: Logger;
-}): Promise<NodeFacts> {
+type HostParts = { executor: Executor; cgroups: Cgroups; hostInfo: HostInfo; dataDir: string; logger: Logger };
+
+export async function nodeFacts(parts: HostParts): Promise<NodeFacts> {
   const { executor, cgroups, hostInfo, dataDir, logger } = parts;
   const appArmor = new AppArmor({ executor, logger });
   await appArmor.defaultProfile();

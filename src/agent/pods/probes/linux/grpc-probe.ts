@@ -1,6 +1,8 @@
 /** A gRPC probe: calls Check of the health service (grpc.health.v1) over unencrypted HTTP/2. */
 
 import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
+import { hostPort } from '../../../../lib/addresses.ts';
+import { abortable } from '../../../../lib/deferred.ts';
 import { errorMessage } from '../../../../lib/errors.ts';
 import { unescaped } from '../../../../lib/escapes.ts';
 import { kubernetesMinor } from '../../../../lib/version.ts';
@@ -25,38 +27,27 @@ export function grpcProbe(target: GrpcTarget, timeoutMs: number, signal: AbortSi
   const { host, port, service } = target;
   if (signal.aborted) return Promise.reject(signal.reason);
   if (!host || !(port > 0 && port < 65_536)) return Promise.resolve({ ok: false, message: 'no address' });
-  const address = `${host.includes(':') ? `[${host}]` : host}:${port}`;
+  const address = hostPort(host, port);
   const within = `${timeoutMs / 1000}s`;
-  return new Promise((resolve, reject) => {
-    const session = http2().connect(`http://${address}`);
-    let connected = false;
-    const finish = () => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', onAbort);
-      session.destroy();
-    };
-    const end = (result: ProbeResult) => {
-      finish();
-      resolve(result);
-    };
-    const failed = (message: string) => end({ ok: false, message });
-    const onAbort = () => {
-      finish();
-      reject(signal.reason);
-    };
-    const timer = setTimeout(() => {
-      if (connected) failed(`timeout: health rpc did not complete within ${within}`);
-      else failed(`timeout: failed to connect service "${address}" within ${within}: context deadline exceeded`);
-    }, timeoutMs);
-    signal.addEventListener('abort', onAbort, { once: true });
-    session.on('connect', () => {
-      connected = true;
-      call(session, address, service, within, end);
-    });
-    session.on('error', (error) => {
-      if (connected) failed(`error: health rpc probe failed: ${errorMessage(error)}`);
-      else failed(`error: failed to connect to service at "${address}": ${errorMessage(error)}`);
-    });
+  const { promise, resolve } = Promise.withResolvers<ProbeResult>();
+  const session = http2().connect(`http://${address}`);
+  let connected = false;
+  const failed = (message: string) => resolve({ ok: false, message });
+  const timer = setTimeout(() => {
+    if (connected) failed(`timeout: health rpc did not complete within ${within}`);
+    else failed(`timeout: failed to connect service "${address}" within ${within}: context deadline exceeded`);
+  }, timeoutMs);
+  session.on('connect', () => {
+    connected = true;
+    call(session, address, service, within, resolve);
+  });
+  session.on('error', (error) => {
+    if (connected) failed(`error: health rpc probe failed: ${errorMessage(error)}`);
+    else failed(`error: failed to connect to service at "${address}": ${errorMessage(error)}`);
+  });
+  return abortable(promise, signal).finally(() => {
+    clearTimeout(timer);
+    session.destroy();
   });
 }
 

@@ -75,7 +75,7 @@ async function* firstOf(events: AsyncIterable<Buffer[]>): AsyncGenerator<Buffer>
 
 function requestText({ url, target, headers, hostHeader }: HttpGetRequest): string {
   const host = hostHeader || `${url.hostname}:${url.port || defaultPorts[url.protocol]}`;
-  const lines: [string, string][] = [['Host', host], ...headers.map(([name, value]): [string, string] => [name, value])];
+  const lines: (readonly [string, string])[] = [['Host', host], ...headers];
   if (!headers.some(([name]) => name.toLowerCase() === 'connection')) lines.push(['Connection', 'close']);
   for (const [name, value] of lines) {
     if (!isToken(name)) throw new Error(`net/http: invalid header field name ${JSON.stringify(name)}`);

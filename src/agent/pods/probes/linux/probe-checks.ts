@@ -1,6 +1,8 @@
 /** HTTP and TCP probes, sent from this process to the pod's address. For exec see runtime/exec.ts. */
 
-import { connect, isIPv6 } from 'node:net';
+import { connect } from 'node:net';
+import { hostPort } from '../../../../lib/addresses.ts';
+import { abortable } from '../../../../lib/deferred.ts';
 import { errorCode, errorMessage } from '../../../../lib/errors.ts';
 import { kubernetesMinor } from '../../../../lib/version.ts';
 import type { Container } from '../../../../machinery/types.ts';
@@ -75,7 +77,7 @@ export async function httpAnswer(
   const port = portNumber(get.port as string | number, container);
   const host = get.host || address || '';
   const path = get.path?.startsWith('/') ? get.path : `/${get.path ?? ''}`;
-  let url = `${get.scheme === 'HTTPS' ? 'https' : 'http'}://${isIPv6(host) ? `[${host}]` : host}:${port}${path}`;
+  let url = `${get.scheme === 'HTTPS' ? 'https' : 'http'}://${hostPort(host, port)}${path}`;
   if (!host || !(port > 0 && port < 65_536)) return { failure: `Get "${url}": no address` };
   const request: Omit<HttpGetRequest, 'url'> = { target: targetOf(path), ...headersOf(get, purpose) };
   // One listener for all requests, removed at the end, since the caller's signal lives as long as the container.
@@ -137,24 +139,20 @@ function headersOf({ httpHeaders = [] }: HttpGet, purpose: Purpose): Pick<HttpGe
 }
 
 /** Succeeds if the connection is accepted. */
-export function tcpProbe(host: string | undefined, port: number, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult> {
-  if (!host || !(port > 0 && port < 65_536)) return Promise.resolve({ ok: false, message: 'no address' });
-  return new Promise((resolve, reject) => {
-    const socket = connect({ host, port });
-    const end = (result: ProbeResult) => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', onAbort);
-      socket.destroy();
-      resolve(result);
-    };
-    const onAbort = () => {
-      clearTimeout(timer);
-      socket.destroy();
-      reject(signal.reason);
-    };
-    const timer = setTimeout(() => end({ ok: false, message: `dial tcp ${host}:${port}: i/o timeout` }), timeoutMs);
-    signal.addEventListener('abort', onAbort, { once: true });
-    socket.on('connect', () => end({ ok: true, message: '' }));
-    socket.on('error', (error) => end({ ok: false, message: dialFailure(error, host, port) }));
+export async function tcpProbe(
+  host: string | undefined,
+  port: number,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  if (!host || !(port > 0 && port < 65_536)) return { ok: false, message: 'no address' };
+  const { promise, resolve } = Promise.withResolvers<ProbeResult>();
+  const socket = connect({ host, port });
+  const timer = setTimeout(() => resolve({ ok: false, message: `dial tcp ${host}:${port}: i/o timeout` }), timeoutMs);
+  socket.on('connect', () => resolve({ ok: true, message: '' }));
+  socket.on('error', (error) => resolve({ ok: false, message: dialFailure(error, host, port) }));
+  return abortable(promise, signal).finally(() => {
+    clearTimeout(timer);
+    socket.destroy();
   });
 }

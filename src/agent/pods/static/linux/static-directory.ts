@@ -5,7 +5,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../../../lib/clock.ts';
-import { errorCode, ignoring } from '../../../../lib/errors.ts';
+import { ignoring } from '../../../../lib/errors.ts';
 import type { Logger } from '../../../../lib/logger.ts';
 import type { Pod } from '../../../../machinery/types.ts';
 import { readRegular } from '../../../host/guest-files.ts';
@@ -51,7 +51,7 @@ export class StaticDir {
     if (files.length > filesMax) problems.push(`${path} contains ${files.length} files; only the first ${filesMax} are read`);
     const known = new Map<string, Known>();
     for (const name of files.slice(0, filesMax)) {
-      const found = await this.#readOne(name);
+      const found = await this.#readOne(name).catch(ignoring('ENOENT'));
       if (found) known.set(name, found);
     }
     this.#known = known;
@@ -74,28 +74,23 @@ export class StaticDir {
     return files.map(({ name }) => name).sort();
   }
 
-  /** Undefined when the file was deleted meanwhile. */
-  async #readOne(name: string): Promise<Known | undefined> {
+  /** ENOENT when the file was deleted meanwhile. */
+  async #readOne(name: string): Promise<Known> {
     const { path, nodeName, clock, logger } = this.#options;
     const file = join(path, name);
     const before = this.#known.get(name);
-    try {
-      const found = await stat(file);
-      const { mtimeMs, size, ino } = found;
-      const stamp = `${mtimeMs}/${size}/${ino}`;
-      if (before?.stamp === stamp) return before;
-      const problem = size > bytesMax ? `it is larger than ${bytesMax} bytes` : found.isFile() ? '' : 'it is not a regular file';
-      const read = problem
-        ? { problem }
-        : readManifest(await readRegular(file, bytesMax), { file, nodeName, nowMs: clock.wallMs() });
-      if ('problem' in read) return { ...before, stamp, problem: read.problem };
-      const { pod, warnings } = read;
-      if (warnings.length > 0) logger.warn({ file, warnings }, 'ignoring part of a static pod manifest');
-      const kept = before?.pod;
-      return { stamp, pod: kept && kept.metadata.uid === pod.metadata.uid ? kept : pod };
-    } catch (error) {
-      if (errorCode(error) === 'ENOENT') return undefined;
-      throw error;
-    }
+    const found = await stat(file);
+    const { mtimeMs, size, ino } = found;
+    const stamp = `${mtimeMs}/${size}/${ino}`;
+    if (before?.stamp === stamp) return before;
+    const problem = size > bytesMax ? `it is larger than ${bytesMax} bytes` : found.isFile() ? '' : 'it is not a regular file';
+    const read = problem
+      ? { problem }
+      : readManifest(await readRegular(file, bytesMax), { file, nodeName, nowMs: clock.wallMs() });
+    if ('problem' in read) return { ...before, stamp, problem: read.problem };
+    const { pod, warnings } = read;
+    if (warnings.length > 0) logger.warn({ file, warnings }, 'ignoring part of a static pod manifest');
+    const kept = before?.pod;
+    return { stamp, pod: kept && kept.metadata.uid === pod.metadata.uid ? kept : pod };
   }
 }

@@ -82,7 +82,7 @@ test("this node's volumes whose PVCs request it are backed up in each period", a
     const { metadata } = await client.get(persistentVolumes, 'a');
     assert.match(metadata.annotations?.[backedUp] ?? '', /^2030-01-01T02:0/);
     fail.removing = 'forbidden';
-    await clock.until(() => reported.length > 0, 'it is told', hour);
+    await clock.until(() => reported.length > 0, 'it is reported', hour);
     assert.equal(reported.splice(0), [
       'a BackupFailed: The volume was backed up, but its old backups could not be pruned: forbidden',
     ]);

@@ -8,7 +8,7 @@ import { Trend } from '../../../../../src/agent/volumes/local/trend.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { roughDuration } from '../../../../../src/machinery/volumes/filling-up.ts';
 
-const test = suite('room shares');
+const test = suite('space shares');
 const mebibyte = 1 << 20;
 const gibibyte = 1 << 30;
 
