@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto';
 import { attempts } from '../lib/attempts.ts';
 import { isObject } from '../lib/json.ts';
 import type { Client } from '../machinery/client/client.ts';
-import type { CustomResourceDefinition } from '../machinery/custom/definition.ts';
 import { helmGroup } from '../machinery/helm-charts.ts';
 import { networkAttachmentGroup } from '../machinery/network/network-attachments.ts';
 import {
@@ -24,6 +23,7 @@ import { mirroredClassName, replicasParameter } from '../machinery/volumes/mirro
 import { snapshotGroup } from '../machinery/volumes/snapshots.ts';
 import { ingressController, isDefaultAnnotation, isDefaultIngressClass } from '../routing/ingress/classes.ts';
 import { reconcileDefaultRoles } from './access/rbac/reconcile.ts';
+import type { Definition } from './built-in-definition.ts';
 import { markSchemasValid } from './custom-resources/schema-validation.ts';
 import { gatewayDefinitions } from './gateway-api/definitions.ts';
 import { group as gatewayGroup } from './gateway-api/parts.ts';
@@ -121,33 +121,21 @@ async function provideDnsService(client: Client, addresses: readonly string[], s
   const ipFamilyPolicy = addresses.length > 1 ? 'RequireDualStack' : 'SingleStack';
   if (existing) {
     // The cluster has become dual-stack since the Service was created.
-    if (
-      addresses.length < 2 ||
-      existing.spec?.selector ||
-      existing.spec?.clusterIP === 'None' ||
-      existing.spec?.clusterIPs?.length !== 1
-    )
-      return;
+    const { selector, clusterIP, clusterIPs } = existing.spec ?? {};
+    if (addresses.length < 2 || selector || clusterIP === 'None' || clusterIPs?.length !== 1) return;
     await client.patch(services, name, 'merge', { spec: { ipFamilyPolicy } }, { namespace, signal });
     return;
   }
-  const create = (clusterIPs: readonly string[] | undefined) =>
-    client.create<Service>(
-      services,
-      {
-        metadata: { name, labels: { 'k8s-app': name, 'kubernetes.io/cluster-service': 'true', 'kubernetes.io/name': 'KubeDNS' } },
-        spec: {
-          type: 'ClusterIP',
-          ipFamilyPolicy,
-          ...(clusterIPs?.[0] ? { clusterIP: clusterIPs[0], clusterIPs: [...clusterIPs] } : {}),
-          ports: [
-            { name: 'dns', protocol: 'UDP', port: 53, targetPort: 53 },
-            { name: 'dns-tcp', protocol: 'TCP', port: 53, targetPort: 53 },
-          ],
-        },
-      },
-      { namespace, signal },
-    );
+  const labels = { 'k8s-app': name, 'kubernetes.io/cluster-service': 'true', 'kubernetes.io/name': 'KubeDNS' };
+  const ports = [
+    { name: 'dns', protocol: 'UDP', port: 53, targetPort: 53 },
+    { name: 'dns-tcp', protocol: 'TCP', port: 53, targetPort: 53 },
+  ];
+  const create = (clusterIPs: readonly string[] | undefined) => {
+    const fixed = clusterIPs?.[0] ? { clusterIP: clusterIPs[0], clusterIPs: [...clusterIPs] } : {};
+    const spec = { type: 'ClusterIP', ipFamilyPolicy, ...fixed, ports };
+    return client.create<Service>(services, { metadata: { name, labels }, spec }, { namespace, signal });
+  };
   try {
     await unless('AlreadyExists', create(addresses));
   } catch (error) {
@@ -181,8 +169,6 @@ async function repairDefinitions(client: Client, signal: AbortSignal): Promise<v
     if (patch.length > 0) await client.patch(customResourceDefinitions, metadata.name, 'json', patch, { signal });
   }
 }
-
-type Definition = Pick<CustomResourceDefinition, 'metadata' | 'spec'>;
 
 /**
  * Installs a group's built-in CRDs unless others exist, and updates them with each release. An annotation records what was
@@ -223,19 +209,12 @@ async function publishServiceCidrs(client: Client, cidrs: readonly string[], sig
 }
 
 async function showServiceRange(client: Client, name: string, cidrs: readonly string[], signal: AbortSignal): Promise<void> {
-  const metadata = { name };
-  await unless('AlreadyExists', client.create(serviceCidrs, { metadata, spec: { cidrs: [...cidrs] } }, { signal }));
-  const range = await client.get(serviceCidrs, metadata.name, { signal });
+  await unless('AlreadyExists', client.create(serviceCidrs, { metadata: { name }, spec: { cidrs: [...cidrs] } }, { signal }));
+  const range = await client.get(serviceCidrs, name, { signal });
   if (range.status?.conditions?.length || range.spec?.cidrs?.[0] !== cidrs[0]) return;
   const message = 'Kubernetes default Service CIDR is ready';
   const ready = { type: 'Ready', status: 'True', reason: '', message, lastTransitionTime: range.metadata.creationTimestamp };
-  await client.patch(
-    serviceCidrs,
-    metadata.name,
-    'merge',
-    { status: { conditions: [ready] } },
-    { subresource: 'status', signal },
-  );
+  await client.patch(serviceCidrs, name, 'merge', { status: { conditions: [ready] } }, { subresource: 'status', signal });
 }
 
 /** By StorageClass, the kube-system annotation that marks it as created once, so that a deleted class is not recreated. */

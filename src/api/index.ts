@@ -20,7 +20,6 @@ import { mutatingAdmissionPolicy } from './admission-policy/mutating-plugin.ts';
 import { typeWarnings } from './admission-policy/type-checking.ts';
 import { validatingAdmissionPolicy } from './admission-policy/validating-plugin.ts';
 import { Aggregator } from './aggregation/aggregator.ts';
-import { Audit } from './audit/audit.ts';
 import { bootstrapCluster } from './bootstrap.ts';
 import { InternalRequests } from './clients/internal-requests.ts';
 import { LocalClient } from './clients/local-client.ts';
@@ -140,8 +139,7 @@ export function createApi(options: ApiOptions): Api {
     aggregator,
     parts: options.parts ?? (() => []),
   });
-  const audit = options.audit && new Audit(options.audit);
-  const { history: source, kinds } = options;
+  const { history: source, kinds, audit } = options;
   const present = {
     flowControl,
     kinds,

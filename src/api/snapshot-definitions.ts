@@ -2,12 +2,11 @@
  * Built-in CRDs of snapshot.storage.k8s.io, for clusters without others. They accept the same objects in the same version as the
  * official ones, which can replace them at any time. Pure.
  */
-import type { CustomResourceDefinition, PrinterColumn } from '../machinery/custom/definition.ts';
-import type { JsonSchema } from '../machinery/custom/json-schema.ts';
+import type { PrinterColumn } from '../machinery/custom/definition.ts';
+import { anyObject, type JsonSchema } from '../machinery/custom/json-schema.ts';
 import { snapshotGroup } from '../machinery/volumes/snapshots.ts';
+import { builtInDefinition, type Definition, flag, objectFields, text } from './built-in-definition.ts';
 
-const text: JsonSchema = { type: 'string' };
-const flag: JsonSchema = { type: 'boolean' };
 const moment: JsonSchema = { type: 'string', format: 'date-time' };
 const whole: JsonSchema = { type: 'integer', format: 'int64' };
 const bytes = { 'x-kubernetes-int-or-string': true } as JsonSchema;
@@ -27,28 +26,19 @@ interface Described {
   kind: string;
   plural: string;
   shortNames: string[];
-  namespaced?: true;
+  namespaced?: boolean;
   schema: JsonSchema;
   columns: PrinterColumn[];
 }
 
-function definition({ kind, plural, shortNames, namespaced, schema, columns }: Described) {
+function definition({ kind, plural, shortNames, namespaced = false, schema, columns }: Described): Definition {
   const { properties = {}, required = [] } = schema;
-  const common = { apiVersion: text, kind: text, metadata: { type: 'object' } as JsonSchema };
-  const names = { kind, listKind: `${kind}List`, plural, singular: kind.toLowerCase(), shortNames };
-  const approved = 'https://github.com/kubernetes-csi/external-snapshotter/pull/814';
-  const version = {
-    name: 'v1',
-    served: true,
-    storage: true,
-    schema: { openAPIV3Schema: object({ ...common, ...properties }, ...required) },
-    additionalPrinterColumns: [...columns, age],
-    ...(properties.status ? { subresources: { status: {} } } : {}),
-  };
-  return {
-    metadata: { name: `${plural}.${snapshotGroup}`, annotations: { 'api-approved.kubernetes.io': approved } },
-    spec: { group: snapshotGroup, names, scope: namespaced ? 'Namespaced' : 'Cluster', versions: [version] },
-  } satisfies Omit<CustomResourceDefinition, 'apiVersion' | 'kind'>;
+  const resource = { group: snapshotGroup, version: 'v1', kind, resource: plural, namespaced };
+  return builtInDefinition(resource, object({ ...objectFields, ...properties }, ...required), {
+    annotations: { 'api-approved.kubernetes.io': 'https://github.com/kubernetes-csi/external-snapshotter/pull/814' },
+    names: { shortNames },
+    served: { additionalPrinterColumns: [...columns, age], ...(properties.status && { subresources: { status: {} } }) },
+  });
 }
 
 export const snapshotDefinitions = [
@@ -111,7 +101,7 @@ export const snapshotDefinitions = [
             source: object({ volumeHandle: text, snapshotHandle: text }),
             sourceVolumeMode: text,
             volumeSnapshotClassName: text,
-            volumeSnapshotRef: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } as JsonSchema,
+            volumeSnapshotRef: anyObject,
           },
           'deletionPolicy',
           'driver',

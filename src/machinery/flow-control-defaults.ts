@@ -6,8 +6,8 @@ import type { FlowSchema, PriorityLevelConfiguration } from './kind-types.ts';
 
 export const autoUpdateSpecAnnotation = 'apf.kubernetes.io/autoupdate-spec';
 
-type FlowSpec = NonNullable<FlowSchema['spec']>;
-type LevelSpec = NonNullable<PriorityLevelConfiguration['spec']>;
+export type FlowSpec = NonNullable<FlowSchema['spec']>;
+export type LevelSpec = NonNullable<PriorityLevelConfiguration['spec']>;
 type Rule = NonNullable<FlowSpec['rules']>[number];
 type Subjects = Rule['subjects'];
 type ResourceRule = NonNullable<Rule['resourceRules']>[number];

@@ -100,6 +100,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   verbs?: Verb[];
   /** The kind has a status, which only `/status` can change; that changes nothing else. */
   hasStatus?: boolean;
+  /** Replaces the status of a new object, before `prepare`. */
+  initialStatus?: object;
   /** Further subresources that change the status or a part of it, such as 'approval'. */
   statusSubresources?: string[];
   /** Further subresources that `api` serves for this kind: 'log', 'exec', 'attach', 'portforward', 'binding', 'eviction', … */

@@ -137,7 +137,7 @@ export const priorityLevels = resource<k.PriorityLevelConfiguration>(
   false,
 );
 
-const rbacGroup = 'rbac.authorization.k8s.io';
+export const rbacGroup = 'rbac.authorization.k8s.io';
 export const roles = resource<t.Role>(rbacGroup, 'Role', 'roles');
 export const roleBindings = resource<t.RoleBinding>(rbacGroup, 'RoleBinding', 'rolebindings');
 export const clusterRoles = resource<t.ClusterRole>(rbacGroup, 'ClusterRole', 'clusterroles', false);

@@ -2,6 +2,7 @@
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import type { AdmissionContext, AdmissionRequest } from '../admission/types.ts';
+import { followPrefix } from '../objects/follow-prefix.ts';
 import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
 
 export interface Stored<T> {
@@ -22,11 +23,12 @@ export class BoundPolicies {
   readonly #store: StoreReader;
   /** Keyed by type; cleared on any change. */
   readonly #known = new Map<string, Bound<KubeObject, Binding>>();
-  #watch: Watch | undefined;
+  readonly #watch: Watch;
 
   constructor(store: StoreReader) {
     this.#store = store;
-    this.#follow();
+    const clear = () => this.#known.clear();
+    this.#watch = followPrefix(store, prefix, { onReset: clear, onEvents: clear });
   }
 
   /** Each binding with its policy, in the order of the bindings' names. Bindings without a policy have no effect. */
@@ -40,17 +42,7 @@ export class BoundPolicies {
   }
 
   close(): void {
-    this.#watch?.cancel();
-  }
-
-  #follow(): void {
-    this.#known.clear();
-    this.#watch = this.#store.watch(prefix, this.#store.revision, {
-      onEvents: () => this.#known.clear(),
-      onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
-      },
-    });
+    this.#watch.cancel();
   }
 
   #read(type: string): Bound<KubeObject, Binding> {

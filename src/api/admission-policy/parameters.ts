@@ -24,7 +24,11 @@ export function parametersOf(
   { store, table }: Pick<AdmissionContext, 'store' | 'table'>,
 ): (KubeObject | null)[] {
   if (!paramKind || !reference) return [null];
-  const resolved = kindOf(table, paramKind);
+  const resolved = findByKind(table, paramKind);
+  if (!resolved) {
+    const { apiVersion = '', kind = '' } = paramKind;
+    throw new ConfigurationProblem(`failed to find resource referenced by paramKind: '${apiVersion}, Kind=${kind}'`);
+  }
   const { kind } = resolved;
   if (!kind.namespaced && reference.namespace) {
     throw new ConfigurationProblem('paramRef.namespace must not be provided for a cluster-scoped `paramKind`');
@@ -47,13 +51,6 @@ export function parametersOf(
       .list(prefixOf(kind, within))
       .records.filter((record) => labelSelectorMatches(selector, objectOf(record).metadata.labels));
   }
-}
-
-function kindOf(table: KindTable, wanted: NonNullable<PolicySpec['paramKind']>): ResolvedKind {
-  const found = findByKind(table, wanted);
-  if (found) return found;
-  const { apiVersion = '', kind = '' } = wanted;
-  throw new ConfigurationProblem(`failed to find resource referenced by paramKind: '${apiVersion}, Kind=${kind}'`);
 }
 
 /** Undefined when the kind is not served. */

@@ -5,6 +5,7 @@ import { type FieldRequirement, parseFieldSelector } from '../../machinery/selec
 import { StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { serviceAccountUserName } from '../access/rbac/role-index.ts';
+import { serviceAccountGroups } from '../access/tokens/service-account-tokens.ts';
 import type { AdmissionRequest } from '../admission/types.ts';
 import { fromStorage } from '../objects/stored-objects.ts';
 import type { Authorizer } from '../requests/authorization.ts';
@@ -18,10 +19,10 @@ export interface RequestFacts {
 }
 
 /** The objects of the request in that version. The body of a subresource with its own type stays unchanged. */
-export function objectsIn({ request, version }: Pick<RequestFacts, 'request' | 'version'>): {
-  object: KubeObject | undefined;
-  oldObject: KubeObject | undefined;
-} {
+export function objectsIn({
+  request,
+  version,
+}: Omit<RequestFacts, 'authorizer'>): Pick<AdmissionRequest, 'object' | 'oldObject'> {
   const resolved = { kind: request.target.resolved.kind, version };
   const shown = (object: KubeObject | undefined) =>
     object?.kind === resolved.kind.kind ? fromStorage(resolved, object) : object;
@@ -54,11 +55,8 @@ function requestValue({ request, version }: RequestFacts): Record<string, unknow
   const { operation, target, object, oldObject, dryRun, options } = request;
   const { resolved, namespace, name, subresource = '', user } = target;
   const { kind } = resolved;
-  const kindIn = (at: KindVersion) => ({
-    group: groupOf(kind, at),
-    version: at.name,
-    kind: ownKind(object ?? oldObject) ?? kind.kind,
-  });
+  const kindName = (object ?? oldObject)?.kind ?? kind.kind;
+  const kindIn = (at: KindVersion) => ({ group: groupOf(kind, at), version: at.name, kind: kindName });
   const resourceIn = (at: KindVersion) => ({ group: groupOf(kind, at), version: at.name, resource: kind.plural });
   const { warnings: _, ...reported } = options as Record<string, unknown>;
   return {
@@ -77,8 +75,6 @@ function requestValue({ request, version }: RequestFacts): Record<string, unknow
     options: reported,
   };
 }
-
-const ownKind = (object: KubeObject | undefined) => object?.kind;
 
 function answer(authorizer: Authorizer, user: User, question: CelAuthorizerQuestion): CelAuthorizerAnswer {
   const { serviceAccount, verb } = question;
@@ -108,8 +104,7 @@ function requirementsOf(text: string): FieldRequirement[] {
 }
 
 function serviceAccountUser({ namespace, name }: { namespace: string; name: string }): User {
-  const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
-  return { name: serviceAccountUserName(namespace, name), groups };
+  return { name: serviceAccountUserName(namespace, name), groups: serviceAccountGroups(namespace) };
 }
 
 const userInfoOf = ({ name, uid = '', groups, extra = {} }: User) => ({ username: name, uid, groups, extra });

@@ -4,6 +4,7 @@
  */
 import { CelEnvironment, CelError, type CelType, celTypes, objectOf } from '../../cel/index.ts';
 import { groupOf } from '../../machinery/kind.ts';
+import { compiledOrError } from '../custom-resources/rules.ts';
 import { authorizerVariables, namespaceVariables, requestVariables } from '../expressions/declarations.ts';
 import type { PolicySpec } from '../expressions/expressions.ts';
 import { variablesName } from '../expressions/policy-compiler.ts';
@@ -46,20 +47,10 @@ export function typeWarnings(spec: PolicySpec, table: KindTable): ExpressionWarn
 function warningOf(checked: readonly Checked[], fieldRef: string, text: string | undefined): ExpressionWarning[] {
   if (!text) return [];
   const problems = checked.flatMap(({ title, environment }) => {
-    const problem = problemOf(environment, text);
-    return problem === undefined ? [] : [`${title}: ${problem}\n`];
+    const program = compiledOrError(() => environment.compile(text));
+    return program instanceof CelError ? [`${title}: ${program.message}\n`] : [];
   });
   return problems.length > 0 ? [{ fieldRef, warning: problems.join('\n') }] : [];
-}
-
-function problemOf(environment: CelEnvironment, text: string): string | undefined {
-  try {
-    environment.compile(text);
-    return undefined;
-  } catch (error) {
-    if (error instanceof CelError) return error.message;
-    throw error;
-  }
 }
 
 function environmentOf({ variables = [] }: PolicySpec, object: CelType, params: CelType | undefined): CelEnvironment {
@@ -75,18 +66,10 @@ function environmentOf({ variables = [] }: PolicySpec, object: CelType, params: 
   const environment = () => new CelEnvironment({ variables: { ...given, variables: objectOf(variablesName, { ...known }) } });
   for (const { name, expression } of variables) {
     // A variable with an error is reported where it is used.
-    known[name] = typeIn(environment(), expression) ?? celTypes.dyn;
+    const program = compiledOrError(() => environment().compile(expression));
+    known[name] = program instanceof CelError ? celTypes.dyn : program.type;
   }
   return environment();
-}
-
-function typeIn(environment: CelEnvironment, text: string): CelType | undefined {
-  try {
-    return environment.compile(text).type;
-  } catch (error) {
-    if (error instanceof CelError) return undefined;
-    throw error;
-  }
 }
 
 /** Undefined when the policy has no parameters or their kind is unknown. */

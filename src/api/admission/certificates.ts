@@ -2,6 +2,8 @@
  * Admission of CertificateSigningRequests and ClusterTrustBundles: authorizes actions for a signer, and rejects requests for the
  * group system:masters. Source: Kubernetes documentation, "Certificate Signing Requests".
  */
+
+import { errorMessage } from '../../lib/errors.ts';
 import { certificateLibrary } from '../../machinery/access/certificate-library.ts';
 import type { CertificateSigningRequest, ClusterTrustBundle } from '../../machinery/kind-types.ts';
 import { sameJson } from '../../machinery/same-json.ts';
@@ -15,14 +17,14 @@ const clientSigner = 'kubernetes.io/kube-apiserver-client';
 /** StatusError 403. */
 export const certificateApproval: AdmissionPlugin = {
   name: 'CertificateApproval',
-  handles: (request) => isWrittenThrough(request, 'approval'),
+  handles: (request) => isAbout(request, group, 'certificatesigningrequests', ['UPDATE'], 'approval'),
   validate: (request, context) => authorizeSigner(request, context, 'approve', signerOf(request)),
 };
 
 /** StatusError 403. Only for writes that issue a certificate or change its conditions. */
 export const certificateSigning: AdmissionPlugin = {
   name: 'CertificateSigning',
-  handles: (request) => isWrittenThrough(request, 'status'),
+  handles: (request) => isAbout(request, group, 'certificatesigningrequests', ['UPDATE'], 'status'),
   validate(request, context) {
     const [next, before] = [request.object, request.oldObject].map((of) => (of as CertificateSigningRequest).status);
     const isSame = sameJson(next?.certificate, before?.certificate) && sameJson(next?.conditions ?? [], before?.conditions ?? []);
@@ -51,12 +53,6 @@ export const clusterTrustBundleAttest: AdmissionPlugin = {
   },
 };
 
-function isWrittenThrough({ operation, target }: AdmissionRequest, subresource: string): boolean {
-  const { kind } = target.resolved;
-  if (kind.plural !== 'certificatesigningrequests' || kind.group !== group) return false;
-  return operation === 'UPDATE' && target.subresource === subresource;
-}
-
 const signerOf = ({ oldObject }: AdmissionRequest) => (oldObject as CertificateSigningRequest).spec.signerName;
 
 /** StatusError 403 unless the user is authorized for this signer, or for all signers of its domain. */
@@ -79,6 +75,6 @@ async function organizationsOf(request: AdmissionRequest, encoded: string): Prom
     const pem = Buffer.from(encoded, 'base64').toString('latin1');
     return new Pkcs10CertificateRequest(pem).subjectName.getField('O');
   } catch (error) {
-    throw refusal(request, `failed to parse CSR: ${error instanceof Error ? error.message : String(error)}`);
+    throw refusal(request, `failed to parse CSR: ${errorMessage(error)}`);
   }
 }

@@ -48,9 +48,7 @@ export class AdmissionChain {
 
   /** Admits writes that do not change an object: deletions and subresources such as Binding. */
   async admit(request: AdmissionRequest, context: AdmissionContext): Promise<void> {
-    for (const plugin of this.#mutating) {
-      if (plugin.handles(request)) await plugin.mutate(request, context);
-    }
+    await this.#change(request, context);
     await this.validate(request, context);
   }
 

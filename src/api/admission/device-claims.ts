@@ -6,8 +6,8 @@ import type { ResourceClaim, ResourceClaimTemplate } from '../../machinery/devic
 import { devicesGroup } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { notPermitted } from '../objects/field-errors.ts';
+import { storedObject } from '../objects/lookups.ts';
 import { invalidObject } from '../objects/refused-object.ts';
-import { objectOf } from '../objects/stored-objects.ts';
 import { nodeNameOf } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 import { isAbout } from './lookups.ts';
@@ -30,8 +30,8 @@ export const deviceAdminAccess: AdmissionPlugin = {
   validate(request, context) {
     const field = adminField(request);
     if (!field) return;
-    const namespace = context.store.get(`/registry/core/namespaces/${request.target.namespace}`);
-    if (namespace && objectOf(namespace).metadata.labels?.[adminLabel] === 'true') return;
+    const namespace = storedObject(context.store, 'core/namespaces', `${request.target.namespace}`);
+    if (namespace?.metadata.labels?.[adminLabel] === 'true') return;
     const detail = `admin access to devices requires the \`${adminLabel}: true\` label on the containing namespace`;
     throw refused(request, field, detail);
   },
@@ -42,10 +42,8 @@ export const deviceClaimStatus: AdmissionPlugin = {
   name: 'DeviceClaimStatus',
   handles: isClaimStatus,
   validate(request, context) {
-    const [next, before] = [request.object, request.oldObject].map((of) => (of as ResourceClaim).status ?? {}) as [
-      Status,
-      Status,
-    ];
+    const next = (request.object as ResourceClaim).status ?? {};
+    const before = (request.oldObject as ResourceClaim).status ?? {};
     const { user, namespace, name } = request.target;
     const may = (subresource: string, verbs: string[], what: { namespace?: string; name: string }) =>
       verbs.some(
@@ -72,10 +70,8 @@ export const deviceClaimStatus: AdmissionPlugin = {
   },
 };
 
-export function isClaimStatus({ operation, target }: AdmissionRequest): boolean {
-  const { kind } = target.resolved;
-  if (kind.plural !== 'resourceclaims' || kind.group !== devicesGroup) return false;
-  return operation === 'UPDATE' && target.subresource === 'status';
+export function isClaimStatus(request: AdmissionRequest): boolean {
+  return isAbout(request, devicesGroup, 'resourceclaims', ['UPDATE'], 'status');
 }
 
 const refused = ({ target }: AdmissionRequest, field: string, detail: string) =>

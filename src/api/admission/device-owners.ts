@@ -8,9 +8,8 @@ import { poolsOf } from '../../machinery/devices/pools.ts';
 import { DeviceUsage, deviceUseOf } from '../../machinery/devices/usage.ts';
 import { devicesGroup } from '../../machinery/resources.ts';
 import { conflict } from '../../machinery/status.ts';
-import type { StoreRecord } from '../../store/types.ts';
 import { groupResource } from '../objects/kind-table.ts';
-import { objectOf } from '../objects/stored-objects.ts';
+import { storedList } from '../objects/lookups.ts';
 import { isClaimStatus } from './device-claims.ts';
 import type { AdmissionPlugin } from './types.ts';
 
@@ -25,10 +24,9 @@ export const deviceOwners: AdmissionPlugin = {
     const claim = object as ResourceClaim;
     const results = claim.status?.allocation?.devices?.results ?? [];
     if ((oldObject as ResourceClaim).status?.allocation || results.length === 0) return;
-    const all = <T>(plural: string) =>
-      store.list(`/registry/${devicesGroup}/${plural}/`).records.map((record) => objectOf(record) as T);
-    const pools = poolsOf(all<ResourceSlice>('resourceslices'));
-    const others = all<ResourceClaim>('resourceclaims').filter(({ metadata }) => metadata.uid !== claim.metadata.uid);
+    const pools = poolsOf(storedList<ResourceSlice>(store, `${devicesGroup}/resourceslices`));
+    const claims = storedList<ResourceClaim>(store, `${devicesGroup}/resourceclaims`);
+    const others = claims.filter(({ metadata }) => metadata.uid !== claim.metadata.uid);
     const usage = DeviceUsage.of(others, pools);
     const offered = new Map(pools.flatMap(({ devices }) => devices.map((device) => [device.id, device] as const)));
     const locks = new Set<string>();
@@ -42,8 +40,7 @@ export const deviceOwners: AdmissionPlugin = {
     }
     // The write is retried if what was read above has changed.
     for (const key of locks) {
-      const present: StoreRecord | undefined = store.get(key);
-      together.conditions.push({ key, modRevision: present?.modRevision ?? 0 });
+      together.conditions.push({ key, modRevision: store.get(key)?.modRevision ?? 0 });
       together.operations.push({ type: 'put', key, value: Buffer.from(claim.metadata.uid ?? '') });
     }
   },

@@ -58,10 +58,7 @@ const builtIn: readonly AdmissionPlugin[] = [
   dialectWarnings,
 ];
 
-/** Quotas must see the object as it will be stored, so they come after everything that may change it. */
-const counting: readonly AdmissionPlugin[] = [resourceQuota];
-
-/** `configured` are the webhook and policy plugins. They run between the built-in plugins and the quotas. */
+/** `configured` are the webhook and policy plugins. Quotas come last, since they must see the object as it will be stored. */
 export function standardPlugins(configured: readonly AdmissionPlugin[] = []): AdmissionPlugin[] {
-  return [...builtIn, ...configured, ...counting];
+  return [...builtIn, ...configured, resourceQuota];
 }

@@ -5,19 +5,21 @@ import type { AdmissionRequest } from './types.ts';
 
 type Operation = AdmissionRequest['operation'];
 
-/** True for these operations on the resource itself, not on its subresources. */
+/** True for these operations on the subresource, or by default on the resource itself. */
 export function isAbout(
   { operation, target }: AdmissionRequest,
   group: string,
   plural: string,
   operations: Operation[],
+  subresource = '',
 ): boolean {
   const { kind } = target.resolved;
-  return kind.plural === plural && kind.group === group && !target.subresource && operations.includes(operation);
+  return (
+    kind.plural === plural && kind.group === group && (target.subresource ?? '') === subresource && operations.includes(operation)
+  );
 }
 
-export const isPodResize = ({ operation, target: { resolved, subresource } }: AdmissionRequest): boolean =>
-  operation === 'UPDATE' && subresource === 'resize' && resolved.kind.plural === 'pods' && resolved.kind.group === '';
+export const isPodResize = (request: AdmissionRequest): boolean => isAbout(request, '', 'pods', ['UPDATE'], 'resize');
 
 export const isNewPod = (request: AdmissionRequest): boolean => isAbout(request, '', 'pods', ['CREATE']);
 

@@ -5,7 +5,7 @@
 import { apiReferencesOf, isMirrorPod, mirrorAnnotation } from '../../machinery/pods/mirror-pods.ts';
 import { forbidden } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { objectOf } from '../objects/stored-objects.ts';
+import { storedObject } from '../objects/lookups.ts';
 import type { AdmissionContext } from './types.ts';
 
 /** StatusError 403 for any other pod. */
@@ -25,8 +25,7 @@ export function admitMirrorPod(pod: Pod, node: string, context: AdmissionContext
     throw refuse(`node "${node}" can only create pods with a controller owner reference set to itself`);
   }
   if (owner.blockOwnerDeletion) throw refuse(`node "${node}" must not set blockOwnerDeletion on an owner reference`);
-  const stored = context.store.get(`/registry/core/nodes/${node}`);
-  const expected = stored && objectOf(stored).metadata.uid;
+  const expected = storedObject(context.store, 'core/nodes', node)?.metadata.uid;
   if (expected !== owner.uid) throw refuse(`node ${node} UID mismatch: expected ${expected ?? 'none'} got ${owner.uid}`);
   for (const what of apiReferencesOf(pod.spec)) throw refuse(`node "${node}" can not create pods that reference ${what}`);
 }

@@ -12,8 +12,8 @@ import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { groupResource } from '../objects/kind-table.ts';
+import { storedObject } from '../objects/lookups.ts';
 import { nodeLeaseNamespace } from '../objects/node-leases.ts';
-import { objectOf } from '../objects/stored-objects.ts';
 import { nodeNameOf } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 import { admitMirrorPod } from './mirror-pods.ts';
@@ -86,8 +86,7 @@ type ProxyOptions = KubeObject & { path?: string };
 /** Whether the path names a volume that is migrating from the target node to the requesting node. */
 function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions, { store }: AdmissionContext): boolean {
   const [, name, what, term] = /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica|stored)(?:\/(\d+))?$/.exec(path) ?? [];
-  const record = name && store.get(`/registry/core/persistentvolumes/${name}`);
-  const volume = record ? (objectOf(record) as PersistentVolume) : undefined;
+  const volume = name && storedObject<PersistentVolume>(store, 'core/persistentvolumes', name);
   if (!volume) return false;
   if (what === 'way') return writesTo(replicaRecordOf(volume), node, Number(term), metadata.name);
   // A node dropped from the record also asks before it deletes its replica. The response has no volume data.

@@ -8,8 +8,8 @@ import { certificateLibrary } from '../../machinery/access/certificate-library.t
 import type { PodCertificateRequest } from '../../machinery/kind-types.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { invalidValue } from '../objects/field-errors.ts';
+import { storedObject } from '../objects/lookups.ts';
 import { invalidObject } from '../objects/refused-object.ts';
-import { objectOf } from '../objects/stored-objects.ts';
 import { nodeNameOf } from '../requests/authorization.ts';
 import { authorizeSigner } from './certificates.ts';
 import { isAbout, refusal } from './lookups.ts';
@@ -23,7 +23,7 @@ const rsaBits = [3072, 4096];
 /** StatusError 403 or 422. */
 export const podCertificates: AdmissionPlugin = {
   name: 'PodCertificateRequest',
-  handles: (request) => isAbout(request, group, plural, ['CREATE']) || isStatusUpdate(request),
+  handles: (request) => isAbout(request, group, plural, ['CREATE']) || isAbout(request, group, plural, ['UPDATE'], 'status'),
   async validate(request, context) {
     const asked = request.object as PodCertificateRequest;
     if (request.operation === 'CREATE') {
@@ -35,10 +35,6 @@ export const podCertificates: AdmissionPlugin = {
     if (asked.status?.certificateChain) await checkCertificate(asked, request);
   },
 };
-
-function isStatusUpdate({ operation, target: { resolved, subresource } }: AdmissionRequest): boolean {
-  return operation === 'UPDATE' && subresource === 'status' && resolved.kind.plural === plural && resolved.kind.group === group;
-}
 
 function refuse({ target }: AdmissionRequest, field: string, detail: string) {
   return invalidObject(target.resolved.kind, target.name ?? '', [invalidValue(field, '<value omitted>', detail)]);
@@ -96,8 +92,7 @@ function admitNode({ spec, metadata }: PodCertificateRequest, request: Admission
   const node = nodeNameOf(request.target.user);
   if (node === undefined) return;
   if (spec.nodeName !== node) throw refusal(request, `node "${node}" can only request certificates for pods on itself`);
-  const record = store.get(`/registry/core/pods/${metadata.namespace}/${spec.podName}`);
-  const pod = record && (objectOf(record) as Pod);
+  const pod = storedObject<Pod>(store, 'core/pods', `${metadata.namespace}/${spec.podName}`);
   if (!pod || pod.metadata.uid !== spec.podUID || pod.spec?.nodeName !== node) {
     throw refusal(request, `node "${node}" does not run pod "${spec.podName}" with this uid`);
   }

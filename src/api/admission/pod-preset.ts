@@ -4,6 +4,7 @@
  */
 
 import { copyJson } from '../../machinery/copy.ts';
+import { mirrorAnnotation } from '../../machinery/pods/mirror-pods.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import type { Pod, PodSpec } from '../../machinery/types.ts';
@@ -14,8 +15,6 @@ import type { AdmissionPlugin } from './types.ts';
 
 const prefix = 'podpreset.admission.kubernetes.io';
 const exclusion = `${prefix}/exclude`;
-/** Marks mirror pods. */
-const mirror = 'kubernetes.io/config.mirror';
 
 /** Changes a new pod in place; conflicts become a warning. */
 export const podPreset: AdmissionPlugin = {
@@ -24,7 +23,7 @@ export const podPreset: AdmissionPlugin = {
   mutate(request, { store }) {
     const pod = request.object as Pod;
     const { annotations = {}, labels, name, namespace } = pod.metadata;
-    if (!pod.spec || annotations[exclusion] === 'true' || annotations[mirror] !== undefined) return;
+    if (!pod.spec || annotations[exclusion] === 'true' || annotations[mirrorAnnotation] !== undefined) return;
     const presets = storedList<PodPreset>(store, 'settings.k8s.io/podpresets', namespace).filter(({ spec }) =>
       labelSelectorMatches(spec?.selector ?? {}, labels),
     );

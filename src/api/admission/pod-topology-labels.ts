@@ -1,7 +1,7 @@
 /** Admission: copies the node's zone and region labels to the pod, for the downward API. */
 import type { KubeObject, Node, ObjectReference, Pod } from '../../machinery/types.ts';
 import { storedObject } from '../objects/lookups.ts';
-import { isNewPod } from './lookups.ts';
+import { isAbout, isNewPod } from './lookups.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 
 const copied = ['topology.kubernetes.io/region', 'topology.kubernetes.io/zone'];
@@ -19,5 +19,4 @@ export const podTopologyLabels: AdmissionPlugin = {
   },
 };
 
-const isBinding = ({ operation, target: { resolved, subresource } }: AdmissionRequest): boolean =>
-  operation === 'CREATE' && subresource === 'binding' && resolved.kind.plural === 'pods' && resolved.kind.group === '';
+const isBinding = (request: AdmissionRequest): boolean => isAbout(request, '', 'pods', ['CREATE'], 'binding');

@@ -14,7 +14,7 @@ import { groupResource } from '../objects/kind-table.ts';
 import { generateName } from '../objects/object-metadata.ts';
 import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
 import type { Target } from '../requests/types.ts';
-import { isNewPod, refusal } from './lookups.ts';
+import { isAbout, isNewPod, refusal } from './lookups.ts';
 import { unlistedSecret } from './mountable-secrets.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from './types.ts';
 
@@ -45,8 +45,7 @@ export const serviceAccount: AdmissionPlugin = {
 };
 
 /** Ephemeral containers are added after the pod was admitted. */
-const addsDebugging = ({ operation, target: { resolved, subresource } }: AdmissionRequest) =>
-  operation === 'UPDATE' && subresource === 'ephemeralcontainers' && resolved.kind.plural === 'pods';
+const addsDebugging = (request: AdmissionRequest) => isAbout(request, '', 'pods', ['UPDATE'], 'ephemeralcontainers');
 
 export const rootCertificateName = 'kube-root-ca.crt';
 const mountPath = '/var/run/secrets/kubernetes.io/serviceaccount';

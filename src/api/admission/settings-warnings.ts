@@ -5,7 +5,7 @@ import { AddressPool } from '../../machinery/network/address-pool.ts';
 import { addressesOfNode } from '../../machinery/network/balanced-nodes.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { ClusterSettings, Node } from '../../machinery/types.ts';
-import { objectOf } from '../objects/stored-objects.ts';
+import { storedList } from '../objects/lookups.ts';
 import { isAbout, warn } from './lookups.ts';
 import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 
@@ -28,7 +28,7 @@ export const settingsWarnings: AdmissionPlugin = {
     }
     if (sameJson(next.loadBalancer, before.loadBalancer)) return;
     const pool = new AddressPool(next.loadBalancer?.addresses);
-    const nodes = store.list('/registry/core/nodes/').records.map((record) => objectOf(record) as Node);
+    const nodes = storedList<Node>(store, 'core/nodes');
     const [lent, ...more] = nodes.flatMap((node) =>
       addressesOfNode(node).flatMap((ip) => (pool.has(ip) ? [`${ip} is the IP address of node ${node.metadata.name}`] : [])),
     );

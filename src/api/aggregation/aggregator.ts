@@ -7,6 +7,7 @@ import { attempts } from '../../lib/attempts.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { conditionOf, withoutCondition } from '../../machinery/conditions.ts';
 import type { ApiService } from '../../machinery/kind-types.ts';
 import { serviceUnavailable, unless } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
@@ -86,14 +87,9 @@ export class Aggregator {
     const forwarding = this.forwarding(whole, search === undefined ? '' : `?${search}`, user);
     if (!forwarding) return undefined;
     const signal = AbortSignal.timeout(readTimeoutMs);
-    const asked = { method: 'GET', path: forwarding.path, headers: { ...forwarding.headers, accept: 'application/json' } };
-    const { upstreams } = this.#options;
-    const { code, body } = await upstreams.ask(forwarding.server, {
-      ...asked,
-      body: Buffer.alloc(0),
-      bytesMax: answerBytesMax,
-      signal,
-    });
+    const headers = { ...forwarding.headers, accept: 'application/json' };
+    const asked = { method: 'GET', path: forwarding.path, headers, bytesMax: answerBytesMax, signal };
+    const { code, body } = await this.#options.upstreams.ask(forwarding.server, asked);
     const answer = JSON.parse(body.toString('utf8')) as { message?: string };
     if (code === 200) return answer;
     throw serviceUnavailable(answer.message ?? `the extension API server of ${group} responded with status ${code}`);
@@ -168,10 +164,10 @@ export class Aggregator {
       ? { status: 'True', reason: 'Local', message: 'this group and version is served by the built-in API server' }
       : await availabilityOf(service, { ...this.#options, signal });
     if (!this.#debouncer.hasChanged(service, found)) return found.status === 'True';
-    const before = service.status?.conditions?.find(({ type }) => type === 'Available');
+    const before = conditionOf(service, 'Available');
     const since = before?.status === found.status ? before.lastTransitionTime : timestamp(clock.wallMs());
     const condition = { type: 'Available', ...found, lastTransitionTime: since };
-    const others = service.status?.conditions?.filter(({ type }) => type !== 'Available') ?? [];
+    const others = withoutCondition(service.status?.conditions, 'Available');
     const next = { ...service, status: { ...service.status, conditions: [...others, condition] } } as ApiService;
     // It changed or was deleted meanwhile, which starts another round.
     await unless(['Conflict', 'NotFound'], client.update(apiServices, next, { subresource: 'status', signal }));

@@ -1,6 +1,7 @@
 /** A cache of APIServices, fed by a watch on this peer's store. */
 import type { ApiService } from '../../machinery/kind-types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
+import { followPrefix } from '../objects/follow-prefix.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 
 export const apiServicePrefix = '/registry/apiregistration.k8s.io/apiservices/';
@@ -14,13 +15,22 @@ export type RemoteService = ApiService & {
 };
 
 export class ApiServices {
-  readonly #store: StoreReader;
   readonly #byName = new Map<string, ApiService>();
-  #watch: Watch | undefined;
+  readonly #watch: Watch;
 
   constructor(store: StoreReader) {
-    this.#store = store;
-    this.#follow();
+    this.#watch = followPrefix(store, apiServicePrefix, {
+      onReset: (records) => {
+        this.#byName.clear();
+        for (const record of records) this.#put(record);
+      },
+      onEvents: (events) => {
+        for (const { type, record } of events) {
+          if (type === 'put') this.#put(record);
+          else this.#byName.delete(record.key.slice(apiServicePrefix.length));
+        }
+      },
+    });
   }
 
   /** The extension server of a group and version; undefined when there is none, or this server serves it. */
@@ -51,24 +61,7 @@ export class ApiServices {
   }
 
   close(): void {
-    this.#watch?.cancel();
-  }
-
-  #follow(): void {
-    this.#byName.clear();
-    const { records, revision } = this.#store.list(apiServicePrefix);
-    for (const record of records) this.#put(record);
-    this.#watch = this.#store.watch(apiServicePrefix, revision, {
-      onEvents: (events) => {
-        for (const { type, record } of events) {
-          if (type === 'put') this.#put(record);
-          else this.#byName.delete(record.key.slice(apiServicePrefix.length));
-        }
-      },
-      onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
-      },
-    });
+    this.#watch.cancel();
   }
 
   #put(record: StoreRecord): void {

@@ -1,10 +1,11 @@
 /** Checks the availability of an extension API server: its Service, endpoints and response. */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import { StatusError } from '../../machinery/status.ts';
-import type { EndpointSlice, Service } from '../../machinery/types.ts';
+import type { Service } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { slicesOfService } from '../objects/lookups.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 import { systemUser } from '../requests/user.ts';
 import { destinationsOfService } from '../upstream/destinations.ts';
@@ -39,10 +40,7 @@ export function serviceProblem({ spec }: RemoteService, store: StoreReader): Ava
   if (found?.type === 'ExternalName') return undefined;
   const servicePort = found?.ports?.find((candidate) => candidate.port === port);
   if (!servicePort) return missing('ServicePortError', `${where} is not listening on port ${port}`);
-  const slices = store
-    .list(`/registry/discovery.k8s.io/endpointslices/${namespace}/`)
-    .records.map((each) => objectOf(each) as EndpointSlice)
-    .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name);
+  const slices = slicesOfService(store, namespace, name);
   if (slices.length === 0) return missing('EndpointsNotFound', `cannot find endpoints for ${where}`);
   const portName = servicePort.name ?? '';
   const ready = slices.some(
@@ -83,7 +81,6 @@ async function answerOf({ spec }: RemoteService, server: Server, { upstreams, si
       method: 'GET',
       path,
       headers: { host: `${reference.name}.${reference.namespace}.svc`, ...remoteUserHeaders(systemUser) },
-      body: Buffer.alloc(0),
       bytesMax: answerBytesMax,
       signal: AbortSignal.any([signal, late]),
     });
@@ -106,7 +103,7 @@ export class AvailabilityDebouncer {
   readonly #other = new WeakMap<RemoteService, { message: string; times: number }>();
 
   hasChanged(service: RemoteService, { status, reason, message }: Availability): boolean {
-    const reported = service.status?.conditions?.find(({ type }) => type === 'Available');
+    const reported = conditionOf(service, 'Available');
     if (reported?.status !== status || reported.reason !== reason) return true;
     if (reported.message === message) {
       this.#other.delete(service);

@@ -128,7 +128,6 @@ export class RemoteDiscovery {
       method: 'GET',
       path,
       headers: { accept: 'application/json', ...remoteUserHeaders(systemUser) },
-      body: Buffer.alloc(0),
       bytesMax: answerBytesMax,
       signal: AbortSignal.timeout(askMs),
     });

@@ -8,7 +8,7 @@ import type { Status } from '../../machinery/status.ts';
 import { microTimestamp } from '../../machinery/timestamps.ts';
 import type { Decision } from '../requests/authorization.ts';
 import { RequestNotes } from '../requests/notes.ts';
-import type { User } from '../requests/user.ts';
+import { type User, userInfo } from '../requests/user.ts';
 import { type AuditDecision, type AuditPolicy, type AuditStage, decide } from './policy.ts';
 
 /** Larger bodies are omitted, and the event notes that. */
@@ -62,18 +62,6 @@ export interface AuditedResource {
   subresource: string | undefined;
   namespace: string | undefined;
   name: string | undefined;
-}
-
-export class Audit {
-  readonly #options: AuditOptions;
-
-  constructor(options: AuditOptions) {
-    this.#options = options;
-  }
-
-  begin(request: AuditedRequest): RequestAudit {
-    return new RequestAudit(this.#options, request);
-  }
 }
 
 export class RequestAudit {
@@ -223,7 +211,7 @@ export class RequestAudit {
       stage,
       requestURI,
       verb,
-      user: userInfo(this.#user),
+      user: this.#user ? userInfo(this.#user) : {},
       ...(this.#impersonated && { impersonatedUser: userInfo(this.#impersonated) }),
       ...(this.#constraint && { authenticationMetadata: { impersonationConstraint: this.#constraint } }),
       sourceIPs,
@@ -231,17 +219,12 @@ export class RequestAudit {
       ...(resource && { objectRef: reference({ ...resource, name: resource.name ?? this.notes.madeName }) }),
       ...(status && { responseStatus: { metadata: {}, ...status } }),
       ...(stage === 'RequestReceived' ? {} : this.#bodies),
-      requestReceivedTimestamp: microTime(receivedMs),
-      stageTimestamp: microTime(nowMs),
+      requestReceivedTimestamp: microTimestamp(receivedMs),
+      stageTimestamp: microTimestamp(nowMs),
       ...(Object.keys(annotations).length > 0 && { annotations }),
     });
   }
 }
-
-const userInfo = (user: User | undefined) =>
-  user
-    ? { username: user.name, ...(user.uid && { uid: user.uid }), groups: user.groups, ...(user.extra && { extra: user.extra }) }
-    : {};
 
 function reference({ group, version, resource, subresource, namespace, name }: AuditedResource): object {
   return {
@@ -253,9 +236,6 @@ function reference({ group, version, resource, subresource, namespace, name }: A
     ...(subresource && { subresource }),
   };
 }
-
-/** A time in the format of metav1.MicroTime, though the clock has milliseconds. */
-const microTime = (ms: number) => microTimestamp(ms);
 
 function withoutManagedFields(value: unknown): unknown {
   const object = value as { metadata?: Record<string, unknown>; items?: unknown[] } | null;

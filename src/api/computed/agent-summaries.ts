@@ -70,7 +70,6 @@ export class AgentSummaries {
       method: 'GET',
       path: '/stats/summary?only_cpu_and_memory=true',
       headers: { host: 'agent' },
-      body: Buffer.alloc(0),
       bytesMax: answerBytesMax,
       signal: AbortSignal.timeout(requestTimeoutMs),
     };

@@ -56,11 +56,8 @@ function measured<T extends KubeObject>(measure: Measure<T>): ComputedObjects<T>
     async list(context, target, { labelSelector = '', fieldSelector = '' }) {
       const of = { ...target, resolved: core(context, target) };
       const { entries } = await listEntries(context, of, { labelSelector, fieldSelector });
-      return measure(
-        entries.map(({ object }) => object),
-        context,
-        target,
-      );
+      const objects = entries.map(({ object }) => object);
+      return measure(objects, context, target);
     },
   };
 }

@@ -14,7 +14,7 @@ import {
   type ScalePaths,
   storageVersionOf,
 } from '../../machinery/custom/definition.ts';
-import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
+import { anyObject, type JsonSchema } from '../../machinery/custom/json-schema.ts';
 import { ageOf } from '../../machinery/duration.ts';
 import type { Cell, Column, KindDefinition, KindVersion, ScaleMapping, StoredForm } from '../../machinery/kind.ts';
 import { checkObject, pruneUnknown } from '../../machinery/schemas.ts';
@@ -32,16 +32,13 @@ import { embeddedErrors } from './embedded.ts';
 import { compileRules, type RuleCheck } from './rules.ts';
 import { validateCustom } from './value-validation.ts';
 
-const anything: JsonSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
 /** Rules cannot rely on the object's types after one of these errors. */
 const blocking = new Set<FieldError['type']>(['NotSupported', 'Required', 'TooLong', 'TooMany', 'TypeInvalid']);
-const unchecked: FieldError = {
-  type: 'Invalid',
-  field: '<nil>',
-  value: null,
-  detail:
-    'some validation rules were not checked because the object was invalid; correct the existing errors to complete validation',
-};
+const unchecked = invalidValue(
+  '<nil>',
+  null,
+  'some validation rules were not checked because the object was invalid; correct the existing errors to complete validation',
+);
 const metadataSchema = 'meta.v1.ObjectMeta';
 
 /** One kind for each version that is served or stored, newest first. The definition must be valid. */
@@ -61,7 +58,7 @@ function customKind(
 ): KindDefinition {
   const { spec } = definition;
   const names = definition.status?.acceptedNames?.plural ? definition.status.acceptedNames : spec.names;
-  const schema = version.schema?.openAPIV3Schema ?? anything;
+  const schema = version.schema?.openAPIV3Schema ?? anyObject;
   /** Compiled on first use, so that startup does not wait for the rules of all kinds. */
   let compiled: { rules: RuleCheck | undefined } | undefined;
   const hasStatus = version.subresources?.status !== undefined;
@@ -243,13 +240,7 @@ function selectableFields({ selectableFields: fields = [] }: DefinitionVersion):
   return Object.fromEntries(
     fields.map(({ jsonPath }) => {
       const find = parseJsonPath(jsonPath);
-      return [
-        jsonPath.replace(/^\./, ''),
-        (object: KubeObject) => {
-          const [value] = find?.(object) ?? [];
-          return value === undefined || value === null ? '' : String(value);
-        },
-      ];
+      return [jsonPath.replace(/^\./, ''), (object: KubeObject) => String(find?.(object)[0] ?? '')];
     }),
   );
 }

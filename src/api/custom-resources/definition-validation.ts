@@ -18,17 +18,18 @@ import { isDns1035Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import { identicalJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import { simplePath } from '../custom-schemas/json-path.ts';
+import { checkEach } from '../objects/check-each.ts';
 import {
+  checkCount,
   checkImmutable,
   checkOneOf,
   duplicate,
-  duplicateDetector,
   externalOnly,
   invalidValue,
   notPermitted,
   required,
 } from '../objects/field-errors.ts';
-import { validateClient } from '../objects/webhook-client.ts';
+import { validateClient, validateReviewVersions } from '../objects/webhook-client.ts';
 import { fieldOf, type SchemaContext, schemaErrors } from './schema-validation.ts';
 
 const columnTypes = ['boolean', 'date', 'integer', 'number', 'string'];
@@ -131,9 +132,7 @@ function partErrors(
   const { scale } = version.subresources ?? {};
   if (scale && wanted('subresources')) errors.push(...scaleErrors(scale, `${pathOfPart('subresources')}.scale`));
   if (wanted('additionalPrinterColumns')) {
-    for (const [index, column] of (version.additionalPrinterColumns ?? []).entries()) {
-      errors.push(...columnErrors(column, `${pathOfPart('additionalPrinterColumns')}[${index}]`));
-    }
+    errors.push(...checkEach(version.additionalPrinterColumns, pathOfPart('additionalPrinterColumns'), columnErrors));
   }
   if (wanted('selectableFields')) {
     errors.push(...selectableErrors(version.selectableFields ?? [], schema, pathOfPart('selectableFields')));
@@ -248,10 +247,7 @@ function selectableErrors(fields: readonly { jsonPath: string }[], schema: JsonS
     if (seen.has(jsonPath)) errors.push(duplicate(at, jsonPath));
     seen.add(jsonPath);
   }
-  if (seen.size > selectableMax) {
-    errors.push({ type: 'TooMany', field: path, value: seen.size, detail: `must have at most ${selectableMax} items` });
-  }
-  return errors;
+  return [...errors, ...checkCount(path, seen.size, selectableMax)];
 }
 
 function conversionErrors(conversion: CustomResourceDefinition['spec']['conversion']): FieldError[] {
@@ -269,22 +265,7 @@ function conversionErrors(conversion: CustomResourceDefinition['spec']['conversi
   }
   if (!webhook?.clientConfig) errors.push(required(client, 'required when strategy is set to Webhook'));
   else errors.push(...validateClient(webhook.clientConfig, client));
-  return [...errors, ...reviewVersionErrors(versions, `${path}.conversionReviewVersions`)];
-}
-
-function reviewVersionErrors(versions: readonly string[], path: string): FieldError[] {
-  if (versions.length === 0) return [required(path)];
-  const errors: FieldError[] = [];
-  const isRepeated = duplicateDetector<string>();
-  for (const [index, version] of versions.entries()) {
-    const at = `${path}[${index}]`;
-    if (isRepeated(version)) errors.push(invalidValue(at, version, 'duplicate version'));
-    else for (const problem of isDns1035Label(version)) errors.push(invalidValue(at, version, problem));
-  }
-  if (!versions.some((version) => version === 'v1' || version === 'v1beta1')) {
-    errors.push(invalidValue(path, versions, 'must include at least one of v1, v1beta1'));
-  }
-  return errors;
+  return [...errors, ...validateReviewVersions(versions, `${path}.conversionReviewVersions`)];
 }
 
 /** Validates the versions in which objects are stored. */

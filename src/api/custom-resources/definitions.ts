@@ -7,7 +7,8 @@ import { hash } from 'node:crypto';
 import type { Logger } from '../../lib/logger.ts';
 import { type CustomResourceDefinition, definitionGroup, isEstablished } from '../../machinery/custom/definition.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import type { StoreReader, Watch } from '../../store/types.ts';
+import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
+import { followPrefix } from '../objects/follow-prefix.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 import type { ConversionClient } from './conversion.ts';
@@ -15,7 +16,14 @@ import { customKinds } from './custom-kind.ts';
 
 const prefix = `/registry/${definitionGroup}/customresourcedefinitions/`;
 
-type IsUnclaimed = (definition: CustomResourceDefinition) => boolean;
+interface DefinedKindsOptions {
+  store: StoreReader;
+  table: KindTable;
+  logger: Logger;
+  conversion?: ConversionClient | undefined;
+  /** Affects only the order of the groups in discovery. */
+  isUnclaimed?: (definition: CustomResourceDefinition) => boolean;
+}
 
 interface Known {
   kinds: KindDefinition[];
@@ -27,60 +35,39 @@ interface Known {
 }
 
 export class DefinedKinds {
-  readonly #store: StoreReader;
-  readonly #table: KindTable;
-  readonly #conversion: ConversionClient | undefined;
-  readonly #isUnclaimed: IsUnclaimed | undefined;
-  readonly #logger: Logger;
+  readonly #options: DefinedKindsOptions;
   /** Keyed by the CRD's store key. */
   readonly #known = new Map<string, Known>();
-  #watch: Watch | undefined;
+  readonly #watch: Watch;
 
-  constructor(options: {
-    store: StoreReader;
-    table: KindTable;
-    logger: Logger;
-    conversion?: ConversionClient | undefined;
-    /** Affects only the order of the groups in discovery. */
-    isUnclaimed?: IsUnclaimed;
-  }) {
-    this.#store = options.store;
-    this.#table = options.table;
-    this.#conversion = options.conversion;
-    this.#isUnclaimed = options.isUnclaimed;
-    this.#logger = options.logger;
-    this.#follow();
-  }
-
-  close(): void {
-    this.#watch?.cancel();
-  }
-
-  #follow(): void {
-    this.#known.clear();
-    const { records, revision } = this.#store.list(prefix);
-    for (const record of records) this.#put(record.key, objectOf(record) as CustomResourceDefinition);
-    this.#publish();
-    this.#watch = this.#store.watch(prefix, revision, {
+  constructor(options: DefinedKindsOptions) {
+    this.#options = options;
+    this.#watch = followPrefix(options.store, prefix, {
+      onReset: (records) => {
+        this.#known.clear();
+        for (const record of records) this.#put(record);
+        this.#publish();
+      },
       onEvents: (events) => {
         let changed = false;
-        for (const { type, record } of events) {
-          const of = type === 'put' ? (objectOf(record) as CustomResourceDefinition) : undefined;
-          changed = (of ? this.#put(record.key, of) : this.#known.delete(record.key)) || changed;
-        }
+        for (const { type, record } of events)
+          changed = (type === 'put' ? this.#put(record) : this.#known.delete(record.key)) || changed;
         if (changed) this.#publish();
-      },
-      onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
       },
     });
   }
 
+  close(): void {
+    this.#watch.cancel();
+  }
+
   /** False when nothing changes for clients. */
-  #put(key: string, definition: CustomResourceDefinition): boolean {
+  #put(record: StoreRecord): boolean {
+    const { key } = record;
+    const definition = objectOf(record) as CustomResourceDefinition;
     if (!isEstablished(definition)) return this.#known.delete(key);
     const { spec, status, metadata } = definition;
-    const unclaimed = this.#isUnclaimed?.(definition) ?? false;
+    const unclaimed = this.#options.isUnclaimed?.(definition) ?? false;
     const made = hash('sha256', JSON.stringify([metadata.uid, spec, status?.acceptedNames, unclaimed]));
     if (this.#known.get(key)?.made === made) return false;
     this.#known.set(key, { kinds: this.#kindsOf(definition), group: spec.group, unclaimed, made });
@@ -90,9 +77,9 @@ export class DefinedKinds {
   /** Empty for a CRD that this release cannot serve, so that the others still work. */
   #kindsOf(definition: CustomResourceDefinition): KindDefinition[] {
     try {
-      return customKinds(definition, this.#conversion);
+      return customKinds(definition, this.#options.conversion);
     } catch (error) {
-      this.#logger.error({ error, definition: definition.metadata.name }, 'failed to serve a CRD');
+      this.#options.logger.error({ error, definition: definition.metadata.name }, 'failed to serve a CRD');
       return [];
     }
   }
@@ -102,6 +89,6 @@ export class DefinedKinds {
     const fallbackGroups = new Set(known.map(({ group }) => group));
     for (const { group, unclaimed } of known) if (!unclaimed) fallbackGroups.delete(group);
     const kinds = known.flatMap((one) => one.kinds);
-    this.#table.setCustom(kinds, fallbackGroups);
+    this.#options.table.setCustom(kinds, fallbackGroups);
   }
 }

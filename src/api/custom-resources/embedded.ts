@@ -51,12 +51,7 @@ function resourceErrors({ apiVersion, kind, metadata }: JsonObject, path: string
   }
   const meta = metadata as unknown as ObjectMeta;
   const namespaced = meta.namespace !== undefined;
-  const found = validateMetadata(meta, {
-    namespaced,
-    nameCheck: () => [],
-    path: `${path}.metadata`,
-    anyFinalizers: true,
-  });
+  const found = validateMetadata(meta, { namespaced, nameCheck: () => [], path: `${path}.metadata`, anyFinalizers: true });
   const name = `${path}.metadata.name`;
   const unfit = meta.name ? badName(meta.name) : undefined;
   return [...errors, ...found.filter(({ field }) => field !== name), ...(unfit ? [{ ...unfit, field: name }] : [])];

@@ -6,6 +6,7 @@
 import { isIP } from 'node:net';
 import { urlProblem } from '../../cel/index.ts';
 import { isBase64 } from '../../lib/bytes.ts';
+import { ownProperty } from '../../lib/own-property.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../machinery/names.ts';
 
 const shape =
@@ -32,7 +33,7 @@ function isDateTime(value: string): boolean {
   return isDate(parsed[1] ?? '') && Number(parsed[2]) < 24 && Number(parsed[3]) < 60 && Number(parsed[4]) <= 60;
 }
 
-function isCidr(value: string): boolean {
+export function isCidr(value: string): boolean {
   const [address = '', bits = '', ...more] = value.split('/');
   const family = isIP(address);
   return more.length === 0 && family !== 0 && /^\d{1,3}$/.test(bits) && Number(bits) <= (family === 4 ? 32 : 128);
@@ -77,7 +78,7 @@ const checks: Record<string, (value: string) => boolean> = {
 /** `date-time` and `date_time` mean `datetime`. True for unchecked formats. */
 export function fitsFormat(value: string, format: string): boolean {
   const name = format.replace(/[-_]/g, '');
-  const check = Object.hasOwn(checks, format) ? checks[format] : Object.hasOwn(checks, name) ? checks[name] : undefined;
+  const check = ownProperty(checks, format) ?? ownProperty(checks, name);
   return check?.(value) ?? true;
 }
 
@@ -90,7 +91,7 @@ const ranges: Record<string, readonly [number | bigint, number | bigint]> = {
 };
 
 export function fitsNumberFormat(value: number | bigint, format: string): boolean {
-  const range = Object.hasOwn(ranges, format) ? ranges[format] : undefined;
+  const range = ownProperty(ranges, format);
   return !range || (value >= range[0] && value <= range[1]);
 }
 

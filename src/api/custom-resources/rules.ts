@@ -48,19 +48,19 @@ export function compileAt(schema: JsonSchema, isResource: boolean): CompiledRule
   return rules.map((rule) => {
     const oldSelf = rule.optionalOldSelf ? optionalOf(self.type) : self.type;
     const environment = new CelEnvironment({ variables: { self: self.type, oldSelf } });
-    const program = attempt(() => environment.compile(rule.rule.trim(), { result: celTypes.bool }));
+    const program = compiledOrError(() => environment.compile(rule.rule.trim(), { result: celTypes.bool }));
     const text = rule.messageExpression;
     return {
       rule,
       self,
       program,
-      message: text ? attempt(() => environment.compile(text, { result: celTypes.string })) : undefined,
+      message: text ? compiledOrError(() => environment.compile(text, { result: celTypes.string })) : undefined,
       usesOldSelf: !(program instanceof CelError) && program.uses.has('oldSelf'),
     };
   });
 }
 
-function attempt(compile: () => CelProgram): CelProgram | CelError {
+export function compiledOrError(compile: () => CelProgram): CelProgram | CelError {
   try {
     return compile();
   } catch (error) {

@@ -1,15 +1,17 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isObject } from '../../lib/json.ts';
 import type { DefinitionVersion } from '../../machinery/custom/definition.ts';
 import { itemSchema, type JsonSchema, memberSchema, parts, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import type { FieldError } from '../../machinery/status.ts';
-import { externalOnly, invalidValue, notPermitted, required } from '../objects/field-errors.ts';
+import { externalOnly, invalidValue, notPermitted, required, unsupported } from '../objects/field-errors.ts';
 import { defaultErrors, defaultRuleErrors } from './default-validation.ts';
 import { ruleErrors } from './rule-validation.ts';
 import { structuralErrors } from './structural.ts';
 
 const types = ['array', 'boolean', 'integer', 'number', 'object', 'string'];
+const mapTypes = ['atomic', 'granular'];
+const listTypes = ['atomic', 'set', 'map'];
 const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvalid', 'FieldValueRequired'];
 /** Maximum schema depth. The parser allows only a few hundred levels anyway. */
 const depthMax = 100;
@@ -50,7 +52,7 @@ export interface SchemaContext {
  * large schema takes tens of milliseconds.
  */
 const validDigests = new Set<string>();
-const soundMax = 1_000;
+const validDigestsMax = 1_000;
 
 /** `path` is that of the schema, for example `spec.versions[0].schema.openAPIV3Schema`. */
 export function schemaErrors(schema: JsonSchema, path: string, context: SchemaContext = {}): FieldError[] {
@@ -58,16 +60,14 @@ export function schemaErrors(schema: JsonSchema, path: string, context: SchemaCo
   if (validDigests.has(digest)) return [];
   const errors = findErrors(schema, path, context);
   if (errors.length === 0 && !context.rulesAreKnown) {
-    if (validDigests.size === soundMax) validDigests.clear();
+    if (validDigests.size === validDigestsMax) validDigests.clear();
     validDigests.add(digest);
   }
   return errors;
 }
 
 function digestOf(schema: JsonSchema, hasStatus = false): string {
-  return createHash('sha256')
-    .update(JSON.stringify([hasStatus, schema]))
-    .digest('base64');
+  return hash('sha256', JSON.stringify([hasStatus, schema]), 'base64');
 }
 
 /** Marks built-in schemas as valid. Tests have checked them, so nodes need not. */
@@ -160,10 +160,7 @@ function keywordErrors(schema: JsonSchema, path: string, position: SchemaPositio
 function forbiddenWords(schema: JsonSchema, path: string, position: SchemaPosition): FieldError[] {
   const errors: FieldError[] = [];
   const { type } = schema;
-  if (type && !types.includes(type)) {
-    const list = types.map((one) => JSON.stringify(one)).join(', ');
-    errors.push({ type: 'NotSupported', field: `${path}.type`, value: type, detail: `supported values: ${list}` });
-  }
+  if (type && !types.includes(type)) errors.push(unsupported(`${path}.type`, type, types));
   if (schema.default !== undefined && position.noDefault) {
     errors.push(notPermitted(`${path}.default`, `must not be set ${position.noDefault}`));
   }
@@ -204,10 +201,7 @@ function mapErrors(schema: JsonSchema, path: string): FieldError[] {
   if (schema.type !== 'object') {
     errors.push(wrongType(path, schema.type, 'must be object if x-kubernetes-map-type is specified'));
   }
-  if (mapType !== 'atomic' && mapType !== 'granular') {
-    const detail = 'supported values: "atomic", "granular"';
-    errors.push({ type: 'NotSupported', field: `${path}.x-kubernetes-map-type`, value: mapType, detail });
-  }
+  if (!mapTypes.includes(mapType)) errors.push(unsupported(`${path}.x-kubernetes-map-type`, mapType, mapTypes));
   return errors;
 }
 
@@ -224,10 +218,7 @@ function listErrors(schema: JsonSchema, path: string): FieldError[] {
   if (schema.type !== 'array') {
     errors.push(wrongType(path, schema.type, 'must be array if x-kubernetes-list-type is specified'));
   }
-  if (listType !== 'atomic' && listType !== 'set' && listType !== 'map') {
-    const detail = 'supported values: "atomic", "set", "map"';
-    errors.push({ type: 'NotSupported', field: at, value: listType, detail });
-  }
+  if (!listTypes.includes(listType)) errors.push(unsupported(at, listType, listTypes));
   const item = itemSchema(schema);
   if ((listType === 'set' || listType === 'map') && item?.nullable) {
     const why = `cannot be nullable when x-kubernetes-list-type is ${listType}`;
@@ -297,10 +288,7 @@ function validationErrors(schema: JsonSchema, path: string): FieldError[] {
     if (messageExpression && messageExpression.trim() === '') {
       errors.push(required(`${at}.messageExpression`, 'messageExpression must be non-empty if specified'));
     }
-    if (reason !== undefined && !reasons.includes(reason)) {
-      const list = reasons.map((one) => JSON.stringify(one)).join(', ');
-      errors.push({ type: 'NotSupported', field: `${at}.reason`, value: reason, detail: `supported values: ${list}` });
-    }
+    if (reason !== undefined && !reasons.includes(reason)) errors.push(unsupported(`${at}.reason`, reason, reasons));
     if (fieldPath && fieldPath.trim() === '') {
       errors.push(invalidValue(`${at}.fieldPath`, fieldPath, 'must be non-empty if specified'));
     } else if (fieldPath && /[\r\n]/.test(fieldPath)) {

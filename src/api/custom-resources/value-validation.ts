@@ -8,6 +8,7 @@ import { isObject, type JsonObject } from '../../lib/json.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { identicalJson, sortedJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
+import { duplicate, duplicateDetector, invalidValue } from '../objects/field-errors.ts';
 import { fitsFormat, fitsNumberFormat } from './formats.ts';
 
 /** Maximum number of errors per response. */
@@ -52,12 +53,8 @@ function checkType(value: unknown, schema: JsonSchema, path: string): FieldError
 }
 
 function typeError(path: string, wanted: string, given: string): FieldError {
-  return {
-    type: 'TypeInvalid',
-    field: path || nowhere,
-    value: given,
-    detail: `${path} in body must be of type ${wanted}: ${JSON.stringify(given)}`,
-  };
+  const detail = `${path} in body must be of type ${wanted}: ${JSON.stringify(given)}`;
+  return { type: 'TypeInvalid', field: path || nowhere, value: given, detail };
 }
 
 function wrong(path: string, value: unknown, words: string): FieldError {
@@ -157,23 +154,13 @@ function checkListType(value: unknown[], schema: JsonSchema, path: string): Fiel
   if (type !== 'set' && type !== 'map') return [];
   const keys = schema['x-kubernetes-list-map-keys'] ?? [];
   const names = type === 'set' ? value : value.map((item) => keyOf(item, keys));
-  return repeated(names).map((index) => ({
-    type: 'Duplicate',
-    field: `${path}[${index}]`,
-    value: names[index],
-    detail: '',
-  }));
+  return repeated(names).map((index) => duplicate(`${path}[${index}]`, names[index]));
 }
 
 /** Indexes of duplicate items. */
 function repeated(items: readonly unknown[]): number[] {
-  const seen = new Set<string>();
-  return items.flatMap((item, index) => {
-    const text = JSON.stringify(sortedJson(item));
-    if (seen.has(text)) return [index];
-    seen.add(text);
-    return [];
-  });
+  const isRepeated = duplicateDetector<string>();
+  return items.flatMap((item, index) => (isRepeated(JSON.stringify(sortedJson(item))) ? [index] : []));
 }
 
 function checkMembers(value: JsonObject, schema: JsonSchema, path: string, previous: unknown): FieldError[] {
@@ -192,27 +179,18 @@ function checkMembers(value: JsonObject, schema: JsonSchema, path: string, previ
     const at = child(path, name);
     const known = propertyOf(schema, name) ?? memberSchema(schema);
     if (known) errors.push(...check(member, known, at, Object.hasOwn(before, name) ? before[name] : undefined));
-    else if (schema.additionalProperties === false) errors.push(forbidden(path, name));
+    else if (schema.additionalProperties === false)
+      errors.push(invalidValue(path || nowhere, '', `${at} in body is a forbidden property`));
     if (errors.length >= errorsMax) return errors;
   }
   return errors;
-}
-
-function forbidden(path: string, name: string): FieldError {
-  const at = child(path, name);
-  return { type: 'Invalid', field: path || nowhere, value: '', detail: `${at} in body is a forbidden property` };
 }
 
 function checkCombinations(value: unknown, schema: JsonSchema, path: string): FieldError[] {
   const errors: FieldError[] = [];
   const { anyOf, oneOf, allOf, not } = schema;
   const tryAll = (schemas: readonly JsonSchema[]) => schemas.map((one) => check(value, one, path, undefined));
-  const failed = (words: string): FieldError => ({
-    type: 'Invalid',
-    field: nowhere,
-    value: '',
-    detail: `${JSON.stringify(path)} must ${words}`,
-  });
+  const failed = (words: string) => invalidValue(nowhere, '', `${JSON.stringify(path)} must ${words}`);
   if (anyOf && anyOf.length > 0) {
     const results = tryAll(anyOf);
     if (!results.some(({ length }) => length === 0)) {

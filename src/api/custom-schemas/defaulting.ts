@@ -3,6 +3,7 @@
  * Kubernetes page "Extend the Kubernetes API with CustomResourceDefinitions", sections "Defaulting" and "Defaulting and Nullable".
  */
 import { isObject, type JsonObject } from '../../lib/json.ts';
+import { setOwnProperty } from '../../lib/own-property.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 
@@ -31,13 +32,7 @@ function defaultMembers(value: JsonObject, schema: JsonSchema): boolean {
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     if (property.default === undefined) continue;
     if (Object.hasOwn(value, name) && !isWrongNull(value[name], property)) continue;
-    // A member named __proto__ must not become the prototype.
-    Object.defineProperty(value, name, {
-      value: copyJson(property.default),
-      writable: true,
-      enumerable: true,
-      configurable: true,
-    });
+    setOwnProperty(value, name, copyJson(property.default));
     changed = true;
   }
   for (const [name, member] of Object.entries(value)) {

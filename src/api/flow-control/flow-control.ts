@@ -10,6 +10,7 @@ import type { FlowSchema, PriorityLevelConfiguration } from '../../machinery/kin
 import { failure, type StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreReader, Watch } from '../../store/types.ts';
+import { followPrefix } from '../objects/follow-prefix.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 import { debugPage } from './debug-pages.ts';
 import { type FlowRequest, inOrder, Schema } from './schemas.ts';
@@ -54,7 +55,7 @@ export class FlowControl {
   /** The rules in the order of matching; undefined when the objects have changed. */
   #rules: readonly Rule[] | undefined;
   #series: readonly FlowSeries[] = [];
-  #watch: Watch | undefined;
+  readonly #watch: Watch;
 
   constructor({ store, clock, seats }: { store: StoreReader; clock: Clock; seats: number }) {
     this.#store = store;
@@ -62,11 +63,14 @@ export class FlowControl {
     this.#seatCount = seats;
     this.#waits = new Deadlines(clock, waitMsMax);
     this.#wide = new Deadlines(clock, wideMsMax);
-    this.#follow();
+    const forgetRules = () => {
+      this.#rules = undefined;
+    };
+    this.#watch = followPrefix(store, prefix, { onReset: forgetRules, onEvents: forgetRules });
   }
 
   close(): void {
-    this.#watch?.cancel();
+    this.#watch.cancel();
     this.#waits.stop();
     this.#wide.stop();
   }
@@ -157,18 +161,6 @@ export class FlowControl {
       timer.cancel();
       signal.removeEventListener('abort', onAbort);
     }
-  }
-
-  #follow(): void {
-    this.#rules = undefined;
-    this.#watch = this.#store.watch(prefix, this.#store.revision, {
-      onEvents: () => {
-        this.#rules = undefined;
-      },
-      onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
-      },
-    });
   }
 
   #current(): readonly Rule[] {

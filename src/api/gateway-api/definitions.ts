@@ -2,8 +2,9 @@
  * Built-in Gateway API CRDs, for clusters without others. They accept the same objects and use the same storage versions as the
  * official standard channel, which can replace them at any time. Pure.
  */
-import type { CustomResourceDefinition, PrinterColumn } from '../../machinery/custom/definition.ts';
+import type { PrinterColumn } from '../../machinery/custom/definition.ts';
 import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
+import { builtInDefinition, type Definition, objectFields } from '../built-in-definition.ts';
 import * as gateways from './gateways.ts';
 import { group } from './parts.ts';
 import * as routes from './routes.ts';
@@ -24,49 +25,22 @@ interface Described {
 
 const conditionStatus = (type: string) => `.status.conditions[?(@.type=="${type}")].status`;
 
-function definition({ spec, status }: Schemas, described: Described): Omit<CustomResourceDefinition, 'apiVersion' | 'kind'> {
-  const { kind, shortNames, cluster, versions = ['v1'], columns = {} } = described;
-  const singular = kind.toLowerCase();
-  const plural = singular.replace(/cy$/, 'cie').replace(/(s)$/, '$1e').concat('s');
+function definition({ spec, status }: Schemas, described: Described): Definition {
+  const { kind, shortNames, cluster, versions: [version = 'v1', ...otherVersions] = [], columns = {} } = described;
+  const plural = kind.toLowerCase().replace(/cy$/, 'cie').replace(/(s)$/, '$1e').concat('s');
   const schema: JsonSchema = {
     type: 'object',
     required: ['spec'],
-    properties: {
-      apiVersion: { type: 'string' },
-      kind: { type: 'string' },
-      metadata: { type: 'object' },
-      spec,
-      ...(status ? { status } : {}),
-    },
+    properties: { ...objectFields, spec, ...(status && { status }) },
   };
   const age: PrinterColumn = { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' };
   const others = Object.entries(columns).map(([name, jsonPath]): PrinterColumn => ({ name, type: 'string', jsonPath }));
-  return {
-    metadata: {
-      name: `${plural}.${group}`,
-      annotations: { 'api-approved.kubernetes.io': 'https://github.com/kubernetes-sigs/gateway-api' },
-    },
-    spec: {
-      group,
-      names: {
-        kind,
-        listKind: `${kind}List`,
-        plural,
-        singular,
-        categories: ['gateway-api'],
-        ...(shortNames ? { shortNames } : {}),
-      },
-      scope: cluster ? 'Cluster' : 'Namespaced',
-      versions: versions.map((name, index) => ({
-        name,
-        served: true,
-        storage: index === 0,
-        schema: { openAPIV3Schema: schema },
-        ...(status ? { subresources: { status: {} } } : {}),
-        additionalPrinterColumns: [...others, age],
-      })),
-    },
-  };
+  return builtInDefinition({ group, version, kind, resource: plural, namespaced: !cluster }, schema, {
+    annotations: { 'api-approved.kubernetes.io': 'https://github.com/kubernetes-sigs/gateway-api' },
+    names: { categories: ['gateway-api'], ...(shortNames && { shortNames }) },
+    otherVersions,
+    served: { ...(status && { subresources: { status: {} } }), additionalPrinterColumns: [...others, age] },
+  });
 }
 
 const hostnames = { Hostnames: '.spec.hostnames' };

@@ -149,15 +149,11 @@ export const referenceGrant = {
 
 const subjectName = p.object({ 'type!': p.oneOf('Hostname', 'URI'), hostname: p.hostname, uri: p.text(253) });
 
+const target = p.object({ 'group!': p.groupName, 'kind!': p.kindName, 'name!': p.objectName, sectionName: p.sectionName });
+
 export const backendTlsPolicy = {
   spec: p.object({
-    'targetRefs!': p.list(
-      p.object({ 'group!': p.groupName, 'kind!': p.kindName, 'name!': p.objectName, sectionName: p.sectionName }),
-      16,
-      {
-        minItems: 1,
-      },
-    ),
+    'targetRefs!': p.list(target, 16, { minItems: 1 }),
     'validation!': p.object(
       {
         caCertificateRefs: p.list(p.localReference, 8),

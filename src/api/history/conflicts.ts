@@ -4,7 +4,7 @@ import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/types.ts';
 import { classNameOf } from '../../routing/class-name.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { objectOf } from '../objects/stored-objects.ts';
+import { storedList } from '../objects/lookups.ts';
 import { nodePortHolder } from '../writes/services/address-claims.ts';
 
 type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
@@ -84,7 +84,7 @@ const madeAt = ({ metadata }: KubeObject) => String(metadata.creationTimestamp);
 
 /** The oldest Ingress owns each path. Canaries share theirs on purpose. */
 function servedPaths(present: StoreReader): Map<string, Ingress> {
-  const all = present.list('/registry/networking.k8s.io/ingresses/').records.map((record) => objectOf(record) as Ingress);
+  const all = storedList<Ingress>(present, 'networking.k8s.io/ingresses');
   const youngestFirst = all.sort((a, b) => madeAt(b).localeCompare(madeAt(a)));
   return new Map(youngestFirst.flatMap((ingress) => pathsOf(ingress).map(([key]): [string, Ingress] => [key, ingress])));
 }

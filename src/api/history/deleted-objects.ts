@@ -63,16 +63,12 @@ export async function deletedObjects(
       if (mayRead(asked, atMs)) open.set(key, { ...asked, revision: revision - 1, atMs, user, program });
     }
   }
-  // The remaining objects last changed before the scanned range.
-  const before = open.size > 0 && oldest !== undefined ? await stateBefore(source, oldest) : undefined;
+  // The remaining objects last changed before the scanned range. The history may not reach back that far.
+  const before =
+    open.size > 0 && oldest !== undefined ? await source.stateAt(oldest - 1).catch(ignoring('Compacted')) : undefined;
   for (const [key, deletion] of open) close(key, deletion, before && readable(before, key));
   found.sort((a, b) => b.atMs - a.atMs);
   return { items: found.slice(0, limit).map(shown), more: isLate || found.length > limit };
-}
-
-/** Undefined when the history does not reach back that far. */
-async function stateBefore(source: HistorySource, revision: number): Promise<StoreReader | undefined> {
-  return source.stateAt(revision - 1).catch(ignoring('Compacted'));
 }
 
 /** Undefined when the object is missing or its encryption key is gone. */

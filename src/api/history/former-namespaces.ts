@@ -3,11 +3,10 @@
  * permissions apply to them.
  */
 import type { StoreReader, StoreRecord } from '../../store/types.ts';
-import { objectOf } from '../objects/stored-objects.ts';
+import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
 import type { Authorizer } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
 
-const keyOf = (namespace: string) => `/registry/core/namespaces/${namespace}`;
 const uidOf = (record: StoreRecord | undefined) => record && objectOf(record).metadata.uid;
 
 type Reading = Pick<StoreReader, 'get'>;
@@ -22,7 +21,7 @@ export function withFormerNamespaces(
     rulesFor: (user, namespace) => authorizer.rulesFor(user, namespace),
     decide(attributes) {
       const { namespace } = attributes;
-      if (!namespace || uidOf(earlier.get(keyOf(namespace))) === uidOf(present.get(keyOf(namespace)))) {
+      if (!namespace || uidOf(earlier.get(namespaceKey(namespace))) === uidOf(present.get(namespaceKey(namespace)))) {
         return authorizer.decide(attributes);
       }
       return authorizer.decide({ ...attributes, namespace: undefined });
@@ -32,7 +31,7 @@ export function withFormerNamespaces(
 
 /** Creation time of the current namespace of this name; 0 if there is none. */
 export function namespaceSinceMs(present: Reading, namespace: string | undefined): number {
-  const record = namespace === undefined ? undefined : present.get(keyOf(namespace));
+  const record = namespace === undefined ? undefined : present.get(namespaceKey(namespace));
   return record ? Date.parse(objectOf(record).metadata.creationTimestamp ?? '') || 0 : 0;
 }
 

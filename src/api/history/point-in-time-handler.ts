@@ -16,7 +16,7 @@ import type { ServiceAccountTokens } from '../access/tokens/service-account-toke
 import type { SigningKeys } from '../access/tokens/signing-keys.ts';
 import { AdmissionChain, standardPlugins } from '../admission/index.ts';
 import { Aggregator } from '../aggregation/aggregator.ts';
-import type { Audit } from '../audit/audit.ts';
+import type { AuditOptions } from '../audit/audit.ts';
 import type { ConversionClient } from '../custom-resources/conversion.ts';
 import { DefinedKinds } from '../custom-resources/definitions.ts';
 import type { FlowControl } from '../flow-control/flow-control.ts';
@@ -42,7 +42,7 @@ export interface PresentParts {
   agents: AgentConnector;
   upstreams: Upstreams;
   conversion: ConversionClient;
-  audit: Audit | undefined;
+  audit: AuditOptions | undefined;
   flowControl: FlowControl;
   serviceCidr: string;
   nodePortRange: { from: number; to: number };

@@ -25,6 +25,7 @@ import {
 } from '../../machinery/volumes/replica-record.ts';
 import { agentTrashPath, fromTrash } from '../../machinery/volumes/trash.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { storedObject } from '../objects/lookups.ts';
 import { objectOf, parseValue } from '../objects/stored-objects.ts';
 import { askAgent } from '../upstream/agents.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
@@ -111,12 +112,8 @@ export async function findFormerData(
 
 /** A PVC that was not bound yet got this volume later. */
 const provisionedName = ({ metadata }: PersistentVolumeClaim) => `pvc-${metadata.uid}`;
+const volumeIn = (store: StoreReader, name: string) => storedObject<PersistentVolume>(store, 'core/persistentvolumes', name);
 const volumeNameOf = (claim: PersistentVolumeClaim) => claim.spec?.volumeName ?? provisionedName(claim);
-
-function volumeIn(store: StoreReader, name: string): PersistentVolume | undefined {
-  const record = store.get(volumeKey(name));
-  return record && (objectOf(record) as PersistentVolume);
-}
 
 /** The PVC's volume, if it is on its way to the trash. */
 function beingReclaimed(claim: PersistentVolumeClaim, present: StoreReader): PersistentVolume | undefined {

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { asBuffer } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import type { Audit, RequestAudit } from '../audit/audit.ts';
+import { type AuditOptions, RequestAudit } from '../audit/audit.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { decodeProtobuf, protobufType } from '../protobuf/decoding.ts';
 import { connectionOf, type Exchange, type RequestLine } from '../requests/exchange.ts';
@@ -18,7 +18,7 @@ const userAgentLengthMax = 1024;
 const forwardersMax = 16;
 
 export interface Auditing {
-  audit: Audit;
+  audit: AuditOptions;
   table: KindTable;
   clock: Clock;
 }
@@ -38,7 +38,7 @@ export function beginAudit(
   const userAgent = textOfHeader(request.headers['user-agent'] ?? '');
   const forwarders = String(forwarded ?? '').split(',');
   const address = connectionOf(request)?.remoteAddress;
-  const begun = audit.begin({
+  const begun = new RequestAudit(audit, {
     id: typeof requested === 'string' && /^[-0-9A-Za-z]{1,64}$/.test(requested) ? requested : randomUUID(),
     requestURI: request.url ?? '/',
     path,

@@ -11,6 +11,7 @@ import { readYaml, YamlProblem } from '../../machinery/bodies/yaml-text.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { goShape } from '../../machinery/go-format.ts';
 import { badRequest, invalid } from '../../machinery/status.ts';
+import { invalidValue } from '../objects/field-errors.ts';
 import { decodeProtobuf } from '../protobuf/decoding.ts';
 import type { WriteOptions } from '../requests/types.ts';
 import { mediaType, unsupportedMediaType } from './body.ts';
@@ -81,9 +82,7 @@ export function decodePatch(body: Buffer, type: PatchType, options: Strictness):
   const duplicates = duplicateKeys(text, parsed).map((path) => `${list ? 'json patch ' : ''}${duplicateField(path)}`);
   if (duplicates.length > 0 && options.fieldValidation === 'Strict') {
     const value = type === 'strategic' ? goShape(parsed) : text;
-    throw invalid('', '', '', [
-      { type: 'Invalid', field: 'patch', value, detail: `strict decoding error: ${duplicates.join(', ')}` },
-    ]);
+    throw invalid('', '', '', [invalidValue('patch', value, `strict decoding error: ${duplicates.join(', ')}`)]);
   }
   options.warnings.push(...duplicates);
   return parsed;

@@ -89,21 +89,14 @@ export class Discovery {
   #aggregated({ group, versions }: GroupVersions, old: boolean): object {
     return {
       metadata: { name: group, creationTimestamp: null },
-      versions: versions.map(
-        (version) =>
-          this.#remoteVersion(group, version) ?? {
-            version,
-            resources: [
-              ...this.#table
-                .inVersion(group, version)
-                .filter((resolved) => old || !isOldVersion(resolved))
-                .map(aggregatedResource),
-              ...this.#aggregatedBindings(group, version),
-            ],
-            freshness: 'Current',
-          },
-      ),
+      versions: versions.map((version) => this.#remoteVersion(group, version) ?? this.#localVersion(group, version, old)),
     };
+  }
+
+  #localVersion(group: string, version: string, old: boolean): object {
+    const kinds = this.#table.inVersion(group, version).filter((resolved) => old || !isOldVersion(resolved));
+    const resources = [...kinds.map(aggregatedResource), ...this.#aggregatedBindings(group, version)];
+    return { version, resources, freshness: 'Current' };
   }
 
   /** A version of an extension API server, as last fetched; undefined for local ones. */
@@ -166,10 +159,7 @@ function storageVersionHash({ kind }: ResolvedKind): string {
 }
 
 /** Short names and categories. Former groups of a kind have none, or `kubectl get all` would list its objects twice. */
-function otherNames({ kind: { group, shortNames, categories }, version }: ResolvedKind): {
-  shortNames?: string[];
-  categories?: string[];
-} {
+function otherNames({ kind: { group, shortNames, categories }, version }: ResolvedKind): object {
   if ((version.group ?? group) !== group && version.deprecation) return {};
   return { ...(shortNames?.length ? { shortNames } : {}), ...(categories?.length ? { categories } : {}) };
 }
@@ -192,13 +182,8 @@ function aggregatedResource(resolved: ResolvedKind): object {
     verbs: verbsOf(kind),
     ...otherNames(resolved),
     subresources: subresourcesOf(kind).map((name) => {
-      const form = subresourceForm(kind, name);
-      const responseKind = {
-        group: form.group ?? groupOf(kind, version),
-        version: form.version ?? version.name,
-        kind: form.kind,
-      };
-      return { subresource: name, responseKind, verbs: form.verbs };
+      const { group = groupOf(kind, version), version: own = version.name, ...form } = subresourceForm(kind, name);
+      return { subresource: name, responseKind: { group, version: own, kind: form.kind }, verbs: form.verbs };
     }),
   };
 }

@@ -15,7 +15,7 @@ import type { ClusterStore } from '../../store/types.ts';
 import { impersonated, impersonates, type RequestAttributes } from '../access/impersonation.ts';
 import { isFromDashboard } from '../access/page-request.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
-import type { Audit, RequestAudit } from '../audit/audit.ts';
+import type { AuditOptions, RequestAudit } from '../audit/audit.ts';
 import type { FlowControl, ReleaseSeats, SeatRequest } from '../flow-control/flow-control.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { forward } from '../proxy/forward.ts';
@@ -54,7 +54,7 @@ export interface HandlerOptions {
   clock: Clock;
   logger: Logger;
   /** Default: no auditing. */
-  audit?: Audit | undefined;
+  audit?: AuditOptions | undefined;
   closing: AbortSignal;
   /** Default: only Kubernetes' paths are served. */
   own?: OwnPaths;

@@ -1,6 +1,7 @@
 /** The OpenAPI v2 document, which covers all groups, including those of extension API servers. */
 
 import { createHash } from 'node:crypto';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { JsonObject } from '../../lib/json.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import { documentInfo, type OpenApiIndex, openApiV3Document, openApiV3Index } from '../openapi/openapi.ts';
@@ -98,8 +99,6 @@ export async function* openApiV2Chunks(form: Form, kinds: KindDefinition[], othe
   while (all.length > 0) yield writer.definitions(Object.fromEntries(all.splice(0, definitionsAtOnce)));
   yield writer.end();
 }
-
-const yieldToEventLoop = () => new Promise((resolve) => setImmediate(resolve));
 
 function* documents(kinds: KindDefinition[], others: JsonObject[]): Generator<JsonObject> {
   for (const path of Object.keys(openApiV3Index(kinds).paths)) {

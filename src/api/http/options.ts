@@ -5,6 +5,7 @@ import { managerOfAgent } from '../../machinery/patches/apply/managers.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import { badRequest, type FieldError, invalid } from '../../machinery/status.ts';
 import { isFromDashboard } from '../access/page-request.ts';
+import { invalidValue, notPermitted, unsupported } from '../objects/field-errors.ts';
 import type { ListRequest } from '../reads/read.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import type { FieldValidation, WriteOptions } from '../requests/types.ts';
@@ -29,7 +30,7 @@ export function checkInitialEvents({ query }: Asked, watches: boolean): void {
   const initial = query.has('sendInitialEvents');
   const match = query.get('resourceVersionMatch') ?? '';
   const errors: FieldError[] = [];
-  const forbid = (field: string, detail: string) => errors.push({ type: 'Forbidden', field, detail });
+  const forbid = (field: string, detail: string) => errors.push(notPermitted(field, detail));
   if (!watches) {
     if (initial) forbid('sendInitialEvents', 'sendInitialEvents is forbidden for list');
   } else {
@@ -37,9 +38,7 @@ export function checkInitialEvents({ query }: Asked, watches: boolean): void {
     if (initial && match !== notOlder) forbid(field, `sendInitialEvents requires setting resourceVersionMatch to ${notOlder}`);
     if (match !== '' && !initial)
       forbid(field, 'resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided');
-    if (match !== '' && match !== notOlder) {
-      errors.push({ type: 'NotSupported', field, value: match, detail: `supported values: "${notOlder}"` });
-    }
+    if (match !== '' && match !== notOlder) errors.push(unsupported(field, match, [notOlder]));
     if (match !== '' && query.get('continue')) forbid(field, 'resourceVersionMatch is forbidden when continue is provided');
   }
   if (errors.length > 0) throw invalid('meta.k8s.io', 'ListOptions', '', errors);
@@ -64,8 +63,7 @@ export function writeOptions(exchange: Exchange, kind: string): WriteOptions {
   const fieldValidation = query.get('fieldValidation') || 'Warn';
   const errors = dryRunErrors(query.getAll('dryRun'));
   if (!['Strict', 'Warn', 'Ignore'].includes(fieldValidation)) {
-    const detail = 'supported values: "", "Ignore", "Strict", "Warn"';
-    errors.push({ type: 'NotSupported', field: 'fieldValidation', value: fieldValidation, detail });
+    errors.push(unsupported('fieldValidation', fieldValidation, ['', 'Ignore', 'Strict', 'Warn']));
   }
   if (errors.length > 0) throw invalid('meta.k8s.io', kind, '', errors);
   return {
@@ -83,8 +81,7 @@ const isDryRun = (values: readonly unknown[]) => values.some((value) => value !=
 
 function dryRunErrors(values: readonly unknown[]): FieldError[] {
   const wanted = values.filter((value) => value !== '');
-  if (wanted.every((value) => value === 'All')) return [];
-  return [{ type: 'NotSupported', field: 'dryRun', value: wanted, detail: 'supported values: "All"' }];
+  return wanted.every((value) => value === 'All') ? [] : [unsupported('dryRun', wanted, ['All'])];
 }
 
 interface DeletionBody {
@@ -104,21 +101,18 @@ export async function deleteOptions(exchange: Exchange): Promise<DeleteOptions &
   const { orphanDependents: orphan, propagationPolicy: policy, gracePeriodSeconds: grace, preconditions } = body;
   const errors: FieldError[] = [];
   if (orphan !== undefined && policy !== undefined) {
-    const detail = 'orphanDependents and deletionPropagation cannot be both set';
-    errors.push({ type: 'Invalid', field: 'propagationPolicy', value: policy, detail });
+    errors.push(invalidValue('propagationPolicy', policy, 'orphanDependents and deletionPropagation cannot be both set'));
   }
   if (policy !== undefined && !policies.includes(policy)) {
-    const detail = `supported values: ${[...policies, 'nil'].map((name) => JSON.stringify(name)).join(', ')}`;
-    errors.push({ type: 'NotSupported', field: 'propagationPolicy', value: policy, detail });
+    errors.push(unsupported('propagationPolicy', policy, [...policies, 'nil']));
   }
   const dryRun = [...(body.dryRun ?? []), ...exchange.query.getAll('dryRun')];
   errors.push(...dryRunErrors(dryRun));
   if (errors.length > 0) throw invalid('meta.k8s.io', 'DeleteOptions', '', errors);
+  const implied = orphan === undefined ? undefined : orphan ? 'Orphan' : 'Background';
   return {
     gracePeriodSeconds: grace !== undefined && grace < 0 ? 1 : grace,
-    propagationPolicy: (policy ?? (orphan === undefined ? undefined : orphan ? 'Orphan' : 'Background')) as
-      | DeleteOptions['propagationPolicy']
-      | undefined,
+    propagationPolicy: (policy ?? implied) as DeleteOptions['propagationPolicy'],
     ...(preconditions ? { preconditions } : {}),
     dryRun: isDryRun(dryRun),
   };

@@ -71,12 +71,7 @@ export class ResourceHandler {
   /** Time slicing for watch events and long lists. */
   readonly #slicer: TimeSlicer;
 
-  constructor(options: {
-    registry: Registry;
-    agents: AgentConnector;
-    upstreams: Upstreams;
-    logger: Logger;
-  }) {
+  constructor(options: { registry: Registry; agents: AgentConnector; upstreams: Upstreams; logger: Logger }) {
     this.#upstreams = options.upstreams;
     this.#registry = options.registry;
     this.#bundles = new BundledWatches(options.registry.context);

@@ -1,14 +1,10 @@
 /** Columns of `kubectl get` that many kinds share. Cells contain what the reference server prints, including ages. */
 import { ageOf } from '../../machinery/duration.ts';
 import type { Column } from '../../machinery/kind.ts';
-import type { KubeObject, PodTemplateSpec } from '../../machinery/types.ts';
+import { formatLabelSelector } from '../../machinery/selectors.ts';
+import type { KubeObject, LabelSelector, PodTemplateSpec } from '../../machinery/types.ts';
 
 type Cell<T> = Column<T>['cell'];
-
-const metadataDescription = {
-  name: 'Name must be unique within a namespace.',
-  age: 'Time since the creation of the object.',
-};
 
 /** A text column that is always shown. */
 export function column<T>(name: string, cell: Cell<T>, description = ''): Column<T> {
@@ -18,6 +14,10 @@ export function column<T>(name: string, cell: Cell<T>, description = ''): Column
 /** An integer column that is always shown. */
 export function integerColumn<T>(name: string, cell: Cell<T>, description = ''): Column<T> {
   return { name, type: 'integer', priority: 0, description, cell };
+}
+
+export function booleanColumn<T>(name: string, cell: Cell<T>, description: string): Column<T> {
+  return { name, type: 'boolean', priority: 0, description, cell };
 }
 
 /** A text column of `-o wide`. */
@@ -30,7 +30,7 @@ export const nameColumn: Column<KubeObject> = {
   type: 'string',
   format: 'name',
   priority: 0,
-  description: metadataDescription.name,
+  description: 'Name must be unique within a namespace.',
   cell: (object) => object.metadata.name,
 };
 
@@ -44,8 +44,16 @@ export const ageColumn: Column<KubeObject> = {
   name: 'Age',
   type: 'string',
   priority: 0,
-  description: metadataDescription.age,
+  description: 'Time since the creation of the object.',
   cell: (object, nowMs) => ageOf(object.metadata.creationTimestamp, nowMs),
+};
+
+export const createdAtColumn: Column<KubeObject> = {
+  name: 'Created At',
+  type: 'date',
+  priority: 0,
+  description: 'When the object was created.',
+  cell: ({ metadata }) => metadata.creationTimestamp ?? null,
 };
 
 /** `a=1,b=2`, sorted by key, or `empty`. */
@@ -66,3 +74,15 @@ export const containerNames = (template: PodTemplateSpec | undefined): string =>
 
 export const containerImages = (template: PodTemplateSpec | undefined): string =>
   (template?.spec?.containers ?? []).map((container) => container.image ?? '').join(',');
+
+/** The `-o wide` columns of a workload's pod template. */
+export const templateColumns: Column<{ spec?: { template?: PodTemplateSpec } }>[] = [
+  wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
+  wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
+];
+
+export const selectorColumn: Column<{ spec?: { selector?: LabelSelector } }> = wideColumn(
+  'Selector',
+  ({ spec }) => formatLabelSelector(spec?.selector),
+  'The pod selector.',
+);

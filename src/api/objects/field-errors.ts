@@ -6,7 +6,7 @@ import { sameJson } from '../../machinery/same-json.ts';
 import type { FieldError } from '../../machinery/status.ts';
 
 export const notNegativeDetail = 'must be greater than or equal to 0';
-export const portRangeDetail = 'must be between 1 and 65535, inclusive';
+const portRangeDetail = 'must be between 1 and 65535, inclusive';
 
 export const required = (field: string, detail = ''): FieldError => ({ type: 'Required', field, detail });
 export const invalidValue = (field: string, value: unknown, detail: string): FieldError => ({
@@ -27,6 +27,11 @@ export function unsupported(field: string, value: unknown, supported: readonly s
 
 export function tooLong(field: string, bytesMax: number): FieldError {
   return { type: 'TooLong', field, detail: `may not be more than ${bytesMax} bytes` };
+}
+
+/** Unlike `checkCount`, its message does not show the count. */
+export function tooMany(field: string, max: number): FieldError {
+  return { type: 'TooMany', field, detail: `must have at most ${max} items` };
 }
 
 /** An Invalid error for each message of a name check. */

@@ -1,5 +1,7 @@
 /** Finds objects in this peer's store by their resource. */
-import type { KubeObject } from '../../machinery/types.ts';
+
+import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
+import type { EndpointSlice, KubeObject } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { objectOf } from './stored-objects.ts';
 
@@ -17,4 +19,9 @@ export function storedObject<T extends KubeObject>(store: StoreReader, resource:
 export function newestFirst(a: KubeObject, b: KubeObject): number {
   const age = ({ metadata }: KubeObject) => Date.parse(metadata.creationTimestamp ?? '');
   return age(b) - age(a) || (a.metadata.name < b.metadata.name ? -1 : 1);
+}
+
+export function slicesOfService(store: StoreReader, namespace: string, name: string): EndpointSlice[] {
+  const slices = storedList<EndpointSlice>(store, 'discovery.k8s.io/endpointslices', namespace);
+  return slices.filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name);
 }

@@ -4,9 +4,19 @@
 import { isDns1123Label, isLabelValue, isQualifiedName } from '../../machinery/names.ts';
 import type { FieldError } from '../../machinery/status.ts';
 import type { LabelSelector, ObjectMeta, OwnerReference } from '../../machinery/types.ts';
+import { checkEach } from './check-each.ts';
+import {
+  checkName,
+  checkNotNegative,
+  externalOnly,
+  invalidValue,
+  invalidWhen,
+  notPermitted,
+  required,
+  tooLong,
+} from './field-errors.ts';
 
 const annotationsBytesMax = 256 * 1024;
-const immutable = 'field is immutable';
 
 export interface MetadataRules {
   namespaced: boolean;
@@ -18,18 +28,12 @@ export interface MetadataRules {
   anyFinalizers?: boolean;
 }
 
-const invalidValue = (field: string, value: unknown, detail: string): FieldError => ({ type: 'Invalid', field, value, detail });
-
-function problems(field: string, value: string, details: string[]): FieldError[] {
-  return details.map((detail) => invalidValue(field, value, detail));
-}
-
 /** Checks the key and value of every label. `path` is that of the map, for example `metadata.labels`. */
 export function validateLabels(labels: Record<string, string> | null | undefined, path: string): FieldError[] {
   const errors: FieldError[] = [];
   for (const [key, value] of Object.entries(labels ?? {})) {
-    errors.push(...problems(path, key, isQualifiedName(key)));
-    errors.push(...problems(path, value, isLabelValue(value)));
+    errors.push(...invalidWhen(path, key, isQualifiedName));
+    errors.push(...invalidWhen(path, value, isLabelValue));
   }
   return errors;
 }
@@ -39,30 +43,24 @@ export function validateAnnotations(annotations: Record<string, string> | null |
   let bytes = 0;
   for (const [key, value] of Object.entries(annotations ?? {})) {
     // Annotations may have upper-case keys, for tools older than the rule.
-    errors.push(...problems(path, key, isQualifiedName(key.toLowerCase())));
+    errors.push(...invalidWhen(path, key, (name) => isQualifiedName(name.toLowerCase())));
     bytes += Buffer.byteLength(key) + Buffer.byteLength(value);
   }
-  if (bytes > annotationsBytesMax) {
-    errors.push({ type: 'TooLong', field: path, detail: `may not be more than ${annotationsBytesMax} bytes` });
-  }
+  if (bytes > annotationsBytesMax) errors.push(tooLong(path, annotationsBytesMax));
   return errors;
 }
 
 /** The metadata of a template for claims: only labels and annotations. `path` is that of the metadata. */
-export function validateTemplateMetadata(
-  { labels, annotations, ...others }: Partial<ObjectMeta> = {},
-  path: string,
-): FieldError[] {
-  const forbidden = Object.keys(others).map(
-    (name): FieldError => ({ type: 'Forbidden', field: `${path}.${name}`, detail: 'cannot be set', externalOnly: true }),
-  );
+export function validateTemplateMetadata(metadata: Partial<ObjectMeta> = {}, path: string): FieldError[] {
+  const { labels, annotations, ...others } = metadata;
+  const forbidden = externalOnly(Object.keys(others).map((name) => notPermitted(`${path}.${name}`, 'cannot be set')));
   return [...validateAnnotations(annotations, `${path}.annotations`), ...validateLabels(labels, `${path}.labels`), ...forbidden];
 }
 
 function validateOwner(owner: OwnerReference, path: string): FieldError[] {
   const errors = (['apiVersion', 'kind', 'name', 'uid'] as const)
     .filter((field) => !owner[field])
-    .map((field): FieldError => ({ type: 'Required', field: `${path}.${field}`, detail: 'must not be empty' }));
+    .map((field) => required(`${path}.${field}`, 'must not be empty'));
   if (owner.apiVersion && !/^([^/]*\/)?[^/]+$/.test(owner.apiVersion)) {
     errors.unshift(invalidValue(`${path}.apiVersion`, owner.apiVersion, 'must be <group>/<version> or <version>'));
   }
@@ -90,7 +88,7 @@ const knownFinalizers = new Set(['orphan', 'foregroundDeletion', 'kubernetes']);
 export const isShortFinalizer = (name: string): boolean => !name.includes('/') && !knownFinalizers.has(name);
 
 function validateFinalizers(finalizers: string[], any: boolean, path: string): FieldError[] {
-  const errors = finalizers.flatMap((finalizer) => problems(path, finalizer, isQualifiedName(finalizer)));
+  const errors = finalizers.flatMap((finalizer) => invalidWhen(path, finalizer, isQualifiedName));
   if (finalizers.includes('orphan') && finalizers.includes('foregroundDeletion')) {
     errors.push(invalidValue(path, finalizers, 'finalizer orphan and foregroundDeletion cannot be both set'));
   }
@@ -108,9 +106,8 @@ function maskTrailingHyphen(prefix: string): string {
 }
 
 function validateNamespace(meta: ObjectMeta, namespaced: boolean, path: string): FieldError[] {
-  if (!namespaced) return meta.namespace ? [{ type: 'Forbidden', field: path, detail: 'not allowed on this type' }] : [];
-  if (!meta.namespace) return [{ type: 'Required', field: path, detail: '' }];
-  return problems(path, meta.namespace, isDns1123Label(meta.namespace));
+  if (namespaced) return checkName(path, meta.namespace, isDns1123Label);
+  return meta.namespace ? [notPermitted(path, 'not allowed on this type')] : [];
 }
 
 /** Validates the metadata of an object with its final name. */
@@ -120,14 +117,12 @@ export function validateMetadata(
 ): FieldError[] {
   const errors: FieldError[] = [];
   if (meta.generateName) {
-    errors.push(...problems(`${path}.generateName`, meta.generateName, nameCheck(maskTrailingHyphen(meta.generateName))));
+    errors.push(...invalidWhen(`${path}.generateName`, meta.generateName, (prefix) => nameCheck(maskTrailingHyphen(prefix))));
   }
-  if (!meta.name) errors.push({ type: 'Required', field: `${path}.name`, detail: 'name or generateName is required' });
-  else errors.push(...problems(`${path}.name`, meta.name, nameCheck(meta.name)));
+  if (!meta.name) errors.push(required(`${path}.name`, 'name or generateName is required'));
+  else errors.push(...invalidWhen(`${path}.name`, meta.name, nameCheck));
   errors.push(...validateNamespace(meta, namespaced, `${path}.namespace`));
-  if ((meta.generation ?? 0) < 0) {
-    errors.push(invalidValue(`${path}.generation`, meta.generation, 'must be greater than or equal to 0'));
-  }
+  errors.push(...checkNotNegative(`${path}.generation`, meta.generation));
   errors.push(...validateLabels(meta.labels, `${path}.labels`));
   errors.push(...validateAnnotations(meta.annotations, `${path}.annotations`));
   errors.push(...validateOwners(meta.ownerReferences, `${path}.ownerReferences`));
@@ -152,7 +147,7 @@ export function validateMetadataUpdate(next: ObjectMeta, previous: ObjectMeta): 
   const errors: FieldError[] = [];
   for (const field of immutableFields) {
     if ((next[field] ?? null) !== (previous[field] ?? null)) {
-      errors.push(invalidValue(`metadata.${field}`, next[field] ?? null, immutable));
+      errors.push(invalidValue(`metadata.${field}`, next[field] ?? null, 'field is immutable'));
     }
   }
   if ((next.generation ?? 0) < (previous.generation ?? 0)) {
@@ -163,7 +158,7 @@ export function validateMetadataUpdate(next: ObjectMeta, previous: ObjectMeta): 
     if (added.length > 0) {
       const list = added.map((finalizer) => JSON.stringify(finalizer)).join(', ');
       const detail = `no new finalizers can be added if the object is being deleted, found new finalizers []string{${list}}`;
-      errors.push({ type: 'Forbidden', field: 'metadata.finalizers', detail });
+      errors.push(notPermitted('metadata.finalizers', detail));
     }
   }
   return errors;
@@ -172,27 +167,22 @@ export function validateMetadataUpdate(next: ObjectMeta, previous: ObjectMeta): 
 /** Validates a selector inside an object, for example `spec.selector`. It may be missing; whether it is required is up to the kind. */
 export function validateLabelSelector(selector: LabelSelector | null | undefined, path: string): FieldError[] {
   if (!selector) return [];
-  const errors = validateLabels(selector.matchLabels, `${path}.matchLabels`);
-  for (const [index, { key, operator, values }] of (selector.matchExpressions ?? []).entries()) {
-    const at = `${path}.matchExpressions[${index}]`;
-    const count = values?.length ?? 0;
-    if (operator === 'In' || operator === 'NotIn') {
-      if (count === 0) {
-        const detail = "must be specified when `operator` is 'In' or 'NotIn'";
-        errors.push({ type: 'Required', field: `${at}.values`, detail });
-      }
-    } else if (operator === 'Exists' || operator === 'DoesNotExist') {
-      if (count > 0) {
-        const detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
-        errors.push({ type: 'Forbidden', field: `${at}.values`, detail });
-      }
-    } else {
-      errors.push(invalidValue(`${at}.operator`, operator ?? '', 'not a valid selector operator'));
-    }
-    errors.push(...problems(`${at}.key`, key ?? '', isQualifiedName(key ?? '')));
-    for (const [index, value] of (values ?? []).entries()) {
-      errors.push(...problems(`${at}.values[${index}]`, value, isLabelValue(value)));
-    }
+  const expressions = checkEach(selector.matchExpressions, `${path}.matchExpressions`, (requirement, at) => [
+    ...validateOperator(requirement, at),
+    ...invalidWhen(`${at}.key`, requirement.key ?? '', isQualifiedName),
+    ...checkEach(requirement.values, `${at}.values`, (value, field) => invalidWhen(field, value, isLabelValue)),
+  ]);
+  return [...validateLabels(selector.matchLabels, `${path}.matchLabels`), ...expressions];
+}
+
+/** Checks that a requirement has a set operator, and values only if the operator takes them. */
+export function validateOperator({ operator, values }: { operator?: string; values?: string[] }, path: string): FieldError[] {
+  const field = `${path}.values`;
+  if (operator === 'In' || operator === 'NotIn') {
+    return values?.length ? [] : [required(field, "must be specified when `operator` is 'In' or 'NotIn'")];
   }
-  return errors;
+  if (operator === 'Exists' || operator === 'DoesNotExist') {
+    return values?.length ? [notPermitted(field, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")] : [];
+  }
+  return [invalidValue(`${path}.operator`, operator ?? '', 'not a valid selector operator')];
 }

@@ -54,12 +54,7 @@ function leaseOf(view: NodeHealthView, { store }: LeaseSources): Lease {
     spec: {
       holderIdentity: view.nodeName,
       leaseDurationSeconds,
-      renewTime: microTime(view.lastHeartbeatMs),
+      renewTime: microTimestamp(view.lastHeartbeatMs),
     },
   };
-}
-
-/** RFC 3339 with six decimals, the format of MicroTime. */
-function microTime(wallMs: number): string {
-  return microTimestamp(wallMs);
 }

@@ -7,6 +7,7 @@ import type { KindDefinition } from '../../machinery/kind.ts';
 import { conflict, invalid, type StatusError, unexpected } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
+import { invalidValue } from './field-errors.ts';
 import { groupResource } from './kind-table.ts';
 import { keepsManaged } from './stored-objects.ts';
 
@@ -36,18 +37,12 @@ export function hasGeneration(kind: KindDefinition): boolean {
   return kind.generationFields?.length !== 0;
 }
 
+const unsetAtFirst = ['resourceVersion', 'selfLink', 'deletionTimestamp', 'deletionGracePeriodSeconds', 'managedFields'] as const;
+
 /** Initializes the metadata of a new object; server-owned fields from the caller are replaced. */
 export function stampNew(object: KubeObject, kind: KindDefinition, options: { uid: string; wallMs: number }): void {
   const { metadata } = object;
-  for (const owned of [
-    'resourceVersion',
-    'selfLink',
-    'deletionTimestamp',
-    'deletionGracePeriodSeconds',
-    'managedFields',
-  ] as const) {
-    delete metadata[owned];
-  }
+  for (const name of unsetAtFirst) delete metadata[name];
   metadata.uid = options.uid;
   metadata.creationTimestamp = timestamp(options.wallMs);
   if (hasGeneration(kind)) metadata.generation = 1;
@@ -131,9 +126,7 @@ export function namesVersion({ metadata: { resourceVersion = '' } }: KubeObject)
 
 /** StatusError 422 for an update without resourceVersion. The message names the resource instead of the kind. */
 export function versionMissing({ group, plural }: KindDefinition, name: string): StatusError {
-  return invalid(group, plural, name, [
-    { type: 'Invalid', field: 'metadata.resourceVersion', value: 0, detail: 'must be specified for an update' },
-  ]);
+  return invalid(group, plural, name, [invalidValue('metadata.resourceVersion', 0, 'must be specified for an update')]);
 }
 
 /** The error for a new object with a resourceVersion. As in kube-apiserver, it is reported after all other errors. */
@@ -142,8 +135,7 @@ export const versionOfNew = (): StatusError => unexpected('resourceVersion shoul
 /** StatusError 422 when a patch changes the uid. */
 export function checkSameUid({ metadata: { name, uid } }: KubeObject, current: KubeObject, kind: KindDefinition): void {
   if (!uid || uid === current.metadata.uid) return;
-  const error = { type: 'Invalid', field: 'metadata.uid', value: uid, detail: 'field is immutable' } as const;
-  throw invalid(kind.group, kind.kind, name, [error]);
+  throw invalid(kind.group, kind.kind, name, [invalidValue('metadata.uid', uid, 'field is immutable')]);
 }
 
 /** StatusError 409 when the preconditions of a deletion do not match the stored object. */

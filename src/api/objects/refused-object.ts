@@ -1,9 +1,10 @@
 /** Prepares field errors for the caller. */
 import { copyJson } from '../../machinery/copy.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
-import { isDns1123Subdomain } from '../../machinery/names.ts';
+import { isDns1123Subdomain, isPathSegment } from '../../machinery/names.ts';
 import { type FieldError, invalid, type StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
+import { invalidWhen, required } from './field-errors.ts';
 import { validateMetadata } from './metadata-validation.ts';
 
 export function invalidObject(kind: KindDefinition, name: string, errors: readonly FieldError[]): StatusError {
@@ -83,9 +84,6 @@ export function withEarlier(earlier: readonly FieldError[] = [], errors: readonl
 
 /** Rejects names that cannot stand in URLs and keys. Each kind validates the rest. */
 export function badName(name: string): FieldError | undefined {
-  const field = 'metadata.name';
-  if (!name) return { type: 'Required', field, detail: 'name or generateName is required' };
-  if (name === '.' || name === '..') return { type: 'Invalid', field, value: name, detail: `may not be '${name}'` };
-  const bad = ['/', '%'].find((character) => name.includes(character));
-  return bad ? { type: 'Invalid', field, value: name, detail: `may not contain '${bad}'` } : undefined;
+  if (!name) return required('metadata.name', 'name or generateName is required');
+  return invalidWhen('metadata.name', name, isPathSegment)[0];
 }

@@ -1,8 +1,9 @@
 /** Validates a webhook's clientConfig: a URL or a Service. */
 import type { ValidatingWebhookConfiguration } from '../../machinery/kind-types.ts';
-import { isDns1123Subdomain } from '../../machinery/names.ts';
+import { isDns1035Label, isDns1123Subdomain } from '../../machinery/names.ts';
 import type { FieldError } from '../../machinery/status.ts';
-import { checkPortNumber, invalidValue, required } from './field-errors.ts';
+import { checkEach } from './check-each.ts';
+import { checkPortNumber, duplicateDetector, invalidValue, invalidWhen, required } from './field-errors.ts';
 
 type Webhook = NonNullable<ValidatingWebhookConfiguration['webhooks']>[number];
 
@@ -18,6 +19,20 @@ export interface ClientConfig {
   service?: Service;
   /** PEM in base64. */
   caBundle?: string;
+}
+
+/** The versions of AdmissionReview and ConversionReview that this server can send. */
+export const reviewVersions = ['v1', 'v1beta1'];
+
+/** `missing` is the message for an empty list. */
+export function validateReviewVersions(versions: readonly string[], path: string, missing = ''): FieldError[] {
+  if (versions.length === 0) return [required(path, missing)];
+  const isRepeated = duplicateDetector<string>();
+  const errors = checkEach(versions, path, (version, at) =>
+    isRepeated(version) ? [invalidValue(at, version, 'duplicate version')] : invalidWhen(at, version, isDns1035Label),
+  );
+  if (versions.some((version) => reviewVersions.includes(version))) return errors;
+  return [...errors, invalidValue(path, versions, `must include at least one of ${reviewVersions.join(', ')}`)];
 }
 
 export function validateClient(client: Webhook['clientConfig'] | undefined, path: string): FieldError[] {

@@ -1,14 +1,14 @@
 /** The OpenAPI v3 paths of a kind: operations with their parameters and bodies. */
 
 import type { JsonObject } from '../../lib/json.ts';
-import type { KindDefinition, KindVersion, Verb } from '../../machinery/kind.ts';
+import type { KindDefinition, KindVersion } from '../../machinery/kind.ts';
 import { schema } from '../../machinery/schemas.ts';
+import { verbsOf } from '../objects/kind-table.ts';
 import { type Subresource, subresourceOf, subresourcesOf } from '../subresource-table.ts';
 import { type Components, type GroupVersionKind, reference } from './schemas.ts';
 
 const metaPatch = 'io.k8s.apimachinery.pkg.apis.meta.v1.Patch';
 const objectTypes = ['application/json', 'application/yaml', 'application/vnd.kubernetes.protobuf'];
-const allVerbs: Verb[] = ['create', 'get', 'list', 'watch', 'update', 'patch', 'delete', 'deletecollection'];
 
 function query(name: string, type: 'string' | 'integer' | 'boolean', description: string): JsonObject {
   return { name, in: 'query', description, schema: { type, uniqueItems: true } };
@@ -99,7 +99,7 @@ function patchBody({ components, version }: Context): JsonObject {
 
 function collection(context: Context, scope: string): JsonObject {
   const { components, gvk, prefix, kind, version } = context;
-  const verbs = new Set(kind.verbs ?? allVerbs);
+  const verbs = new Set(verbsOf(kind));
   const name = `${prefix}${scope}${kind.kind}`;
   const item: JsonObject = {};
   if (verbs.has('list')) {
@@ -122,7 +122,7 @@ function collection(context: Context, scope: string): JsonObject {
 
 /** Operations that read or change an object or its subresource (`status`, `scale`). */
 function changes(context: Context, id: string, answer: JsonObject, gvk: GroupVersionKind): JsonObject {
-  const verbs = new Set(context.kind.verbs ?? allVerbs);
+  const verbs = new Set(verbsOf(context.kind));
   const item: JsonObject = {};
   if (verbs.has('get')) item.get = operation({ action: 'get', id: `read${id}`, answer, gvk });
   const parameters = writeParameters;
@@ -141,7 +141,7 @@ function single(context: Context, scope: string): JsonObject {
   const { components, gvk, prefix, kind, version } = context;
   const id = `${prefix}${scope}${kind.kind}`;
   const item = changes(context, id, components.use(version.schema), gvk);
-  if ((kind.verbs ?? allVerbs).includes('delete')) {
+  if (verbsOf(kind).includes('delete')) {
     const requestBody = { content: content(components.use('meta.v1.DeleteOptions')) };
     const answer = components.use('meta.v1.Status');
     item.delete = operation({ action: 'delete', id: `delete${id}`, parameters: deleteParameters, requestBody, answer, gvk });
@@ -181,7 +181,7 @@ export function kindPaths(context: Context): Record<string, JsonObject> {
   const base = kind.namespaced ? `${root}/namespaces/{namespace}/${kind.plural}` : `${root}/${kind.plural}`;
   const shared = kind.namespaced ? [namespaceSegment, pretty] : [pretty];
   const paths: Record<string, JsonObject> = { [base]: { ...collection(context, scope), parameters: shared } };
-  if (kind.namespaced && (kind.verbs ?? allVerbs).includes('list')) {
+  if (kind.namespaced && verbsOf(kind).includes('list')) {
     const { get } = collection(context, 'AllNamespaces');
     paths[`${root}/${kind.plural}`] = { get, parameters: [pretty] };
   }

@@ -1,18 +1,12 @@
 /** The browser origins of the nodes that serve the API. */
 
 import { hostPort } from '../../lib/addresses.ts';
-import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
-import type { EndpointSlice } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { objectOf } from '../objects/stored-objects.ts';
+import { slicesOfService } from '../objects/lookups.ts';
 
 /** Empty until the API's Endpoints exist. */
 export function originsOfNodes(store: StoreReader): string[] {
-  const slices = store
-    .list('/registry/discovery.k8s.io/endpointslices/default/')
-    .records.map((record) => objectOf(record) as EndpointSlice)
-    .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === 'kubernetes');
-  return slices.flatMap(({ ports, endpoints }) =>
+  return slicesOfService(store, 'default', 'kubernetes').flatMap(({ ports, endpoints }) =>
     (endpoints ?? []).flatMap(({ addresses, conditions }) =>
       conditions?.ready === false
         ? []

@@ -1,7 +1,8 @@
 /** Dashboard sign-in and sign-out: `/ui/session` and `/ui/codes`. Its other requests go to the regular API. */
 import type { TLSSocket } from 'node:tls';
 import { type Clock, delay } from '../../lib/clock.ts';
-import { badRequest, failure, type StatusError, unauthorized } from '../../machinery/status.ts';
+import { tryParse } from '../../lib/json.ts';
+import { badRequest, failure, unauthorized } from '../../machinery/status.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { type Authenticator, tokenOf } from '../access/authentication.ts';
 import { cookie, isFromDashboard, sessionSecret } from '../access/page-request.ts';
@@ -18,6 +19,8 @@ const failuresMax = 5;
 const failureMs = 1_000;
 /** Maximum number of delayed sign-ins. Further ones are rejected. */
 const waitingMax = 100;
+
+const codeRefused = 'this link was already used or has expired (after 15 minutes): get a new one with "kontiki ui"';
 
 export class SignIn {
   readonly #sessions: DashboardSessions;
@@ -59,7 +62,7 @@ export class SignIn {
         code === undefined
           ? await this.#sessions.open((await this.#authenticator.userOfToken(token, signal)).name, { token }, signal)
           : await this.#sessions.redeem(code, signal);
-      if (secret === undefined) throw codeRefused();
+      if (secret === undefined) throw failure(401, 'Unauthorized', codeRefused);
       this.#giveCookie(exchange, secret);
     } catch (error) {
       this.#failedMs = [...this.#failedMs, this.#clock.monotonicMs()].slice(-failuresMax);
@@ -122,21 +125,9 @@ export class SignIn {
   }
 }
 
-function codeRefused(): StatusError {
-  return failure(
-    401,
-    'Unauthorized',
-    'this link was already used or has expired (after 15 minutes): get a new one with "kontiki ui"',
-  );
-}
-
 function credentials(body: Buffer): { code: string; token?: undefined } | { token: string; code?: undefined } {
-  let sent: { code?: unknown; token?: unknown } | null;
-  try {
-    sent = JSON.parse(body.toString('utf8'));
-  } catch {
-    throw badRequest('the body is not JSON');
-  }
+  const sent = tryParse(body.toString('utf8')) as { code?: unknown; token?: unknown } | null | undefined;
+  if (sent === undefined) throw badRequest('the body is not JSON');
   if (typeof sent?.code === 'string') return { code: sent.code };
   if (typeof sent?.token === 'string') return { token: sent.token.trim() };
   throw badRequest('the body needs "code" or "token"');

@@ -4,6 +4,7 @@
  * may exhaust the server.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { setOwnProperty } from '../../lib/own-property.ts';
 import { checkDepth } from '../../machinery/bodies/depth.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import { badRequest, failure } from '../../machinery/status.ts';
@@ -76,7 +77,7 @@ function getIn(container: Container, segment: string): unknown {
 }
 
 function addTo(container: Container, segment: string, value: unknown): void {
-  if (!Array.isArray(container)) define(container, segment, value);
+  if (!Array.isArray(container)) setOwnProperty(container, segment, value);
   else if (segment === '-') container.push(value);
   else container.splice(indexOf({ length: container.length + 1 }, segment), 0, value);
 }
@@ -143,7 +144,7 @@ class Document {
       const at = indexIn(container, segment);
       if (at === undefined) throw missing(`replace operation does not apply: doc is missing key: ${path}`);
       container[at] = value;
-    } else define(container, segment, value);
+    } else setOwnProperty(container, segment, value);
   }
 
   move(from: string, path: string): void {
@@ -182,11 +183,6 @@ class Document {
       : this.root;
     if (!isDeepStrictEqual(value ?? null, wanted)) throw new FailedTest(`testing value ${path} failed: test failed`);
   }
-}
-
-/** Sets an own property, even if it is named `__proto__`. */
-function define(holder: Record<string, unknown>, key: string, value: unknown): void {
-  Object.defineProperty(holder, key, { value, writable: true, enumerable: true, configurable: true });
 }
 
 function apply(document: Document, { op, path, from, value = null }: Operation): void {

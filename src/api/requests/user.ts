@@ -20,3 +20,8 @@ export const tokenProtocolPrefix = 'base64url.bearer.authorization.k8s.io.';
 export function authenticated(user: User): User {
   return { ...user, groups: [...new Set([...user.groups, authenticatedGroup])] };
 }
+
+/** The user as webhooks and the audit log see it. */
+export function userInfo({ name, uid, groups, extra }: User) {
+  return { username: name, ...(uid && { uid }), groups, ...(extra && { extra }) };
+}

@@ -6,6 +6,7 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { abortable } from '../../lib/deferred.ts';
+import { tryParse } from '../../lib/json.ts';
 import { readUpTo } from '../../lib/read-all.ts';
 import { failure, type Status, StatusError, serviceUnavailable } from '../../machinery/status.ts';
 import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../protocols/streams/explicit-eof.ts';
@@ -102,11 +103,6 @@ async function statusErrorOf(response: IncomingMessage): Promise<StatusError> {
 }
 
 export function parseStatus(text: string): Status | undefined {
-  try {
-    const value = JSON.parse(text) as Partial<Status> | null;
-    return value?.kind === 'Status' && (value.status === 'Success' || value.status === 'Failure') ? (value as Status) : undefined;
-  } catch {
-    // Not JSON, so not a Status.
-    return undefined;
-  }
+  const value = tryParse(text) as Partial<Status> | null | undefined;
+  return value?.kind === 'Status' && (value.status === 'Success' || value.status === 'Failure') ? (value as Status) : undefined;
 }

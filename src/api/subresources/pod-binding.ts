@@ -5,7 +5,7 @@ import { conflict, invalid, notFound } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { KubeObject, ObjectReference, Pod, PodCondition } from '../../machinery/types.ts';
 import { admissionRequest } from '../admission/request.ts';
-import { invalidWhen } from '../objects/field-errors.ts';
+import { checkName, unsupported } from '../objects/field-errors.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { checkPreconditions } from '../objects/object-metadata.ts';
 import { copyKeepingManaged, objectOf } from '../objects/stored-objects.ts';
@@ -25,13 +25,10 @@ export async function bindPod(
 ): Promise<Outcome> {
   const binding = bodyOf(body, 'Binding') as Binding;
   const { name: nodeName = '', kind: targetKind = '' } = binding.target ?? {};
-  if (targetKind !== '' && targetKind !== 'Node') {
-    throw invalid('', 'Binding', target.name, [
-      { type: 'NotSupported', field: 'target.kind', value: targetKind, detail: 'supported values: "Node", "<empty>"' },
-    ]);
-  }
-  if (!nodeName) throw invalid('', 'Binding', target.name, [{ type: 'Required', field: 'target.name', detail: '' }]);
-  const errors = invalidWhen('target.name', nodeName, isDns1123Subdomain);
+  const isNode = targetKind === '' || targetKind === 'Node';
+  const errors = isNode
+    ? checkName('target.name', nodeName, isDns1123Subdomain)
+    : [unsupported('target.kind', targetKind, ['Node', '<empty>'])];
   if (errors.length > 0) throw invalid('', 'Binding', target.name, errors);
   const { kind } = target.resolved;
   let uid: string | undefined;

@@ -8,6 +8,7 @@ import { badRequest, conflict, internalError, invalid, notFound } from '../../ma
 import type { KubeObject, Scale } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { admissionRequest } from '../admission/request.ts';
+import { invalidValue, notNegativeDetail } from '../objects/field-errors.ts';
 import { groupResource, type ResolvedKind } from '../objects/kind-table.ts';
 import { objectOf, withoutManaged } from '../objects/stored-objects.ts';
 import { checkIdentity, decodeInput } from '../requests/object-input.ts';
@@ -121,9 +122,7 @@ function decodeScale(target: NamedTarget, body: unknown, options: WriteOptions):
   checkIdentity(target, scale);
   const replicas = scale.spec?.replicas ?? 0;
   if (Number.isInteger(replicas) && replicas >= 0) return scale;
-  throw invalid('autoscaling', 'Scale', target.name, [
-    { type: 'Invalid', field: 'spec.replicas', value: replicas, detail: 'must be greater than or equal to 0' },
-  ]);
+  throw invalid('autoscaling', 'Scale', target.name, [invalidValue('spec.replicas', replicas, notNegativeDetail)]);
 }
 
 async function planScale(
@@ -133,13 +132,7 @@ async function planScale(
 ): Promise<Plan> {
   const { kind } = target.resolved;
   const current = objectOf(record);
-  const request = admissionRequest({
-    operation: 'UPDATE',
-    target,
-    object: scale,
-    oldObject: scaleOf(target, current),
-    options,
-  });
+  const request = admissionRequest({ operation: 'UPDATE', target, object: scale, oldObject: scaleOf(target, current), options });
   await context.admission.admit(request, context);
   const next = copyJson(withoutManaged(current));
   const { uid, resourceVersion } = scale.metadata;

@@ -1,11 +1,11 @@
 /** POST to `serviceaccounts/NAME/token`: issues a service account token, optionally bound to a pod, a secret or a node. */
 
-import { isObject } from '../../lib/json.ts';
+import { isObject, type JsonObject } from '../../lib/json.ts';
 import { ownProperty } from '../../lib/own-property.ts';
 import { checkObject } from '../../machinery/schemas.ts';
 import { badRequest, conflict, type FieldError, invalid } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
-import type { KubeObject, Pod, TokenRequest } from '../../machinery/types.ts';
+import type { Pod, TokenRequest } from '../../machinery/types.ts';
 import {
   apiAudiences,
   type BoundKind,
@@ -13,10 +13,11 @@ import {
   type TokenParams,
 } from '../access/tokens/service-account-tokens.ts';
 import { admitNodeToken } from '../admission/node-restriction.ts';
+import { invalidValue, tooMany } from '../objects/field-errors.ts';
 import type { KindTable } from '../objects/kind-table.ts';
-import { keyOf, objectOf } from '../objects/stored-objects.ts';
+import { storedObject } from '../objects/lookups.ts';
 import { getEntry, type ReadContext } from '../reads/read.ts';
-import { dropNulls } from '../requests/object-input.ts';
+import { bodyOf } from '../requests/object-input.ts';
 import type { NamedTarget, Outcome } from '../requests/types.ts';
 
 const defaultSeconds = 3_600;
@@ -75,12 +76,7 @@ export async function requestToken(context: TokenContext, target: NamedTarget, b
 }
 
 function decode(target: NamedTarget, body: unknown): { spec: Spec; metadata: object; uid: string | undefined } {
-  if (!isObject(body)) throw badRequest('the body of the request is not a JSON object');
-  if (body.kind !== undefined && body.kind !== 'TokenRequest') {
-    throw badRequest(`the kind in the data (${String(body.kind)}) does not match the expected kind (TokenRequest)`);
-  }
-  dropNulls(body);
-  const { spec = {}, metadata = {} } = body;
+  const { spec = {}, metadata = {} } = bodyOf(body, 'TokenRequest') as JsonObject;
   const { errors } = checkObject(
     { metadata, spec: { audiences: [], ...(isObject(spec) ? spec : {}) } },
     'authentication.v1.TokenRequest',
@@ -98,15 +94,9 @@ function decode(target: NamedTarget, body: unknown): { spec: Spec; metadata: obj
 function check(seconds: number, audiences: string[]): FieldError[] {
   const errors: FieldError[] = [];
   const field = 'spec.expirationSeconds';
-  if (seconds < secondsMin) {
-    errors.push({ type: 'Invalid', field, value: seconds, detail: 'may not specify a duration less than 10 minutes' });
-  }
-  if (seconds > secondsMax) {
-    errors.push({ type: 'Invalid', field, value: seconds, detail: 'may not specify a duration larger than 2^32 seconds' });
-  }
-  if (audiences.length > audiencesMax) {
-    errors.push({ type: 'TooMany', field: 'spec.audiences', detail: `must have at most ${audiencesMax} items` });
-  }
+  if (seconds < secondsMin) errors.push(invalidValue(field, seconds, 'may not specify a duration less than 10 minutes'));
+  if (seconds > secondsMax) errors.push(invalidValue(field, seconds, 'may not specify a duration larger than 2^32 seconds'));
+  if (audiences.length > audiencesMax) errors.push(tooMany('spec.audiences', audiencesMax));
   return errors;
 }
 
@@ -114,9 +104,9 @@ function check(seconds: number, audiences: string[]): FieldError[] {
 async function boundObjects(context: TokenContext, target: NamedTarget, reference: Reference): Promise<TokenParams['bound']> {
   const { apiVersion = '', kind = '', name = '', uid = '' } = reference;
   const bound = ownProperty(boundKinds, kind);
-  if (!bound || apiVersion !== 'v1') throw badRequest(`cannot bind token to object of type ${apiVersion}, Kind=${kind}`);
-  const resolved = context.table.find('', 'v1', bound.plural);
-  if (!resolved) throw badRequest(`cannot bind token to object of type ${apiVersion}, Kind=${kind}`);
+  const resolved = bound && context.table.find('', 'v1', bound.plural);
+  if (!bound || !resolved || apiVersion !== 'v1')
+    throw badRequest(`cannot bind token to object of type ${apiVersion}, Kind=${kind}`);
   const namespace = resolved.kind.namespaced ? target.namespace : undefined;
   // The account was just read, so this peer's state is recent enough.
   const { object } = await getEntry(context, { resolved, namespace, name, user: target.user, signal: target.signal }, '0');
@@ -129,12 +119,6 @@ async function boundObjects(context: TokenContext, target: NamedTarget, referenc
   if (serviceAccountName !== target.name) {
     throw badRequest(`cannot bind token for serviceaccount "${target.name}" to pod running with different serviceaccount name.`);
   }
-  const node = nodeName ? findNode(context, nodeName) : undefined;
+  const node = nodeName ? storedObject(context.store, 'core/nodes', nodeName) : undefined;
   return [{ kind: 'pod', object }, ...(node ? [{ kind: 'node' as const, object: node }] : [])];
-}
-
-function findNode(context: TokenContext, name: string): KubeObject | undefined {
-  const resolved = context.table.find('', 'v1', 'nodes');
-  const record = resolved && context.store.get(keyOf(resolved.kind, undefined, name));
-  return record && objectOf(record);
 }

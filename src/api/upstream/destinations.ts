@@ -1,10 +1,10 @@
 /** Resolves destinations: a pod's port, or an address that every node can reach. Only reads the store. */
 
 import type { Random } from '../../lib/random.ts';
-import { serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import { badRequest, notFound, serviceUnavailable } from '../../machinery/status.ts';
 import type { EndpointSlice, Pod, Service } from '../../machinery/types.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { slicesOfService, storedObject } from '../objects/lookups.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 
 export interface AddressDestination {
@@ -59,8 +59,7 @@ export function podOfService({ store, random }: ResolverDeps, service: ServiceAd
 
 /** The destination on the node that the pod itself names. */
 function currentPodDestination(store: StoreReader, destination: PodDestination): PodDestination | undefined {
-  const record = store.get(`/registry/core/pods/${destination.namespace}/${destination.pod}`);
-  const nodeName = record && (objectOf(record) as Pod).spec?.nodeName;
+  const nodeName = storedObject<Pod>(store, 'core/pods', `${destination.namespace}/${destination.pod}`)?.spec?.nodeName;
   return nodeName ? { ...destination, nodeName } : undefined;
 }
 
@@ -86,11 +85,7 @@ export function destinationsOfService(store: StoreReader, service: ServiceAddres
     const shown = typeof service.port === 'number' ? service.port : JSON.stringify(service.port ?? '');
     throw serviceUnavailable(`no service port ${shown} found for service "${name}"`);
   }
-  const destinations = store
-    .list(`/registry/discovery.k8s.io/endpointslices/${namespace}/`)
-    .records.map((found) => objectOf(found) as EndpointSlice)
-    .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name)
-    .flatMap((slice) => readyDestinations(slice, port, namespace));
+  const destinations = slicesOfService(store, namespace, name).flatMap((slice) => readyDestinations(slice, port, namespace));
   if (destinations.length === 0) throw serviceUnavailable(`no endpoints available for service "${name}"`);
   return destinations;
 }

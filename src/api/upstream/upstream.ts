@@ -109,7 +109,7 @@ export class Upstreams {
    * Sends a body and reads the whole response. Retries once if the server had closed a reused connection. Rejects with RangeError
    * when the response exceeds `bytesMax`.
    */
-  async ask(server: Server, asked: Asked & { body: Buffer; bytesMax: number }): Promise<{ code: number; body: Buffer }> {
+  async ask(server: Server, asked: Asked & { body?: Buffer; bytesMax: number }): Promise<{ code: number; body: Buffer }> {
     let request = this.start(server, asked);
     let response: IncomingMessage;
     try {
@@ -129,7 +129,7 @@ export class Upstreams {
   }
 }
 
-function answerOf(request: ClientRequest, body: Buffer): Promise<IncomingMessage> {
+function answerOf(request: ClientRequest, body: Buffer = Buffer.alloc(0)): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     request.on('response', resolve);
     request.on('error', reject);

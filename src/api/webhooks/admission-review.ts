@@ -9,26 +9,28 @@ import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
 import type { AdmissionRequest } from '../admission/types.ts';
 import { ApiError } from '../errors.ts';
 import { fromStorage } from '../objects/stored-objects.ts';
+import { reviewVersions } from '../objects/webhook-client.ts';
 import type { GroupVersionKind } from '../openapi/schemas.ts';
+import { userInfo } from '../requests/user.ts';
 import { subresourceForm } from '../subresource-table.ts';
 import type { GroupVersionResource, Hook, Phase, ReviewRequest, ReviewResponse } from './types.ts';
 
 const group = 'admission.k8s.io';
-const spokenVersions = ['v1', 'v1beta1'];
 const optionKinds: Record<string, string> = { CREATE: 'CreateOptions', UPDATE: 'UpdateOptions', DELETE: 'DeleteOptions' };
 
 /** The webhook's most preferred supported version. */
 export function reviewVersion({ webhook }: Hook): string {
-  const version = webhook.admissionReviewVersions?.find((name) => spokenVersions.includes(name));
+  const version = webhook.admissionReviewVersions?.find((name) => reviewVersions.includes(name));
   if (version) return version;
   throw new ApiError('HookFailed', 'webhook does not accept known AdmissionReview versions (v1, v1beta1)');
 }
 
 export function reviewRequest(request: AdmissionRequest, version: KindVersion, uid: string): ReviewRequest {
   const { target, operation, dryRun } = request;
-  const { subresource, namespace, name } = target;
+  const { subresource, name } = target;
   const user = target.user.inAdmission ?? target.user;
   const { kind } = target.resolved;
+  const namespace = isNamespaceKind(kind) ? name : target.namespace;
   const asked = target.resolved.version;
   const seen = (object: KubeObject | undefined) => (object ? shownObject(request, version, object) : null);
   return {
@@ -40,22 +42,15 @@ export function reviewRequest(request: AdmissionRequest, version: KindVersion, u
     requestResource: resourceOf(request, asked),
     ...(subresource ? { requestSubResource: subresource } : {}),
     name,
-    ...namespaceMember(isNamespaceKind(kind) ? name : namespace),
+    ...(namespace ? { namespace } : {}),
     operation,
-    userInfo: {
-      username: user.name,
-      ...(user.uid ? { uid: user.uid } : {}),
-      groups: user.groups,
-      ...(user.extra ? { extra: user.extra } : {}),
-    },
+    userInfo: userInfo(user),
     object: seen(request.object),
     oldObject: seen(request.oldObject),
     dryRun,
     options: optionsOf(request),
   };
 }
-
-const namespaceMember = (namespace: string | undefined) => (namespace ? { namespace } : {});
 
 function kindOf(request: AdmissionRequest, version: KindVersion): GroupVersionKind {
   const { kind } = request.target.resolved;

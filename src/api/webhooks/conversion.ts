@@ -11,10 +11,10 @@ import type { KubeObject } from '../../machinery/types.ts';
 import type { WebhookConversion } from '../custom-resources/conversion.ts';
 import { ApiError } from '../errors.ts';
 import { newUid } from '../objects/object-metadata.ts';
+import { reviewVersions } from '../objects/webhook-client.ts';
 import type { HookClient } from './hook-client.ts';
 
 const group = 'apiextensions.k8s.io';
-const spokenVersions = ['v1', 'v1beta1'];
 /** A conversion that takes longer fails with 500. */
 const timeoutSeconds = 30;
 
@@ -31,9 +31,9 @@ export function createConversion({ client, random }: { client: Pick<HookClient, 
     if (!first) return [...objects];
     const failed = (why: string) =>
       internalError(`conversion webhook for ${first.apiVersion}, Kind=${first.kind} failed: ${why}`);
-    const version = hook.reviewVersions.find((name) => spokenVersions.includes(name));
+    const version = hook.reviewVersions.find((name) => reviewVersions.includes(name));
     if (!version) {
-      const wanted = spokenVersions.join(', ');
+      const wanted = reviewVersions.join(', ');
       throw failed(`conversionReviewVersions of ${hook.crdName} includes no supported version (${wanted})`);
     }
     const uid = newUid(random);

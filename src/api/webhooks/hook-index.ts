@@ -1,20 +1,30 @@
 /** A cache of one phase's webhooks in calling order, fed by a watch on this peer's store. */
 import type { ValidatingWebhookConfiguration } from '../../machinery/kind-types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
+import { followPrefix } from '../objects/follow-prefix.ts';
 import { objectOf } from '../objects/stored-objects.ts';
 import type { Hook, Phase, Webhook } from './types.ts';
 
 export class HookIndex {
-  readonly #store: StoreReader;
-  readonly #prefix: string;
   readonly #configurations = new Map<string, Hook[]>();
   #hooks: Hook[] = [];
-  #watch: Watch | undefined;
+  readonly #watch: Watch;
 
   constructor(store: StoreReader, phase: Phase) {
-    this.#store = store;
-    this.#prefix = `/registry/admissionregistration.k8s.io/${phase}webhookconfigurations/`;
-    this.#follow();
+    this.#watch = followPrefix(store, `/registry/admissionregistration.k8s.io/${phase}webhookconfigurations/`, {
+      onReset: (records) => {
+        this.#configurations.clear();
+        for (const record of records) this.#configurations.set(record.key, hooksOf(record));
+        this.#order();
+      },
+      onEvents: (events) => {
+        for (const { type, record } of events) {
+          if (type === 'put') this.#configurations.set(record.key, hooksOf(record));
+          else this.#configurations.delete(record.key);
+        }
+        this.#order();
+      },
+    });
   }
 
   /** The webhooks by the name of their configuration, then in its order. */
@@ -23,26 +33,7 @@ export class HookIndex {
   }
 
   close(): void {
-    this.#watch?.cancel();
-  }
-
-  #follow(): void {
-    this.#configurations.clear();
-    const { records, revision } = this.#store.list(this.#prefix);
-    for (const record of records) this.#configurations.set(record.key, hooksOf(record));
-    this.#order();
-    this.#watch = this.#store.watch(this.#prefix, revision, {
-      onEvents: (events) => {
-        for (const { type, record } of events) {
-          if (type === 'put') this.#configurations.set(record.key, hooksOf(record));
-          else this.#configurations.delete(record.key);
-        }
-        this.#order();
-      },
-      onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
-      },
-    });
+    this.#watch.cancel();
   }
 
   #order(): void {

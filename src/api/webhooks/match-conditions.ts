@@ -12,12 +12,8 @@ export function checkedConditions(conditions: MatchConditions): AdmissionPlugin 
     name: 'WebhookMatchConditions',
     handles({ operation, target: { resolved, subresource } }) {
       const { group, plural } = resolved.kind;
-      return (
-        operation !== 'DELETE' &&
-        !subresource &&
-        group === 'admissionregistration.k8s.io' &&
-        plural.endsWith('webhookconfigurations')
-      );
+      const isConfiguration = group === 'admissionregistration.k8s.io' && plural.endsWith('webhookconfigurations');
+      return isConfiguration && operation !== 'DELETE' && !subresource;
     },
     validate({ target, object, oldObject }) {
       const before = webhooksOf(oldObject).map(({ matchConditions }) => matchConditions);

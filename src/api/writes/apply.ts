@@ -81,7 +81,7 @@ async function planApply(
   const bare = withoutManaged(fromStorage(resolved, stored));
   // Atomic values are compared as a whole, with the keys that Go always writes.
   const live = options.external ? goForm(bare, resolved.version.schema) : bare;
-  const facts = { ...factsOf(context, target, options), form: formsOf(resolved.kind).of(apiVersionOf(resolved)) };
+  const facts = { ...writeFacts(context, target, options, 'Apply'), form: formsOf(resolved.kind).of(apiVersionOf(resolved)) };
   const { object, entries } = applyTo(live, stored, config, { ...facts, force: options.force ?? false });
   const next = decodeInput(resolved, copyJson(object), options, 'patch');
   const { uid, resourceVersion } = config.metadata;
@@ -129,17 +129,13 @@ async function planFirst(
 /** The configuration as an object of its own, all of which belongs to its manager. */
 function configured(context: WriteContext, target: NamedTarget, config: KubeObject, options: WriteOptions) {
   const { resolved } = target;
-  const { owner, now, inScope } = factsOf(context, target, options);
+  const { owner, now, inScope } = writeFacts(context, target, options, 'Apply');
   const { shape } = formsOf(resolved.kind).of(owner.apiVersion);
   const fields = fieldsOf(ownable(config, inScope), shape);
   const entries = isEmpty(fields) ? [] : [makeEntry(owner, fields, now)];
   const object = decodeInput(resolved, copyJson(config), options, 'patch');
   checkIdentity(target, object);
   return { object, entries };
-}
-
-function factsOf(context: WriteContext, target: NamedTarget, options: WriteOptions): WriteFacts {
-  return writeFacts(context, target, options, 'Apply');
 }
 
 /** StatusError 400 when the body does not configure this object. */
@@ -215,7 +211,7 @@ export function appliedScale(
   const { kind } = target.resolved;
   const stored = objectOf(record);
   const live = withoutManaged(stored);
-  const facts = factsOf(context, { ...target, resolved: { kind, version: kind.versions[0] } }, options);
+  const facts = writeFacts(context, { ...target, resolved: { kind, version: kind.versions[0] } }, options, 'Apply');
   const withReplicas = (count: number) => {
     const object = copyJson(live);
     kind.scale?.setReplicas(object, count);

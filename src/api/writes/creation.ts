@@ -1,5 +1,6 @@
 /** Plans the write that creates an object, for every verb that can. */
 
+import { copyJson } from '../../machinery/copy.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
@@ -54,6 +55,7 @@ export async function planCreation(
   const managed = track(undefined, object, undefined);
   const next = await context.admission.mutate(request, context, stamp);
   setManaged(next, managed);
+  if (kind.initialStatus) Object.assign(next, { status: copyJson(kind.initialStatus) });
   kind.prepare?.(next, undefined, { nowMs: wallMs, creating: true, user: target.user });
   if (target.user === systemUser && isUnclaimedDefinition(kind, next)) establish(next as CustomResourceDefinition, wallMs);
   admitRoleWrite(context.access, { user: target.user, kind, next, previous: undefined });

@@ -36,8 +36,7 @@ import type { Change, NamedTarget, Outcome, WriteOptions } from '../requests/typ
 import { statusSubresourcesOf } from '../subresource-table.ts';
 import { authorizeCreate, planCreation } from './creation.ts';
 import { mutateTracked, setManaged, type Track, updateTracker } from './field-tracking.ts';
-import { planEphemeral } from './pod-ephemeral.ts';
-import { planResize } from './pod-resize.ts';
+import { planEphemeral, planResize } from './pod-part.ts';
 import { isServiceKind } from './services/address-claims.ts';
 import { forgetUnusedVersions, isUnclaimedDefinition } from './unclaimed-definitions.ts';
 import { type Plan, type WriteContext, withAdmitted, writeLoop } from './write-loop.ts';

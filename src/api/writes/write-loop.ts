@@ -207,5 +207,3 @@ function byteSum(bytes: Uint8Array): number {
   for (let index = 0; index < bytes.length; index++) sum += bytes[index]!;
   return sum;
 }
-
-/** Compares JSON; undefined members count as missing. `b` has none. */

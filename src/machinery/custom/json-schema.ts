@@ -81,3 +81,6 @@ export function* parts(schema: JsonSchema): Generator<[step: string, part: JsonS
   const item = itemSchema(schema);
   if (item) yield ['items', item];
 }
+
+/** An object with any fields. */
+export const anyObject: JsonSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };

@@ -8,6 +8,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { authenticatedGroup, caId, fingerprintOf, userIn } from '../../../machinery/access/credentials.ts';
 import type { Purpose } from '../../../machinery/access/user-access.ts';
 import type { ClusterStore, Operation, StoreRecord, Watch } from '../../../store/types.ts';
+import { followPrefix } from '../../objects/follow-prefix.ts';
 import type { User } from '../../requests/user.ts';
 import {
   afterUse,
@@ -57,26 +58,37 @@ export class CertificateRegistry {
   /** Keyed by user name. */
   readonly #marks = new Map<string, Stored<NameMark>>();
   readonly #listeners = new Set<() => void>();
-  #watch: Watch | undefined;
+  readonly #watch: Watch;
 
   constructor(options: { store: ClusterStore; clock: Clock; lostSinceMs?: CompromisedSince | undefined }) {
     this.#lostSinceMs = options.lostSinceMs ?? (() => undefined);
     this.#store = options.store;
     this.#clock = options.clock;
-    this.#follow();
+    this.#watch = followPrefix(options.store.local, certificatePrefix, {
+      onReset: (records) => {
+        this.#known.clear();
+        this.#marks.clear();
+        for (const record of records) this.#take(record);
+        this.review();
+      },
+      onEvents: (events) => {
+        for (const { type, record } of events) this.#take(record, type === 'delete');
+        this.review();
+      },
+    });
   }
 
   close(): void {
-    this.#watch?.cancel();
+    this.#watch.cancel();
   }
 
   onChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
 
-  /** Call it when the result of `lostSinceMs` changes: more certificates may be rejected now. */
+  /** Notifies the listeners. Call it when the result of `lostSinceMs` changes: more certificates may be rejected now. */
   review(): void {
-    this.#notify();
+    for (const listener of this.#listeners) listener();
   }
 
   /** Includes recently expired certificates. */
@@ -209,24 +221,6 @@ export class CertificateRegistry {
     return keys.slice(0, batchSizeMax).map((key) => ({ type: 'delete', key }));
   }
 
-  #follow(): void {
-    this.#known.clear();
-    this.#marks.clear();
-    const { local } = this.#store;
-    const { records, revision } = local.list(certificatePrefix);
-    for (const record of records) this.#take(record);
-    this.#notify();
-    this.#watch = local.watch(certificatePrefix, revision, {
-      onEvents: (events) => {
-        for (const { type, record } of events) this.#take(record, type === 'delete');
-        this.#notify();
-      },
-      onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
-      },
-    });
-  }
-
   #take(stored: StoreRecord, isGone = false): void {
     const { key, modRevision } = stored;
     const name = markedName(key);
@@ -236,9 +230,5 @@ export class CertificateRegistry {
       else this.#marks.set(name, { record: decodeJson(stored.value), modRevision });
     } else if (isGone) this.#known.delete(id);
     else this.#known.set(id, { record: decodeJson(stored.value), modRevision });
-  }
-
-  #notify(): void {
-    for (const listener of this.#listeners) listener();
   }
 }

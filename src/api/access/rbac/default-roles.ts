@@ -2,9 +2,8 @@
  * The default roles and bindings that clients expect: those of Kubernetes 1.33 with its default feature gates. `admin`, `edit` and `view`
  * aggregate roles by label.
  */
-import { devicesGroup } from '../../../machinery/resources.ts';
+import { devicesGroup, rbacGroup } from '../../../machinery/resources.ts';
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Subject } from '../../../machinery/types.ts';
-import { rbacGroup } from '../../kinds/access/rbac-validation.ts';
 import { componentRoles } from './component-roles.ts';
 import { controllerRoles } from './controller-roles.ts';
 import { health, paths, reading, resources, writing } from './rule-forms.ts';

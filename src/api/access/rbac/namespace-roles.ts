@@ -1,6 +1,7 @@
 /** The default roles and bindings in the system's namespaces: those of Kubernetes 1.33. */
+
+import { rbacGroup } from '../../../machinery/resources.ts';
 import type { PolicyRule, Subject } from '../../../machinery/types.ts';
-import { rbacGroup } from '../../kinds/access/rbac-validation.ts';
 import {
   controllerPrefix,
   type DefaultBinding,

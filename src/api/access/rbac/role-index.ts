@@ -2,9 +2,11 @@
  * An in-memory index of roles and bindings by user and group. Its watch on this peer's store delivers before the write resolves,
  * so authorization never reads the store and a write through this peer takes effect at once.
  */
+
+import { rbacGroup } from '../../../machinery/resources.ts';
 import type { PolicyRule, RoleBinding, RoleRef, Subject } from '../../../machinery/types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../../store/types.ts';
-import { rbacGroup } from '../../kinds/access/rbac-validation.ts';
+import { followPrefix } from '../../objects/follow-prefix.ts';
 import { objectOf } from '../../objects/stored-objects.ts';
 import type { User } from '../../requests/user.ts';
 
@@ -25,21 +27,32 @@ interface Bound {
 }
 
 export class RoleIndex {
-  readonly #store: StoreReader;
   /** Keyed by store key without the prefix: `roles/NAMESPACE/NAME` or `clusterroles/NAME`. */
   readonly #roles = new Map<string, readonly PolicyRule[]>();
   /** Scope → user or group → binding key. */
   readonly #bound = new Map<string, Map<string, Map<string, Bound>>>();
 
-  #watch: Watch | undefined;
+  readonly #watch: Watch;
 
   constructor(store: StoreReader) {
-    this.#store = store;
-    this.#follow();
+    this.#watch = followPrefix(store, prefix, {
+      onReset: (records) => {
+        this.#roles.clear();
+        this.#bound.clear();
+        for (const record of records) this.#put(record);
+      },
+      onEvents: (events) => {
+        for (const { type, record, previous } of events) {
+          if (previous) this.#remove(previous);
+          if (type === 'put') this.#put(record);
+          else this.#remove(record);
+        }
+      },
+    });
   }
 
   close(): void {
-    this.#watch?.cancel();
+    this.#watch.cancel();
   }
 
   /** The user's grants from cluster-wide bindings, then from those in the namespace. */
@@ -76,25 +89,6 @@ export class RoleIndex {
   /** The rules of the role that a binding in `namespace` refers to. Undefined when the role does not exist. */
   rulesOf({ kind, name }: Pick<RoleRef, 'kind' | 'name'>, namespace: string | undefined): readonly PolicyRule[] | undefined {
     return this.#roles.get(kind === 'ClusterRole' ? `clusterroles/${name}` : `roles/${namespace}/${name}`);
-  }
-
-  #follow(): void {
-    this.#roles.clear();
-    this.#bound.clear();
-    const { records, revision } = this.#store.list(prefix);
-    for (const record of records) this.#put(record);
-    this.#watch = this.#store.watch(prefix, revision, {
-      onEvents: (events) => {
-        for (const { type, record, previous } of events) {
-          if (previous) this.#remove(previous);
-          if (type === 'put') this.#put(record);
-          else this.#remove(record);
-        }
-      },
-      onEnd: (reason) => {
-        if (reason === 'restored') this.#follow();
-      },
-    });
   }
 
   #put(record: StoreRecord): void {

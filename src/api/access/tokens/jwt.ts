@@ -1,15 +1,16 @@
 /** JSON Web Tokens (RFC 7515, 7518): signed with ES256, and verified. Pure except for the randomness of signatures. */
 import { constants, type KeyObject, sign, verify } from 'node:crypto';
+import { isObject, tryParse } from '../../../lib/json.ts';
 
 /** Longer strings are not accepted as tokens. */
 const tokenLengthMax = 16 * 1024;
 const algorithm = 'ES256';
 /** The accepted algorithms and their hashes by key type: a token cannot choose how a key is used. */
-const hashes = new Map([
-  ...['ec ES', 'rsa RS', 'rsa PS'].flatMap((family) =>
+const hashes = new Map(
+  ['ec ES', 'rsa RS', 'rsa PS'].flatMap((family) =>
     ['256', '384', '512'].map((bits): [string, string] => [`${family}${bits}`, `sha${bits}`]),
   ),
-]);
+);
 const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
 
 export type Claims = Record<string, unknown>;
@@ -57,11 +58,6 @@ function encodePart(value: object): string {
 }
 
 function decodePart(text: string): Claims | undefined {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(text, 'base64url').toString('utf8'));
-    return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Claims) : undefined;
-  } catch {
-    // Not JSON, so not a token.
-    return undefined;
-  }
+  const value = tryParse(Buffer.from(text, 'base64url').toString('utf8'));
+  return isObject(value) ? value : undefined;
 }

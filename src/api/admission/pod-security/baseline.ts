@@ -1,5 +1,6 @@
 /** The checks of the baseline level. Source: Kubernetes documentation, "Pod Security Standards". Pure. */
 import type { Container } from '../../../machinery/types.ts';
+import { appArmorPrefix, podSeccompAnnotation, seccompPrefix } from '../../kinds/pods/annotation-validation.ts';
 import {
   type Check,
   containersWhere,
@@ -19,9 +20,6 @@ const grantable = new Set([
   ...['SETFCAP', 'SETGID', 'SETPCAP', 'SETUID', 'SYS_CHROOT'],
 ]);
 const profileTypes = ['RuntimeDefault', 'Localhost'];
-const appArmorPrefix = 'container.apparmor.security.beta.kubernetes.io/';
-const seccompPod = 'seccomp.security.alpha.kubernetes.io/pod';
-const seccompPrefix = 'container.seccomp.security.alpha.kubernetes.io/';
 /** The version in which seccomp became a field. */
 const seccompField = 19;
 
@@ -199,7 +197,7 @@ function seccomp({ metadata, spec }: Subject, version: number): Finding | undefi
 }
 
 function seccompAnnotations(annotations: Record<string, string>, spec: Subject['spec']): Finding | undefined {
-  const keys = [seccompPod, ...everyContainer(spec).map(({ name }) => seccompPrefix + name)];
+  const keys = [podSeccompAnnotation, ...everyContainer(spec).map(({ name }) => seccompPrefix + name)];
   const isBad = (value: string | undefined) =>
     value !== undefined && !/^(runtime\/default|docker\/default|localhost\/.*)$/s.test(value);
   const bad = distinct(keys.filter((key) => isBad(annotations[key])));

@@ -1,5 +1,6 @@
 /** Warnings about existing pods when a namespace gets stricter labels. Pure. */
 import type { Pod, PodSpec } from '../../../machinery/types.ts';
+import { duplicateDetector } from '../../objects/field-errors.ts';
 import { evaluate, reasonsOnly } from './evaluate.ts';
 import { formatStandard, type Standard } from './policy.ts';
 
@@ -25,14 +26,10 @@ export function existingViolations(namespace: string, standard: Standard, pods: 
 }
 
 function oneOfEachFirst(pods: readonly Pod[]): Pod[] {
-  const seen = new Set<string>();
-  const isFurther = ({ metadata }: Pod) => {
+  const isRepeated = duplicateDetector<string>();
+  const { first = [], further = [] } = Object.groupBy(pods, ({ metadata }) => {
     const uid = metadata.ownerReferences?.find(({ controller }) => controller)?.uid;
-    if (uid === undefined) return false;
-    const further = seen.has(uid);
-    seen.add(uid);
-    return further;
-  };
-  const marked = pods.map((pod) => ({ pod, further: isFurther(pod) }));
-  return [...marked.filter(({ further }) => !further), ...marked.filter(({ further }) => further)].map(({ pod }) => pod);
+    return uid !== undefined && isRepeated(uid) ? 'further' : 'first';
+  });
+  return [...first, ...further];
 }

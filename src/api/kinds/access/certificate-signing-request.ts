@@ -123,11 +123,7 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
     for (const { type } of previous.status?.conditions ?? []) {
       const kept = status?.conditions?.some((condition) => condition.type === type);
       if (!kept && (decisions.includes(type) || type === 'Failed')) {
-        errors.push({
-          type: 'Forbidden',
-          field: 'status.conditions',
-          detail: `updates may not remove a condition of type "${type}"`,
-        });
+        errors.push(notPermitted('status.conditions', `updates may not remove a condition of type "${type}"`));
       }
     }
     return errors;
@@ -157,10 +153,8 @@ function conditionCell({ status }: CertificateSigningRequest): string {
 
 function validateSpec({ request, signerName, usages: given = [], expirationSeconds }: Spec): FieldError[] {
   const errors: FieldError[] = [];
-  if (!isPemRequest(request)) {
-    const detail = 'PEM block type must be CERTIFICATE REQUEST';
-    errors.push(invalidValue('spec.request', request ?? '', detail));
-  }
+  if (!isPemRequest(request))
+    errors.push(invalidValue('spec.request', request ?? '', 'PEM block type must be CERTIFICATE REQUEST'));
   if (given.length === 0) errors.push(required('spec.usages'));
   const isRepeated = duplicateDetector<string>();
   for (const [index, usage] of given.entries()) {

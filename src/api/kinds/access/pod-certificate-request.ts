@@ -4,9 +4,9 @@ import type { PodCertificateRequest } from '../../../machinery/kind-types.ts';
 import { isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { column, nameColumn } from '../../objects/columns.ts';
+import { column, formatMap, nameColumn } from '../../objects/columns.ts';
 import { checkImmutable, invalidValue, invalidWhen, required, tooLong, unsupported } from '../../objects/field-errors.ts';
-import { validateSignerName } from './signer-name.ts';
+import { certificateSecondsMax, validateSignerName } from './signer-name.ts';
 
 type Spec = PodCertificateRequest['spec'];
 type Status = NonNullable<PodCertificateRequest['status']>;
@@ -14,9 +14,6 @@ type Status = NonNullable<PodCertificateRequest['status']>;
 const outcomes = ['Issued', 'Denied', 'Failed'];
 const secondsDefault = 86_400;
 const secondsMin = 3600;
-/** 91 days; one day for Kubernetes' own signers. */
-const secondsMax = 7_862_400;
-const ownSecondsMax = 86_400;
 const uidBytesMax = 128;
 const requestBytesMax = 10 * 1024;
 const refreshMarginMs = 600_000;
@@ -29,14 +26,11 @@ export const podCertificateRequestKind: KindDefinition<PodCertificateRequest> = 
   namespaced: true,
   versions: [{ name: 'v1', schema: 'certificates.v1.PodCertificateRequest' }],
   hasStatus: true,
+  initialStatus: {},
   generationFields: [],
 
   setDefaults({ spec }) {
     if (spec) spec.maxExpirationSeconds ??= secondsDefault;
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   validate: ({ spec }) => validateSpec(spec ?? ({} as Spec)),
@@ -52,15 +46,7 @@ export const podCertificateRequestKind: KindDefinition<PodCertificateRequest> = 
     column('NodeName', ({ spec }) => spec.nodeName, 'The requesting node.'),
     column('SignerName', ({ spec }) => spec.signerName, 'The requested signer.'),
     column('State', ({ status }) => outcomeOf(status) ?? 'Pending', 'The issuance status.'),
-    column(
-      'UnverifiedUserAnnotations',
-      ({ spec }) =>
-        Object.entries(spec.unverifiedUserAnnotations ?? {})
-          .map(([key, value]) => `${key}=${value}`)
-          .sort()
-          .join(',') || '<none>',
-      'Unverified annotations from the pod for the signer.',
-    ),
+    column('UnverifiedUserAnnotations', annotationsCell, 'Unverified annotations from the pod for the signer.'),
   ],
 
   selectableFields: {
@@ -69,6 +55,10 @@ export const podCertificateRequestKind: KindDefinition<PodCertificateRequest> = 
     'spec.nodeName': ({ spec }) => spec.nodeName,
   },
 };
+
+function annotationsCell({ spec }: PodCertificateRequest): string {
+  return formatMap(spec.unverifiedUserAnnotations);
+}
 
 function outcomeOf(status: Status | undefined): string | undefined {
   return status?.conditions?.find(({ type, status }) => outcomes.includes(type) && status === 'True')?.type;
@@ -86,7 +76,7 @@ function validateSpec(spec: Spec): FieldError[] {
     if (uid.length > uidBytesMax) errors.push(tooLong(`spec.${owner}UID`, uidBytesMax));
   }
   const seconds = spec.maxExpirationSeconds ?? 0;
-  const most = /^([^/]+\.)?kubernetes\.io\//.test(spec.signerName ?? '') ? ownSecondsMax : secondsMax;
+  const most = certificateSecondsMax(spec.signerName ?? '');
   if (seconds < secondsMin || seconds > most) {
     errors.push(invalidValue('spec.maxExpirationSeconds', seconds, `must be in the range [${secondsMin}, ${most}]`));
   }

@@ -2,7 +2,7 @@
  * PodSecurityPolicy, removed in Kubernetes 1.25. Stored as written, so that old manifests and their roles still apply, but not
  * enforced. A warning says so and names the replacement.
  */
-import type { JsonSchema } from '../../../machinery/custom/json-schema.ts';
+import { anyObject, type JsonSchema } from '../../../machinery/custom/json-schema.ts';
 import type { KindDefinition, KindVersion } from '../../../machinery/kind.ts';
 import { checkObject } from '../../../machinery/schemas.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
@@ -14,7 +14,6 @@ const openApi: JsonSchema = {
   description: 'Has no effect: Kubernetes has removed it. Label namespaces with pod-security.kubernetes.io/enforce instead.',
   properties: { spec: { type: 'object', description: 'Stored as given, and not interpreted.' } },
 };
-const anything: JsonSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
 
 export const podSecurityPolicyKind: KindDefinition = {
   group: 'policy',
@@ -33,7 +32,7 @@ function versionIn(group: string, removedRelease: string): KindVersion {
     ...(group === 'policy' ? {} : { group }),
     name: 'v1beta1',
     schema: `custom/${group}/v1beta1/PodSecurityPolicy`,
-    shape: customShape(anything),
+    shape: customShape(anyObject),
     openApi,
     decode: ({ metadata }: KubeObject) => checkObject(metadata, 'meta.v1.ObjectMeta'),
     deprecation: `${group}/v1beta1 PodSecurityPolicy has no effect since v1.25; ${now}`,

@@ -2,13 +2,13 @@
 
 import type { KindVersion } from '../../../machinery/kind.ts';
 import { isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
+import { rbacGroup } from '../../../machinery/resources.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { PolicyRule, RoleRef, Subject } from '../../../machinery/types.ts';
-import { invalidValue, invalidWhen, required, unsupported } from '../../objects/field-errors.ts';
+import { checkName, invalidValue, invalidWhen, required, unsupported } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 
-export const rbacGroup = 'rbac.authorization.k8s.io';
 /** v1beta1 has the same form as the current version. */
 export const firstRbac = (kind: string): KindVersion => oldVersion(`${rbacGroup}/v1beta1 ${kind}`, ['1.17', '1.22']);
 
@@ -54,8 +54,7 @@ export function validateBinding({ roleRef, subjects }: Binding, options: { names
   if (apiGroup !== rbacGroup) errors.push(unsupported('roleRef.apiGroup', apiGroup, [rbacGroup]));
   const kinds = options.namespaced ? ['Role', 'ClusterRole'] : ['ClusterRole'];
   if (!kinds.includes(kind)) errors.push(unsupported('roleRef.kind', kind, kinds));
-  if (name === '') errors.push(required('roleRef.name'));
-  else errors.push(...invalidWhen('roleRef.name', name, isPathSegment));
+  errors.push(...checkName('roleRef.name', name, isPathSegment));
   return [...errors, ...(subjects ?? []).flatMap((subject, index) => validateSubject(subject, `subjects[${index}]`, options))];
 }
 

@@ -2,11 +2,11 @@
 
 import type { Column, KindDefinition } from '../../../machinery/kind.ts';
 import { isPathSegment } from '../../../machinery/names.ts';
+import { rbacGroup } from '../../../machinery/resources.ts';
 import type { ClusterRoleBinding, RoleBinding } from '../../../machinery/types.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import {
   firstRbac,
-  rbacGroup,
   roleText,
   setBindingDefaults,
   subjectsText,
@@ -23,32 +23,25 @@ const columns: Column<RoleBinding | ClusterRoleBinding>[] = [
   wideColumn('ServiceAccounts', (binding) => subjectsText(binding, 'ServiceAccount'), 'The service accounts bound to the role.'),
 ];
 
-export const roleBindingKind: KindDefinition<RoleBinding> = {
-  group: rbacGroup,
-  kind: 'RoleBinding',
-  plural: 'rolebindings',
-  namespaced: true,
-  nameCheck: isPathSegment,
-  versions: [{ name: 'v1', schema: 'rbac.v1.RoleBinding' }, firstRbac('RoleBinding')],
-  createOnUpdate: true,
-  generationFields: [],
-  setDefaults: setBindingDefaults,
-  validate: (binding) => validateBinding(binding, { namespaced: true }),
-  validateUpdate: validateRoleRefUpdate,
-  columns,
-};
+export const roleBindingKind = bindingKind<RoleBinding>('RoleBinding', { namespaced: true });
+export const clusterRoleBindingKind = bindingKind<ClusterRoleBinding>('ClusterRoleBinding', { namespaced: false });
 
-export const clusterRoleBindingKind: KindDefinition<ClusterRoleBinding> = {
-  group: rbacGroup,
-  kind: 'ClusterRoleBinding',
-  plural: 'clusterrolebindings',
-  namespaced: false,
-  nameCheck: isPathSegment,
-  versions: [{ name: 'v1', schema: 'rbac.v1.ClusterRoleBinding' }, firstRbac('ClusterRoleBinding')],
-  createOnUpdate: true,
-  generationFields: [],
-  setDefaults: setBindingDefaults,
-  validate: (binding) => validateBinding(binding, { namespaced: false }),
-  validateUpdate: validateRoleRefUpdate,
-  columns,
-};
+function bindingKind<T extends RoleBinding | ClusterRoleBinding>(
+  kind: string,
+  scope: { namespaced: boolean },
+): KindDefinition<T> {
+  return {
+    group: rbacGroup,
+    kind,
+    plural: `${kind.toLowerCase()}s`,
+    namespaced: scope.namespaced,
+    nameCheck: isPathSegment,
+    versions: [{ name: 'v1', schema: `rbac.v1.${kind}` }, firstRbac(kind)],
+    createOnUpdate: true,
+    generationFields: [],
+    setDefaults: setBindingDefaults,
+    validate: (binding) => validateBinding(binding, scope),
+    validateUpdate: validateRoleRefUpdate,
+    columns,
+  };
+}

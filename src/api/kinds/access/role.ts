@@ -2,22 +2,17 @@
 
 import type { Column, KindDefinition } from '../../../machinery/kind.ts';
 import { isPathSegment } from '../../../machinery/names.ts';
+import { rbacGroup } from '../../../machinery/resources.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { ClusterRole, KubeObject, Role } from '../../../machinery/types.ts';
-import { nameColumn } from '../../objects/columns.ts';
+import { createdAtColumn, nameColumn } from '../../objects/columns.ts';
 import { required } from '../../objects/field-errors.ts';
 import { validateLabelSelector } from '../../objects/metadata-validation.ts';
-import { firstRbac, rbacGroup, validateRules } from './rbac-validation.ts';
+import { firstRbac, validateRules } from './rbac-validation.ts';
 
 const columns: Column<KubeObject>[] = [
   nameColumn,
-  {
-    name: 'Created At',
-    type: 'date',
-    priority: 0,
-    description: 'When the object was created.',
-    cell: ({ metadata }) => metadata.creationTimestamp ?? '<unknown>',
-  },
+  { ...createdAtColumn, cell: ({ metadata }) => metadata.creationTimestamp ?? '<unknown>' },
 ];
 
 export const roleKind: KindDefinition<Role> = {

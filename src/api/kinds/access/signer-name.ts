@@ -16,3 +16,7 @@ export function validateSignerName(name: string, field = 'spec.signerName'): Fie
   }
   return isDns1123Subdomain(path).map((detail) => invalidValue(field, path, detail));
 }
+
+/** The longest validity of a pod certificate: 91 days; one day for Kubernetes' own signers. */
+export const certificateSecondsMax = (signer: string): number =>
+  /^([^/]+\.)?kubernetes\.io\//.test(signer) ? 86_400 : 7_862_400;

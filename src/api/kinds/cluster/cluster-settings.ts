@@ -13,11 +13,11 @@ import {
   settingsSchema,
 } from '../../../machinery/settings/cluster-settings.ts';
 import type { JsonSchema as FileSchema } from '../../../machinery/settings/schema-check.ts';
-import { type FieldError, omitted } from '../../../machinery/status.ts';
+import { omitted } from '../../../machinery/status.ts';
 import type { ClusterSettings } from '../../../machinery/types.ts';
 import { customShape } from '../../custom-schemas/shapes.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import { notPermitted } from '../../objects/field-errors.ts';
+import { invalidValue, notPermitted } from '../../objects/field-errors.ts';
 
 const openApi: JsonSchema = {
   type: 'object',
@@ -78,23 +78,11 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     if (mark !== undefined) next.metadata.annotations = { ...next.metadata.annotations, [backupOfFiles]: mark };
   },
   validate: ({ spec }) =>
-    checkSettings(spec).problems.map(
-      ({ path, text }): FieldError => ({
-        type: 'Invalid',
-        field: path ? `spec.${path}` : 'spec',
-        value: omitted,
-        detail: text,
-      }),
-    ),
-  validateCreate: ({ metadata }) =>
-    metadata.name === settingsName
-      ? []
-      : [
-          notPermitted(
-            'metadata.name',
-            `only the object named ${settingsName} takes effect: kubectl edit clustersettings ${settingsName}`,
-          ),
-        ],
+    checkSettings(spec).problems.map(({ path, text }) => invalidValue(path ? `spec.${path}` : 'spec', omitted, text)),
+  validateCreate({ metadata }) {
+    const detail = `only the object named ${settingsName} takes effect: kubectl edit clustersettings ${settingsName}`;
+    return metadata.name === settingsName ? [] : [notPermitted('metadata.name', detail)];
+  },
   warnings(next, previous) {
     const encrypts = ({ spec }: ClusterSettings) => encryptsSecrets(spec?.encryption);
     if (encrypts(next) || (previous && !encrypts(previous))) return [];

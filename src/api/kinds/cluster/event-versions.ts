@@ -14,11 +14,8 @@ const names: [newer: string, core: string][] = [
 ];
 
 export const toCoreEvent = (event: KubeObject) => renamed(event, names);
-export const fromCoreEvent = (event: KubeObject) =>
-  renamed(
-    event,
-    names.map(([newer, core]) => [core, newer]),
-  );
+const reversed = names.map(([newer, core]): [string, string] => [core, newer]);
+export const fromCoreEvent = (event: KubeObject) => renamed(event, reversed);
 
 function renamed(event: KubeObject, pairs: [from: string, to: string][]): KubeObject {
   const { ...result } = event as unknown as JsonObject;

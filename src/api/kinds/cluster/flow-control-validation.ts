@@ -1,7 +1,12 @@
 /** Validates FlowSchemas and PriorityLevelConfigurations. Source: the API reference; messages are Kubernetes'. */
 
 import { ownProperty } from '../../../lib/own-property.ts';
-import { defaultFlowSchemas, defaultPriorityLevels } from '../../../machinery/flow-control-defaults.ts';
+import {
+  defaultFlowSchemas,
+  defaultPriorityLevels,
+  type FlowSpec,
+  type LevelSpec,
+} from '../../../machinery/flow-control-defaults.ts';
 import type { FlowSchema, PriorityLevelConfiguration } from '../../../machinery/kind-types.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
@@ -17,8 +22,6 @@ import {
   unsupported,
 } from '../../objects/field-errors.ts';
 
-export type FlowSpec = NonNullable<FlowSchema['spec']>;
-export type LevelSpec = NonNullable<PriorityLevelConfiguration['spec']>;
 type FlowRule = NonNullable<FlowSpec['rules']>[number];
 type Subject = FlowRule['subjects'][number];
 

@@ -1,14 +1,9 @@
 /** FlowSchema and PriorityLevelConfiguration: how the API server's capacity is shared between requests. */
+import type { FlowSpec, LevelSpec } from '../../../machinery/flow-control-defaults.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { FlowSchema, PriorityLevelConfiguration } from '../../../machinery/kind-types.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
-import {
-  type FlowSpec,
-  type LevelSpec,
-  validateFlowSpec,
-  validateFlowStatus,
-  validateLevelSpec,
-} from './flow-control-validation.ts';
+import { validateFlowSpec, validateFlowStatus, validateLevelSpec } from './flow-control-validation.ts';
 
 const group = 'flowcontrol.apiserver.k8s.io';
 const precedenceDefault = 1000;
@@ -20,14 +15,11 @@ export const flowSchemaKind: KindDefinition<FlowSchema> = {
   namespaced: false,
   versions: [{ name: 'v1', schema: 'flowcontrol.v1.FlowSchema' }],
   hasStatus: true,
+  initialStatus: {},
   statusKeeps: 'all',
 
   setDefaults({ spec }) {
     if (spec) spec.matchingPrecedence ||= precedenceDefault;
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   validate: ({ metadata, spec }) => validateFlowSpec(spec ?? ({} as FlowSpec), metadata.name),
@@ -59,6 +51,7 @@ export const priorityLevelConfigurationKind: KindDefinition<PriorityLevelConfigu
   namespaced: false,
   versions: [{ name: 'v1', schema: 'flowcontrol.v1.PriorityLevelConfiguration' }],
   hasStatus: true,
+  initialStatus: {},
   statusKeeps: 'all',
 
   setDefaults({ spec }) {
@@ -75,10 +68,6 @@ export const priorityLevelConfigurationKind: KindDefinition<PriorityLevelConfigu
     queuing.handSize ||= 8;
     queuing.queues ||= 64;
     queuing.queueLengthLimit ||= 50;
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   validate: ({ metadata, spec }) => validateLevelSpec(spec ?? ({} as LevelSpec), metadata.name),

@@ -1,28 +1,28 @@
 /** LimitRange: limits and defaults for single objects of a namespace. */
-import type { Column, KindDefinition } from '../../../machinery/kind.ts';
+import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { LimitRange } from '../../../machinery/kind-types.ts';
 import { isQualifiedName } from '../../../machinery/names.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
+import type { Amounts } from '../../../machinery/pods/pod-resources.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { nameColumn } from '../../objects/columns.ts';
-import { checkQuantity, duplicate, invalidValue, invalidWhen, notPermitted, required } from '../../objects/field-errors.ts';
+import { createdAtColumn, nameColumn } from '../../objects/columns.ts';
+import {
+  checkQuantity,
+  duplicate,
+  duplicateDetector,
+  invalidValue,
+  invalidWhen,
+  notPermitted,
+  required,
+} from '../../objects/field-errors.ts';
 import { contradictions } from '../pods/limit-contradictions.ts';
 import { validateContainerResourceName, validateResourceName } from '../pods/resource-validation.ts';
 
-type Amounts = Record<string, string>;
 /** The official model cannot represent a field named `default`. */
 type Item = Omit<NonNullable<LimitRange['spec']>['limits'][number], '_default'> & { default?: Amounts };
 
 const standardTypes = ['Pod', 'Container', 'PersistentVolumeClaim'];
 const amountFields = ['max', 'min', 'default', 'defaultRequest', 'maxLimitRequestRatio'] as const;
-
-export const createdAtColumn: Column<LimitRange> = {
-  name: 'Created At',
-  type: 'date',
-  priority: 0,
-  description: 'When the object was created.',
-  cell: ({ metadata }) => metadata.creationTimestamp ?? null,
-};
 
 export const limitRangeKind: KindDefinition<LimitRange> = {
   group: '',
@@ -40,12 +40,11 @@ export const limitRangeKind: KindDefinition<LimitRange> = {
 
   validate({ spec }) {
     const errors: FieldError[] = [];
-    const types = new Set<string>();
+    const isRepeated = duplicateDetector<string>();
     for (const [index, item] of (spec?.limits ?? []).entries()) {
       const path = `spec.limits[${index}]`;
       errors.push(...validateType(item.type, `${path}.type`));
-      if (types.has(item.type)) errors.push(duplicate(`${path}.type`, item.type));
-      types.add(item.type);
+      if (isRepeated(item.type)) errors.push(duplicate(`${path}.type`, item.type));
       errors.push(...validateItem(item, path));
     }
     return errors;

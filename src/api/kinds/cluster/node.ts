@@ -8,7 +8,7 @@ import type { FieldError } from '../../../machinery/status.ts';
 import type { Node } from '../../../machinery/types.ts';
 import { checkCidr } from '../../objects/addresses.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
-import { duplicate, externalOnly, invalidValue, notPermitted } from '../../objects/field-errors.ts';
+import { duplicate, duplicateDetector, externalOnly, invalidValue, notPermitted } from '../../objects/field-errors.ts';
 import { validateTaints } from '../pods/placement-validation.ts';
 import { checkAmount } from '../pods/resource-validation.ts';
 
@@ -76,7 +76,7 @@ export const nodeKind: KindDefinition<Node> = {
     delete status?.config;
   },
 
-  validateStatusUpdate: (next) => validateStatus(next),
+  validateStatusUpdate: validateStatus,
 
   columns: [
     nameColumn,
@@ -142,11 +142,9 @@ function validateStatus({ status }: Node): FieldError[] {
   const swap = status?.nodeInfo?.swap?.capacity;
   if (swap != null && swap <= 0)
     errors.push(...externalOnly([invalidValue('metadata.nodeSwapStatus.capacity', swap, 'must be greater than zero')]));
-  const seen = new Set<string>();
-  for (const [index, { type, address: value }] of (status?.addresses ?? []).entries()) {
-    const identity = `${type}/${value}`;
-    if (seen.has(identity)) errors.push(duplicate(`status.addresses[${index}]`, { type, address: value }));
-    seen.add(identity);
+  const isRepeated = duplicateDetector<string>();
+  for (const [index, { type, address }] of (status?.addresses ?? []).entries()) {
+    if (isRepeated(`${type}/${address}`)) errors.push(duplicate(`status.addresses[${index}]`, { type, address }));
   }
   return errors;
 }

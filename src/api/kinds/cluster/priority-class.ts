@@ -2,7 +2,7 @@
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PriorityClass } from '../../../machinery/kind-types.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { ageColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
+import { ageColumn, booleanColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
 import { checkImmutable, checkOneOf, notPermitted } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 
@@ -46,14 +46,11 @@ export const priorityClassKind: KindDefinition<PriorityClass> = {
   columns: [
     nameColumn,
     integerColumn('Value', ({ value }) => value ?? 0, 'The priority of its pods.'),
-    {
-      ...column(
-        'Global-Default',
-        ({ globalDefault }) => globalDefault ?? false,
-        'Whether it is the default for pods without a PriorityClass.',
-      ),
-      type: 'boolean',
-    },
+    booleanColumn(
+      'Global-Default',
+      ({ globalDefault }) => globalDefault ?? false,
+      'Whether it is the default for pods without a PriorityClass.',
+    ),
     ageColumn,
     column('PreemptionPolicy', ({ preemptionPolicy }) => preemptionPolicy ?? '', 'Whether its pods preempt lower-priority pods.'),
   ],

@@ -3,13 +3,13 @@
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ResourceQuota } from '../../../machinery/kind-types.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
+import type { Amounts } from '../../../machinery/pods/pod-resources.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { invalidValue, required } from '../../objects/field-errors.ts';
 import { checkAmount, isStandardResource, validateResourceName } from '../pods/resource-validation.ts';
 
-type Amounts = Record<string, string>;
 type Spec = NonNullable<ResourceQuota['spec']>;
 type Requirement = NonNullable<NonNullable<Spec['scopeSelector']>['matchExpressions']>[number];
 
@@ -39,16 +39,13 @@ export const resourceQuotaKind: KindDefinition<ResourceQuota> = {
   namespaced: true,
   versions: [{ name: 'v1', schema: 'core.v1.ResourceQuota' }],
   hasStatus: true,
+  initialStatus: {},
   generationFields: [],
 
   setDefaults({ spec, status }) {
     canonicalizeQuantities(spec?.hard);
     canonicalizeQuantities(status?.hard);
     canonicalizeQuantities(status?.used);
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   validate: ({ spec }) => [...validateAmounts(spec?.hard, 'spec.hard'), ...validateScopes(spec ?? {})],

@@ -1,4 +1,6 @@
 /** Secret: data with restricted access. Values are base64; `stringData` accepts plain text and is never stored. */
+
+import { isObject } from '../../../lib/json.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Secret } from '../../../machinery/types.ts';
@@ -87,9 +89,7 @@ function validateJson(data: Record<string, string>, key: string): FieldError[] {
 function notAnObject(text: string): string | undefined {
   if (text === '') return 'unexpected end of JSON input';
   try {
-    const value: unknown = JSON.parse(text);
-    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return undefined;
-    return 'must be a JSON object';
+    return isObject(JSON.parse(text)) ? undefined : 'must be a JSON object';
   } catch {
     return 'must be valid JSON';
   }

@@ -1,9 +1,9 @@
 /** Validates the status of a ResourceClaim: allocation, consumers and device status. */
 
-import { isIP } from 'node:net';
 import type { AllocatedDevice, Allocation, ResourceClaim } from '../../../machinery/device-types.ts';
 import { isDns1123Label, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
+import { isCidr } from '../../custom-resources/formats.ts';
 import { validateConditions } from '../../objects/conditions.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
 import {
@@ -46,22 +46,10 @@ export function validateClaimStatus(next: ResourceClaim, previous: ResourceClaim
   const { allocation, reservedFor = [], devices } = next.status ?? {};
   const before = previous.status ?? {};
   const allocated = new Set(allocation?.devices?.results?.map(identityOf));
+  const checkDevice = (device: DeviceStatus, path: string) => validateDeviceStatus(device, allocated, path);
   const errors = [
-    ...validateItems(
-      reservedFor,
-      reservationsMax,
-      'status.reservedFor',
-      (consumer, path) =>
-        (['resource', 'name', 'uid'] as const).flatMap((name) => (consumer[name] ? [] : [required(`${path}.${name}`)])),
-      ({ uid }) => uid,
-    ),
-    ...validateItems(
-      devices,
-      Number.POSITIVE_INFINITY,
-      'status.devices',
-      (device, path) => validateDeviceStatus(device, allocated, path),
-      identityOf,
-    ),
+    ...validateItems(reservedFor, reservationsMax, 'status.reservedFor', validateConsumer, ({ uid }) => uid),
+    ...validateItems(devices, Number.POSITIVE_INFINITY, 'status.devices', checkDevice, identityOf),
   ];
   if (reservedFor.length > 0 && !allocation) {
     errors.push(notPermitted('status.reservedFor', 'may not be specified when `allocated` is not set'));
@@ -77,6 +65,9 @@ export function validateClaimStatus(next: ResourceClaim, previous: ResourceClaim
   if (before.allocation) return [...errors, ...checkImmutable('status.allocation', allocation, before.allocation)];
   return [...errors, ...validateAllocation(allocation, requestNamesOf(next.spec.devices ?? {}))];
 }
+
+const validateConsumer = (consumer: { resource: string; name: string; uid: string }, path: string): FieldError[] =>
+  (['resource', 'name', 'uid'] as const).flatMap((name) => (consumer[name] ? [] : [required(`${path}.${name}`)]));
 
 const identityOf = ({ driver, pool, device, shareID }: Pick<AllocatedDevice, 'driver' | 'pool' | 'device' | 'shareID'>): string =>
   [driver, pool, device, ...(shareID ? [shareID] : [])].join('/');
@@ -118,14 +109,9 @@ export function validateBindingConditions(
   path: string,
 ): FieldError[] {
   const [good, bad] = [bindingConditions ?? [], bindingFailureConditions ?? []];
+  const checkCondition = (condition: string, at: string) => invalidWhen(at, condition, isQualifiedName);
   const check = (field: string, conditions: string[]) =>
-    validateItems(
-      conditions,
-      bindingConditionsMax,
-      `${path}.${field}`,
-      (condition, at) => invalidWhen(at, condition, isQualifiedName),
-      (condition) => condition,
-    );
+    validateItems(conditions, bindingConditionsMax, `${path}.${field}`, checkCondition, (condition) => condition);
   const errors = [...check('bindingConditions', good), ...check('bindingFailureConditions', bad)];
   for (const [index, condition] of bad.entries()) {
     if (!good.includes(condition)) continue;
@@ -160,22 +146,8 @@ function validateDeviceStatus(status: DeviceStatus, allocated: ReadonlySet<strin
   if (bytesOf(hardwareAddress) > hardwareAddressBytesMax) {
     errors.push(tooLong(`${network}.hardwareAddress`, hardwareAddressBytesMax));
   }
-  return [
-    ...errors,
-    ...validateItems(
-      ips,
-      addressesMax,
-      `${network}.ips`,
-      (address, at) => (isInterfaceAddress(address) ? [] : [invalidValue(at, address, addressProblem)]),
-      (address) => address,
-    ),
-  ];
+  const checkAddress = (ip: string, at: string) => (isCidr(ip) ? [] : [invalidValue(at, ip, addressProblem)]);
+  return [...errors, ...validateItems(ips, addressesMax, `${network}.ips`, checkAddress, (ip) => ip)];
 }
 
 const addressProblem = 'must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)';
-
-function isInterfaceAddress(text: string): boolean {
-  const [address = '', length = '', ...more] = text.split('/');
-  const family = isIP(address);
-  return family > 0 && more.length === 0 && /^\d{1,3}$/.test(length) && Number(length) <= (family === 4 ? 32 : 128);
-}

@@ -9,9 +9,9 @@ import type { FieldError } from '../../../machinery/status.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
-import { checkName, required } from '../../objects/field-errors.ts';
+import { checkCount, checkName, required } from '../../objects/field-errors.ts';
 import { validateTaint } from './device-validation.ts';
-import { tooMany, validatePoolName } from './names.ts';
+import { validatePoolName } from './names.ts';
 
 const conditionsMax = 8;
 
@@ -41,10 +41,7 @@ export const deviceTaintRuleKind: KindDefinition<DeviceTaintRule> = {
     return [...errors, ...validateTaint(spec.taint, 'spec.taint', previous?.spec.taint)];
   },
 
-  validateStatusUpdate({ status }) {
-    const count = status?.conditions?.length ?? 0;
-    return count > conditionsMax ? [tooMany('status.conditions', count, conditionsMax)] : [];
-  },
+  validateStatusUpdate: ({ status }) => checkCount('status.conditions', status?.conditions?.length ?? 0, conditionsMax),
 
   columns: [
     nameColumn,

@@ -3,9 +3,18 @@ import type { Device, DeviceAttribute, DeviceCapacity, DeviceTaint } from '../..
 import { isDns1123Label, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
 import { isQuantity, quantityProblem } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { checkName, checkOneOf, invalidValue, invalidWhen, notPermitted, required, tooLong } from '../../objects/field-errors.ts';
+import {
+  checkCount,
+  checkName,
+  checkOneOf,
+  invalidValue,
+  invalidWhen,
+  notPermitted,
+  required,
+  tooLong,
+} from '../../objects/field-errors.ts';
 import { validateBindingConditions } from './allocation-validation.ts';
-import { tooMany, validateItems, validateQualifiedName } from './names.ts';
+import { validateItems, validateQualifiedName } from './names.ts';
 import { validatePolicy } from './policy-validation.ts';
 import { taintEffects } from './request-validation.ts';
 
@@ -40,16 +49,7 @@ export function validateDevice(device: Device, path: string): FieldError[] {
   return [
     ...errors,
     ...validateItems(taints, taintsMax, `${path}.taints`, (taint, at) => validateTaint(taint, at)),
-    ...validateItems(
-      consumesCounters,
-      consumedSetsMax,
-      `${path}.consumesCounters`,
-      ({ counterSet, counters }, at) => [
-        ...checkName(`${at}.counterSet`, counterSet, isDns1123Label),
-        ...validateAmounts(counters, `${at}.counters`),
-      ],
-      ({ counterSet }) => counterSet,
-    ),
+    ...validateItems(consumesCounters, consumedSetsMax, `${path}.consumesCounters`, validateConsumed, (one) => one.counterSet),
     ...validateBindingConditions(device, path),
   ];
 }
@@ -92,10 +92,15 @@ export const validateCounters = ({ name, counters }: { name: string; counters: C
   ...validateAmounts(counters, `${path}.counters`),
 ];
 
+const validateConsumed = ({ counterSet, counters }: { counterSet: string; counters: Counters }, path: string): FieldError[] => [
+  ...checkName(`${path}.counterSet`, counterSet, isDns1123Label),
+  ...validateAmounts(counters, `${path}.counters`),
+];
+
 function validateAmounts(counters: Counters | undefined, path: string): FieldError[] {
   const entries = Object.entries(counters ?? {});
   if (entries.length === 0) return [required(path)];
-  if (entries.length > countersMax) return [tooMany(path, entries.length, countersMax)];
+  if (entries.length > countersMax) return checkCount(path, entries.length, countersMax);
   return entries.flatMap(([name, { value }]) => [
     ...invalidWhen(path, name, isDns1123Label),
     ...(isQuantity(value) ? [] : [invalidValue(`${path}[${name}].value`, value, quantityProblem(String(value)) ?? '')]),

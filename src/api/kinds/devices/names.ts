@@ -2,7 +2,15 @@
 import { isDns1123Subdomain, subdomainLengthMax } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
-import { checkName, duplicate, invalidValue, invalidWhen, required, tooLong } from '../../objects/field-errors.ts';
+import {
+  checkCount,
+  duplicate,
+  duplicateDetector,
+  invalidValue,
+  invalidWhen,
+  required,
+  tooLong,
+} from '../../objects/field-errors.ts';
 
 const identifierMax = 32;
 const identifierProblem =
@@ -40,9 +48,6 @@ function validateIdentifier(id: string, path: string): FieldError[] {
   return /^[A-Za-z_]\w*$/.test(id) ? errors : [...errors, invalidValue(path, id, identifierProblem)];
 }
 
-export const validateClassName = (name: string | undefined, path: string): FieldError[] =>
-  checkName(path, name, isDns1123Subdomain);
-
 export const validateUid = (uid: string, path: string): FieldError[] =>
   uuid.test(uid) ? [] : [invalidValue(path, uid, uuidProblem)];
 
@@ -55,20 +60,12 @@ export function validateItems<T>(
   keyOf?: (item: T) => unknown,
 ): FieldError[] {
   const all = items ?? [];
-  if (all.length > countMax) return [tooMany(path, all.length, countMax)];
+  if (all.length > countMax) return checkCount(path, all.length, countMax);
   const errors = all.flatMap((item, index) => validate(item, `${path}[${index}]`));
-  const seen = new Set<unknown>();
+  const isRepeated = duplicateDetector();
   for (const [index, item] of all.entries()) {
     const key = keyOf?.(item);
-    if (key !== undefined && seen.has(key)) errors.push(duplicate(`${path}[${index}]`, key));
-    seen.add(key);
+    if (key !== undefined && isRepeated(key)) errors.push(duplicate(`${path}[${index}]`, key));
   }
   return errors;
 }
-
-export const tooMany = (field: string, count: number, countMax: number): FieldError => ({
-  type: 'TooMany',
-  field,
-  value: count,
-  detail: `must have at most ${countMax} item${countMax === 1 ? '' : 's'}`,
-});

@@ -8,7 +8,7 @@ import type {
   DeviceSelector,
   DeviceToleration,
 } from '../../../machinery/device-types.ts';
-import { isDns1123Label, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
+import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
 import {
@@ -22,7 +22,7 @@ import {
   tooLong,
   unsupported,
 } from '../../objects/field-errors.ts';
-import { validateClassName, validateFullName, validateItems, validateQualifiedName } from './names.ts';
+import { validateFullName, validateItems, validateQualifiedName } from './names.ts';
 
 type Exactly = NonNullable<DeviceRequest['exactly']>;
 type Configuration = Pick<NonNullable<NonNullable<DeviceClass['spec']>['config']>[number], 'opaque'>;
@@ -93,7 +93,7 @@ function validateRequest({ name, exactly, firstAvailable }: DeviceRequest, path:
 
 function validateDetails({ deviceClassName, selectors, allocationMode, count, tolerations, capacity }: Exactly, path: string) {
   return [
-    ...validateClassName(deviceClassName, `${path}.deviceClassName`),
+    ...checkName(`${path}.deviceClassName`, deviceClassName, isDns1123Subdomain),
     ...validateSelectors(selectors, `${path}.selectors`),
     ...validateAmount(allocationMode, Number(count ?? 0), path),
     ...validateItems(tolerations, tolerationsMax, `${path}.tolerations`, validateToleration),
@@ -156,13 +156,8 @@ function validateConstraint(
 }
 
 export function validateRequestNames(requests: string[] | undefined, names: ReadonlySet<string>, path: string): FieldError[] {
-  return validateItems(
-    requests,
-    requestsMax,
-    path,
-    (name, at) => validateRequestName(name, names, at),
-    (name) => name,
-  );
+  const check = (name: string, at: string) => validateRequestName(name, names, at);
+  return validateItems(requests, requestsMax, path, check, (name) => name);
 }
 
 export function validateRequestName(name: string, names: ReadonlySet<string>, path: string): FieldError[] {

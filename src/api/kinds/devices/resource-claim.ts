@@ -17,16 +17,13 @@ export const resourceClaimKind: KindDefinition<ResourceClaim> = {
   namespaced: true,
   versions: [{ name: 'v1', schema: 'resource.v1.ResourceClaim' }],
   hasStatus: true,
+  initialStatus: {},
   generationFields: [],
 
   setDefaults(claim) {
     claim.spec ??= {};
     claim.spec.devices ??= {};
     setRequestDefaults(claim.spec.devices);
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   // Checked only on create: a stored claim that violates a newer rule could not be fixed.

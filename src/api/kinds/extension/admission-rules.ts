@@ -2,7 +2,17 @@
 import { isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Rule } from '../../objects/admission-rules.ts';
-import { checkName, checkOneOf, duplicate, invalidValue, required, unsupported } from '../../objects/field-errors.ts';
+import { checkEach } from '../../objects/check-each.ts';
+import {
+  checkName,
+  checkOneOf,
+  duplicate,
+  duplicateDetector,
+  invalidValue,
+  required,
+  tooMany,
+  unsupported,
+} from '../../objects/field-errors.ts';
 
 const operations = ['*', 'CONNECT', 'CREATE', 'DELETE', 'UPDATE'];
 const words = { operations: 'operations', apiGroups: 'API groups', apiVersions: 'API versions' };
@@ -47,20 +57,13 @@ function validateResources(resources: string[], path: string): FieldError[] {
   ];
 }
 
-export function validateMatchConditions(
-  conditions: { name: string; expression: string }[] | undefined,
-  path: string,
-): FieldError[] {
-  const list = conditions ?? [];
-  if (list.length > conditionsMax) {
-    return [{ type: 'TooMany', field: path, detail: `must have at most ${conditionsMax} items` }];
-  }
-  const names = new Set<string>();
-  return list.flatMap(({ name, expression }, index) => {
-    const errors = checkName(`${path}[${index}].name`, name, isQualifiedName);
-    if (!expression?.trim()) errors.push(required(`${path}[${index}].expression`));
-    if (names.has(name)) errors.push(duplicate(`${path}[${index}].name`, name));
-    names.add(name);
+export function validateMatchConditions(conditions: { name: string; expression: string }[] = [], path: string): FieldError[] {
+  if (conditions.length > conditionsMax) return [tooMany(path, conditionsMax)];
+  const isRepeated = duplicateDetector<string>();
+  return checkEach(conditions, path, ({ name, expression }, at) => {
+    const errors = checkName(`${at}.name`, name, isQualifiedName);
+    if (!expression?.trim()) errors.push(required(`${at}.expression`));
+    if (isRepeated(name)) errors.push(duplicate(`${at}.name`, name));
     return errors;
   });
 }

@@ -1,5 +1,6 @@
 /** APIService: the server of a group version, either local (no Service) or a Service in the cluster. */
 
+import { conditionOf } from '../../../machinery/conditions.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { ApiService } from '../../../machinery/kind-types.ts';
 import { isDns1035Label, isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
@@ -58,8 +59,8 @@ function serviceCell({ spec }: ApiService): string {
   return spec?.service ? `${spec.service.namespace}/${spec.service.name}` : 'Local';
 }
 
-function availableCell({ status }: ApiService): string {
-  const condition = status?.conditions?.find(({ type }) => type === 'Available');
+function availableCell(service: ApiService): string {
+  const condition = conditionOf(service, 'Available');
   if (!condition) return 'Unknown';
   return condition.status === 'True' ? 'True' : `${condition.status} (${condition.reason ?? ''})`;
 }
@@ -91,8 +92,8 @@ function validateSpec({ spec }: ApiService): FieldError[] {
 
 function validateService(spec: ApiService['spec']): FieldError[] {
   const { service, caBundle, insecureSkipTLSVerify: insecure = false } = spec ?? {};
+  const errors: FieldError[] = [];
   if (!service) {
-    const errors: FieldError[] = [];
     if (caBundle) errors.push(invalidValue('spec.caBundle', caBundle, 'local APIServices may not have a caBundle'));
     if (insecure) {
       const detail = 'local APIServices may not have insecureSkipTLSVerify';
@@ -100,7 +101,6 @@ function validateService(spec: ApiService['spec']): FieldError[] {
     }
     return errors;
   }
-  const errors: FieldError[] = [];
   if (!service.namespace) errors.push(required('spec.service.namespace'));
   if (!service.name) errors.push(required('spec.service.name'));
   errors.push(...checkPortNumber('spec.service.port', service.port ?? httpsPort));

@@ -18,7 +18,7 @@ import {
   validateNewDefinition,
 } from '../../custom-resources/definition-validation.ts';
 import { definitionWarnings } from '../../custom-resources/definition-warnings.ts';
-import { column, nameColumn, wideColumn } from '../../objects/columns.ts';
+import { column, createdAtColumn, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { oldVersion } from '../old-versions.ts';
 import { fromFirstDefinition, toFirstDefinition } from './custom-resource-definition-versions.ts';
 
@@ -77,7 +77,7 @@ export const customResourceDefinitionKind: KindDefinition<CustomResourceDefiniti
   nameCheck: definitionNameProblems,
   anyFinalizers: true,
   validate: validateDefinition,
-  validateCreate: (definition) => validateNewDefinition(definition),
+  validateCreate: validateNewDefinition,
   validateUpdate: validateDefinitionUpdate,
   validateStatusUpdate: validateDefinitionStatus,
   warnings: definitionWarnings,
@@ -86,20 +86,11 @@ export const customResourceDefinitionKind: KindDefinition<CustomResourceDefiniti
     nameColumn,
     column('Scope', ({ spec }) => spec.scope, 'Namespaced or Cluster.'),
     column('Versions', versionsCell, 'The versions in which it is served.'),
-    {
-      name: 'Created At',
-      type: 'date',
-      priority: 0,
-      description: 'When it was created.',
-      cell: ({ metadata }) => metadata.creationTimestamp ?? null,
-    },
+    { ...createdAtColumn, description: 'When it was created.' },
     wideColumn('Group', ({ spec }) => spec.group, 'The group of its objects.'),
     wideColumn('Kind', ({ spec }) => spec.names.kind, 'The kind of its objects.'),
     wideColumn('ShortNames', ({ spec }) => (spec.names.shortNames ?? []).join(','), 'The short names for kubectl.'),
-    {
-      ...wideColumn('Established', isEstablished, 'Whether it is served.'),
-      type: 'boolean',
-    },
+    { ...wideColumn('Established', isEstablished, 'Whether it is served.'), type: 'boolean' },
   ],
 };
 

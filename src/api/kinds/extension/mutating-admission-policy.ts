@@ -5,24 +5,26 @@ import type { FieldError } from '../../../machinery/status.ts';
 import { compileMutations, type MutationSpec } from '../../expressions/mutations.ts';
 import { ageColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
 import { checkOneOf, invalidValue, required, unsupported } from '../../objects/field-errors.ts';
-import { paramKindCell, paramRefCell, setMatchDefaults, validateShared, validateSharedBinding } from './policy-parts.ts';
+import {
+  bindingColumns,
+  paramKindCell,
+  policyKind,
+  setMatchDefaults,
+  validateShared,
+  validateSharedBinding,
+} from './policy-parts.ts';
 
 type Mutation = NonNullable<MutationSpec['mutations']>[number];
 
-const group = 'admissionregistration.k8s.io';
 /** DELETE has no object to mutate. */
 const operations = ['*', 'CONNECT', 'CREATE', 'UPDATE'];
 const sources = { ApplyConfiguration: 'applyConfiguration', JSONPatch: 'jsonPatch' } as const;
 
 export const mutatingAdmissionPolicyKind: KindDefinition<MutatingAdmissionPolicy> = {
-  group,
+  ...policyKind,
   kind: 'MutatingAdmissionPolicy',
   plural: 'mutatingadmissionpolicies',
-  categories: ['api-extensions'],
-  namespaced: false,
-  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.MutatingAdmissionPolicy' }],
-  needsVersion: true,
 
   setDefaults({ spec }) {
     if (!spec) return;
@@ -35,9 +37,7 @@ export const mutatingAdmissionPolicyKind: KindDefinition<MutatingAdmissionPolicy
     ...validateRules(spec.matchConstraints, 'spec.matchConstraints'),
     ...(spec.mutations?.length ? [] : [required('spec.mutations', 'mutations must contain at least one item')]),
     ...(spec.mutations ?? []).flatMap((mutation, index) => validateMutation(mutation, `spec.mutations[${index}]`)),
-    ...(spec.reinvocationPolicy
-      ? checkOneOf('spec.reinvocationPolicy', spec.reinvocationPolicy, ['IfNeeded', 'Never'])
-      : [required('spec.reinvocationPolicy')]),
+    ...checkOneOf('spec.reinvocationPolicy', spec.reinvocationPolicy, ['IfNeeded', 'Never']),
     ...compileMutations(spec).errors,
   ],
 
@@ -50,14 +50,10 @@ export const mutatingAdmissionPolicyKind: KindDefinition<MutatingAdmissionPolicy
 };
 
 export const mutatingAdmissionPolicyBindingKind: KindDefinition<MutatingAdmissionPolicyBinding> = {
-  group,
+  ...policyKind,
   kind: 'MutatingAdmissionPolicyBinding',
   plural: 'mutatingadmissionpolicybindings',
-  categories: ['api-extensions'],
-  namespaced: false,
-  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.MutatingAdmissionPolicyBinding' }],
-  needsVersion: true,
 
   setDefaults({ spec }) {
     if (spec?.matchResources) setMatchDefaults(spec.matchResources);
@@ -65,12 +61,7 @@ export const mutatingAdmissionPolicyBindingKind: KindDefinition<MutatingAdmissio
 
   validate: ({ spec = {} }) => [...validateSharedBinding(spec), ...validateRules(spec.matchResources, 'spec.matchResources')],
 
-  columns: [
-    nameColumn,
-    column('PolicyName', ({ spec }) => spec?.policyName ?? '', 'The policy that it binds.'),
-    column('ParamRef', ({ spec }) => paramRefCell(spec?.paramRef), 'The parameters.'),
-    ageColumn,
-  ],
+  columns: bindingColumns,
 };
 
 function validateRules(match: MutationSpec['matchConstraints'], path: string): FieldError[] {
@@ -83,7 +74,6 @@ function validateRules(match: MutationSpec['matchConstraints'], path: string): F
 
 function validateMutation(mutation: Mutation, path: string): FieldError[] {
   const { patchType } = mutation;
-  if (!patchType) return [required(`${path}.patchType`)];
   const errors = checkOneOf(`${path}.patchType`, patchType, Object.keys(sources));
   if (errors.length > 0) return errors;
   return Object.entries(sources).flatMap(([type, field]) => {

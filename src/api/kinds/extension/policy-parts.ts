@@ -1,10 +1,13 @@
 /** What validating and mutating admission policies and their bindings have in common. */
 
+import type { Column } from '../../../machinery/kind.ts';
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding } from '../../../machinery/kind-types.ts';
 import { isDns1035Label, isDns1123Subdomain, isPathSegment } from '../../../machinery/names.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import type { LabelSelector } from '../../../machinery/types.ts';
+import type { KubeObject, LabelSelector } from '../../../machinery/types.ts';
+import { checkEach } from '../../objects/check-each.ts';
+import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import {
   checkName,
   checkOneOf,
@@ -22,6 +25,15 @@ type Spec = Omit<NonNullable<ValidatingAdmissionPolicy['spec']>, 'validations' |
 type BindingSpec = Partial<Omit<NonNullable<ValidatingAdmissionPolicyBinding['spec']>, 'validationActions'>>;
 type Match = NonNullable<Spec['matchConstraints']>;
 
+/** What the definitions of the four kinds have in common. */
+export const policyKind = {
+  group: 'admissionregistration.k8s.io',
+  categories: ['api-extensions'],
+  namespaced: false,
+  anyFinalizers: true,
+  needsVersion: true,
+};
+
 const reservedWords =
   /^(true|false|null|in|as|break|const|continue|else|for|function|if|import|let|loop|package|namespace|return|var|void|while)$/;
 
@@ -36,19 +48,21 @@ export function paramKindCell(kind: Spec['paramKind']): string {
   return kind ? `${kind.apiVersion}/${kind.kind}` : '<unset>';
 }
 
-export function paramRefCell(reference: BindingSpec['paramRef']): string {
+export const bindingColumns: Column<KubeObject & { spec?: BindingSpec }>[] = [
+  nameColumn,
+  column('PolicyName', ({ spec }) => spec?.policyName ?? '', 'The policy that it binds.'),
+  column('ParamRef', ({ spec }) => paramRefCell(spec?.paramRef), 'The parameters.'),
+  ageColumn,
+];
+
+function paramRefCell(reference: BindingSpec['paramRef']): string {
   if (!reference) return '<unset>';
   if (reference.name) return `${reference.namespace || '*'}/${reference.name}`;
   return formatLabelSelector(reference.selector);
 }
 
-export function validateShared({
-  failurePolicy,
-  paramKind,
-  matchConstraints,
-  matchConditions,
-  variables = [],
-}: Spec): FieldError[] {
+export function validateShared(spec: Spec): FieldError[] {
+  const { failurePolicy, paramKind, matchConstraints, matchConditions, variables = [] } = spec;
   const errors = checkOneOf('spec.failurePolicy', failurePolicy, ['Fail', 'Ignore']);
   if (paramKind) errors.push(...validateParamKind(paramKind));
   if (!matchConstraints) errors.push(required('spec.matchConstraints'));
@@ -84,10 +98,9 @@ function validateParamKind({ apiVersion, kind }: NonNullable<Spec['paramKind']>)
 
 function validateNamedRule(rule: NonNullable<Match['resourceRules']>[number], path: string): FieldError[] {
   const isRepeated = duplicateDetector<string>();
-  const ofNames = (rule.resourceNames ?? []).flatMap((name, index) => {
-    const at = `${path}.resourceNames[${index}]`;
-    return isRepeated(name) ? [duplicate(at, name)] : invalidWhen(at, name, isPathSegment);
-  });
+  const ofNames = checkEach(rule.resourceNames, `${path}.resourceNames`, (name, at) =>
+    isRepeated(name) ? [duplicate(at, name)] : invalidWhen(at, name, isPathSegment),
+  );
   return [...ofNames, ...validateOperations(rule, path)];
 }
 
@@ -96,10 +109,8 @@ function validateMatch(match: Match, path: string): FieldError[] {
     ...checkOneOf(`${path}.matchPolicy`, match.matchPolicy, ['Equivalent', 'Exact']),
     ...validateLabelSelector(match.namespaceSelector as LabelSelector, `${path}.namespaceSelector`),
     ...validateLabelSelector(match.objectSelector as LabelSelector, `${path}.objectSelector`),
-    ...(match.resourceRules ?? []).flatMap((rule, index) => validateNamedRule(rule, `${path}.resourceRules[${index}]`)),
-    ...(match.excludeResourceRules ?? []).flatMap((rule, index) =>
-      validateNamedRule(rule, `${path}.excludeResourceRules[${index}]`),
-    ),
+    ...checkEach(match.resourceRules, `${path}.resourceRules`, validateNamedRule),
+    ...checkEach(match.excludeResourceRules, `${path}.excludeResourceRules`, validateNamedRule),
   ];
 }
 

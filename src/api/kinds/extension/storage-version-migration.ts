@@ -12,11 +12,8 @@ export const storageVersionMigrationKind: KindDefinition<StorageVersionMigration
   namespaced: false,
   versions: [{ name: 'v1', schema: 'storagemigration.v1.StorageVersionMigration' }],
   hasStatus: true,
+  initialStatus: {},
   generationFields: [],
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
-  },
 
   validate: ({ spec }) => (spec?.resource?.resource ? [] : [required('spec.resource.resource')]),
 

@@ -15,37 +15,37 @@ import {
   duplicateDetector,
   invalidValue,
   required,
+  tooMany,
 } from '../../objects/field-errors.ts';
-import { paramKindCell, paramRefCell, setMatchDefaults, validateShared, validateSharedBinding } from './policy-parts.ts';
+import {
+  bindingColumns,
+  paramKindCell,
+  policyKind,
+  setMatchDefaults,
+  validateShared,
+  validateSharedBinding,
+} from './policy-parts.ts';
 
 type Spec = NonNullable<ValidatingAdmissionPolicy['spec']>;
 type BindingSpec = NonNullable<ValidatingAdmissionPolicyBinding['spec']>;
 
-const group = 'admissionregistration.k8s.io';
 const actions = ['Audit', 'Deny', 'Warn'];
 const reasons = ['Forbidden', 'Invalid', 'RequestEntityTooLarge', 'Unauthorized'];
 const annotationsMax = 20;
 
 export const validatingAdmissionPolicyKind: KindDefinition<ValidatingAdmissionPolicy> = {
-  group,
+  ...policyKind,
   kind: 'ValidatingAdmissionPolicy',
   plural: 'validatingadmissionpolicies',
-  categories: ['api-extensions'],
-  namespaced: false,
-  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.ValidatingAdmissionPolicy' }],
   hasStatus: true,
+  initialStatus: {},
   statusKeeps: 'all',
-  needsVersion: true,
 
   setDefaults({ spec }) {
     if (!spec) return;
     spec.failurePolicy ??= 'Fail';
     if (spec.matchConstraints) setMatchDefaults(spec.matchConstraints);
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   validate: ({ spec }) => [...validatePolicy(spec ?? {}), ...compilePolicy(spec ?? {}).errors],
@@ -60,14 +60,10 @@ export const validatingAdmissionPolicyKind: KindDefinition<ValidatingAdmissionPo
 };
 
 export const validatingAdmissionPolicyBindingKind: KindDefinition<ValidatingAdmissionPolicyBinding> = {
-  group,
+  ...policyKind,
   kind: 'ValidatingAdmissionPolicyBinding',
   plural: 'validatingadmissionpolicybindings',
-  categories: ['api-extensions'],
-  namespaced: false,
-  anyFinalizers: true,
   versions: [{ name: 'v1', schema: 'admissionregistration.v1.ValidatingAdmissionPolicyBinding' }],
-  needsVersion: true,
 
   setDefaults({ spec }) {
     if (spec?.matchResources) setMatchDefaults(spec.matchResources);
@@ -75,12 +71,7 @@ export const validatingAdmissionPolicyBindingKind: KindDefinition<ValidatingAdmi
 
   validate: ({ spec }) => validateBinding(spec ?? {}),
 
-  columns: [
-    nameColumn,
-    column('PolicyName', ({ spec }) => spec?.policyName ?? '', 'The policy that it binds.'),
-    column('ParamRef', ({ spec }) => paramRefCell(spec?.paramRef), 'The parameters.'),
-    ageColumn,
-  ],
+  columns: bindingColumns,
 };
 
 function validatePolicy(spec: Spec): FieldError[] {
@@ -109,15 +100,12 @@ function validatePolicy(spec: Spec): FieldError[] {
 
 function validateAnnotations(annotations: NonNullable<Spec['auditAnnotations']>): FieldError[] {
   const path = 'spec.auditAnnotations';
-  if (annotations.length > annotationsMax) {
-    return [{ type: 'TooMany', field: path, detail: `must have at most ${annotationsMax} items` }];
-  }
-  const keys = new Set<string>();
+  if (annotations.length > annotationsMax) return [tooMany(path, annotationsMax)];
+  const isRepeated = duplicateDetector<string>();
   return annotations.flatMap(({ key, valueExpression }, index) => {
     // The audit log has the key behind the policy's name.
     const errors = checkName(`${path}[${index}].key`, key, (name) => isQualifiedName(`policy/${name}`));
-    if (keys.has(key)) errors.push(duplicate(`${path}[${index}].key`, key));
-    keys.add(key);
+    if (isRepeated(key)) errors.push(duplicate(`${path}[${index}].key`, key));
     if (!valueExpression?.trim()) errors.push(required(`${path}[${index}].valueExpression`, 'valueExpression is not specified'));
     return errors;
   });

@@ -2,14 +2,15 @@
 
 import type { KindDefinition, KindVersion } from '../../../machinery/kind.ts';
 import type { MutatingWebhookConfiguration, ValidatingWebhookConfiguration } from '../../../machinery/kind-types.ts';
-import { isDns1035Label, isDns1123Subdomain } from '../../../machinery/names.ts';
+import { isDns1123Subdomain } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { KubeObject, LabelSelector } from '../../../machinery/types.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import { ageColumn, integerColumn, nameColumn } from '../../objects/columns.ts';
-import { checkOneOf, duplicate, duplicateDetector, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
+import { checkName, checkOneOf, duplicate, duplicateDetector, invalidValue, required } from '../../objects/field-errors.ts';
 import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { isReview } from '../../objects/reviews.ts';
-import { validateClient } from '../../objects/webhook-client.ts';
+import { validateClient, validateReviewVersions } from '../../objects/webhook-client.ts';
 import { oldVersion } from '../old-versions.ts';
 import { validateMatchConditions, validateOperations } from './admission-rules.ts';
 
@@ -20,10 +21,8 @@ type Rule = NonNullable<Validating['rules']>[number];
 type Configuration = MutatingWebhookConfiguration | ValidatingWebhookConfiguration;
 
 const group = 'admissionregistration.k8s.io';
-const reviewVersions = ['v1', 'v1beta1'];
 const timeoutSecondsMax = 30;
 
-/** `plural` is part of the paths of both. */
 const shared = {
   group,
   categories: ['api-extensions'],
@@ -33,9 +32,7 @@ const shared = {
   generationFields: ['webhooks'],
   validate: validateConfiguration,
   warnings: ({ webhooks = [] }: Configuration) =>
-    webhooks.flatMap(({ rules = [] }, at) =>
-      rules.flatMap((rule, index) => ruleWarnings(rule, `webhooks[${at}].rules[${index}]`)),
-    ),
+    checkEach(webhooks, 'webhooks', ({ rules }, at) => checkEach(rules, `${at}.rules`, ruleWarnings)),
   columns: [
     nameColumn,
     integerColumn('Webhooks', (configuration: Configuration) => configuration.webhooks?.length ?? 0, 'The number of webhooks.'),
@@ -96,22 +93,18 @@ function setWebhookDefaults(webhook: Validating): void {
 }
 
 function validateConfiguration({ webhooks = [] }: Configuration): FieldError[] {
-  const errors: FieldError[] = [];
-  const names = new Set<string>();
-  for (const [index, webhook] of (webhooks as Webhook[]).entries()) {
-    const path = `webhooks[${index}]`;
-    errors.push(...validateWebhook(webhook, path));
-    if (names.has(webhook.name)) errors.push(duplicate(`${path}.name`, webhook.name));
-    names.add(webhook.name);
-  }
-  return errors;
+  const isRepeated = duplicateDetector<string>();
+  return checkEach(webhooks as Webhook[], 'webhooks', (webhook, at) => [
+    ...validateWebhook(webhook, at),
+    ...(isRepeated(webhook.name) ? [duplicate(`${at}.name`, webhook.name)] : []),
+  ]);
 }
 
 function validateWebhook(webhook: Webhook, path: string): FieldError[] {
   const { name, admissionReviewVersions: versions = [], timeoutSeconds, sideEffects } = webhook;
   const errors = validateHookName(name, `${path}.name`);
-  errors.push(...(webhook.rules ?? []).flatMap((rule, index) => validateOperations(rule, `${path}.rules[${index}]`)));
   errors.push(
+    ...checkEach(webhook.rules, `${path}.rules`, validateOperations),
     ...checkOneOf(`${path}.failurePolicy`, webhook.failurePolicy, ['Fail', 'Ignore']),
     ...checkOneOf(`${path}.matchPolicy`, webhook.matchPolicy, ['Equivalent', 'Exact']),
     ...validateSideEffects(sideEffects, `${path}.sideEffects`, versions),
@@ -129,20 +122,8 @@ function validateWebhook(webhook: Webhook, path: string): FieldError[] {
     ...validateLabelSelector(webhook.objectSelector as LabelSelector, `${path}.objectSelector`),
     ...validateMatchConditions(webhook.matchConditions, `${path}.matchConditions`),
     ...validateClient(webhook.clientConfig, `${path}.clientConfig`),
-    ...validateReviewVersions(versions, `${path}.admissionReviewVersions`),
+    ...validateReviewVersions(versions, `${path}.admissionReviewVersions`, 'must specify one of v1, v1beta1'),
   ];
-}
-
-function validateReviewVersions(versions: string[], path: string): FieldError[] {
-  const known = reviewVersions.join(', ');
-  if (versions.length === 0) return [required(path, `must specify one of ${known}`)];
-  const isRepeated = duplicateDetector<string>();
-  const errors = versions.flatMap((version, index) => {
-    const at = `${path}[${index}]`;
-    return isRepeated(version) ? [invalidValue(at, version, 'duplicate version')] : invalidWhen(at, version, isDns1035Label);
-  });
-  if (versions.some((version) => reviewVersions.includes(version))) return errors;
-  return [...errors, invalidValue(path, versions, `must include at least one of ${known}`)];
 }
 
 /** A wildcard rule may not match what its author expects. */
@@ -155,9 +136,8 @@ function ruleWarnings({ apiGroups = [], resources = [] }: Rule, path: string): s
 const namesOf = (resources: readonly string[], group: string) =>
   resources.filter((resource) => resource.endsWith('reviews')).map((resource) => `${resource}.${group}`);
 
-function validateHookName(name: string | undefined, path: string): FieldError[] {
-  if (!name) return [required(path)];
-  const errors = invalidWhen(path, name, isDns1123Subdomain);
+function validateHookName(name: string, path: string): FieldError[] {
+  const errors = checkName(path, name, isDns1123Subdomain);
   if (errors.length > 0 || name.split('.').length >= 3) return errors;
   return [invalidValue(path, name, 'should be a domain with at least three segments separated by dots')];
 }

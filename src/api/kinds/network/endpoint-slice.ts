@@ -6,6 +6,7 @@ import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } fro
 import type { FieldError } from '../../../machinery/status.ts';
 import type { EndpointSlice } from '../../../machinery/types.ts';
 import { checkIp, ipWarnings } from '../../objects/addresses.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import { ageColumn, column, firstOf, nameColumn } from '../../objects/columns.ts';
 import {
   checkCount,
@@ -18,6 +19,7 @@ import {
   invalidValue,
   invalidWhen,
   required,
+  tooMany,
 } from '../../objects/field-errors.ts';
 import { validateReachableIp } from './endpoints.ts';
 
@@ -62,15 +64,10 @@ export const endpointSliceKind: KindDefinition<EndpointSlice> = {
 
   validateUpdate: (next, previous) => checkImmutable('addressType', next.addressType, previous.addressType),
 
-  warnings: ({ addressType, endpoints = [] }, previous) =>
-    addressType === 'FQDN'
-      ? previous
-        ? []
-        : ['spec.addressType: FQDN endpoints are deprecated']
-      : endpoints.flatMap(({ addresses = [] }, index) =>
-          addresses.flatMap((address, at) => ipWarnings(address, `endpoints[${index}].addresses[${at}]`)),
-        ),
-
+  warnings({ addressType, endpoints }, previous) {
+    if (addressType === 'FQDN') return previous ? [] : ['spec.addressType: FQDN endpoints are deprecated'];
+    return checkEach(endpoints, 'endpoints', ({ addresses }, at) => checkEach(addresses, `${at}.addresses`, ipWarnings));
+  },
   columns: [
     nameColumn,
     column('AddressType', ({ addressType }) => addressType, 'The address type.'),
@@ -81,22 +78,16 @@ export const endpointSliceKind: KindDefinition<EndpointSlice> = {
 };
 
 function validateEndpoints({ endpoints = [], addressType }: EndpointSlice): FieldError[] {
-  if (endpoints.length > endpointsMax) {
-    return [{ type: 'TooMany', field: 'endpoints', detail: `must have at most ${endpointsMax} items` }];
-  }
-  return endpoints.flatMap((endpoint, index) => validateEndpoint(endpoint, addressType, `endpoints[${index}]`));
+  if (endpoints.length > endpointsMax) return [tooMany('endpoints', endpointsMax)];
+  return checkEach(endpoints, 'endpoints', (endpoint, at) => validateEndpoint(endpoint, addressType, at));
 }
 
 function validateEndpoint(endpoint: Endpoint, addressType: string, path: string): FieldError[] {
   const addresses = endpoint.addresses ?? [];
   const errors: FieldError[] = [];
   if (addresses.length === 0) errors.push(required(`${path}.addresses`, 'must contain at least 1 address'));
-  if (addresses.length > addressesMax) {
-    errors.push({ type: 'TooMany', field: `${path}.addresses`, detail: `must have at most ${addressesMax} items` });
-  }
-  for (const [index, address] of addresses.entries()) {
-    errors.push(...validateAddress(address, addressType, `${path}.addresses[${index}]`));
-  }
+  if (addresses.length > addressesMax) errors.push(tooMany(`${path}.addresses`, addressesMax));
+  errors.push(...checkEach(addresses, `${path}.addresses`, (address, at) => validateAddress(address, addressType, at)));
   if (endpoint.nodeName !== undefined) errors.push(...invalidWhen(`${path}.nodeName`, endpoint.nodeName, isDns1123Subdomain));
   if (endpoint.hostname !== undefined) errors.push(...invalidWhen(`${path}.hostname`, endpoint.hostname, isDns1123Label));
   return [
@@ -133,14 +124,12 @@ function isDomainName(name: string): string[] {
 }
 
 function validatePorts(ports: Port[]): FieldError[] {
-  if (ports.length > portsMax) return [{ type: 'TooMany', field: 'ports', detail: `must have at most ${portsMax} items` }];
-  const names = new Set<string>();
-  return ports.flatMap((port, index) => {
-    const path = `ports[${index}]`;
+  if (ports.length > portsMax) return [tooMany('ports', portsMax)];
+  const isRepeated = duplicateDetector<string>();
+  return checkEach(ports, 'ports', (port, path) => {
     const name = port.name ?? '';
     const errors = name ? invalidWhen(`${path}.name`, name, isDns1123Label) : [];
-    if (names.has(name)) errors.push(duplicate(`${path}.name`, name));
-    names.add(name);
+    if (isRepeated(name)) errors.push(duplicate(`${path}.name`, name));
     errors.push(...checkOptional(`${path}.protocol`, port.protocol, ['SCTP', 'TCP', 'UDP']));
     if (port.appProtocol !== undefined) errors.push(...invalidWhen(`${path}.appProtocol`, port.appProtocol, isQualifiedName));
     return errors;
@@ -153,9 +142,6 @@ function portsCell({ ports = [] }: EndpointSlice): string {
 }
 
 function endpointsCell({ endpoints = [] }: EndpointSlice): string {
-  return firstOf(
-    endpoints.flatMap(({ addresses }) => addresses ?? []),
-    shownMax,
-    '<unset>',
-  );
+  const addresses = endpoints.flatMap(({ addresses }) => addresses ?? []);
+  return firstOf(addresses, shownMax, '<unset>');
 }

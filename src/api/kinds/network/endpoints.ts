@@ -1,11 +1,12 @@
 /** Endpoints: the addresses behind a Service, in the older form. */
 import { isIP } from 'node:net';
-import { canonical } from '../../../lib/addresses.ts';
+import { canonical, hostPort } from '../../../lib/addresses.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Endpoints } from '../../../machinery/types.ts';
 import { checkIp, ipWarnings } from '../../objects/addresses.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import { ageColumn, column, firstOf, nameColumn } from '../../objects/columns.ts';
 import { checkName, checkOneOf, checkPortNumber, invalidValue, invalidWhen, required } from '../../objects/field-errors.ts';
 
@@ -36,7 +37,7 @@ export const endpointsKind: KindDefinition<Endpoints> = {
     }
   },
 
-  validate: ({ subsets = [] }) => subsets.flatMap((subset, index) => validateSubset(subset, `subsets[${index}]`)),
+  validate: ({ subsets = [] }) => checkEach(subsets, 'subsets', validateSubset),
 
   warnings: ({ subsets = [] }) =>
     subsets.flatMap(({ addresses = [], notReadyAddresses = [] }, index) => [
@@ -53,10 +54,8 @@ function validateSubset(subset: Subset, path: string): FieldError[] {
   if (addresses.length + notReadyAddresses.length === 0) {
     errors.push(required(path, 'must specify `addresses` or `notReadyAddresses`'));
   }
-  for (const [index, address] of addresses.entries()) errors.push(...validateAddress(address, `${path}.addresses[${index}]`));
-  for (const [index, address] of notReadyAddresses.entries()) {
-    errors.push(...validateAddress(address, `${path}.notReadyAddresses[${index}]`));
-  }
+  errors.push(...checkEach(addresses, `${path}.addresses`, validateAddress));
+  errors.push(...checkEach(notReadyAddresses, `${path}.notReadyAddresses`, validateAddress));
   for (const [index, port] of ports.entries()) {
     const at = `${path}.ports[${index}]`;
     if (ports.length > 1 || port.name) errors.push(...checkName(`${at}.name`, port.name, isDns1123Label));
@@ -97,7 +96,7 @@ function readyEndpoints({ subsets = [] }: Endpoints): string {
   const list = subsets.flatMap(({ addresses = [], ports = [] }) =>
     ports.length === 0
       ? addresses.map(({ ip }) => ip)
-      : ports.flatMap(({ port }) => addresses.map(({ ip }) => (isIP(ip) === 6 ? `[${ip}]:${port}` : `${ip}:${port}`))),
+      : ports.flatMap(({ port }) => addresses.map(({ ip }) => hostPort(ip, port))),
   );
   return firstOf(list, shownMax, subsets.length ? '' : '<none>');
 }

@@ -5,7 +5,8 @@ import type { Ingress } from '../../../machinery/kind-types.ts';
 import { isDns1123Label, isDns1123Subdomain, isPathSegment, isPortName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { classAnnotation } from '../../../routing/class-name.ts';
-import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
+import { checkEach } from '../../objects/check-each.ts';
+import { ageColumn, column, firstOf, nameColumn } from '../../objects/columns.ts';
 import {
   checkName,
   checkOneOf,
@@ -43,15 +44,12 @@ export const ingressKind: KindDefinition<Ingress> = {
     oldVersion('extensions/v1beta1 Ingress', ['1.14', '1.22'], old),
   ],
   hasStatus: true,
+  initialStatus: { loadBalancer: {} },
 
   setDefaults(ingress) {
     ingress.spec ??= {};
     ingress.status ??= {};
     ingress.status.loadBalancer ??= {};
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { loadBalancer: {} };
   },
 
   validate: ({ spec }) => validateSpec(spec ?? {}),
@@ -62,12 +60,7 @@ export const ingressKind: KindDefinition<Ingress> = {
     return externalOnly([invalidValue(`annotations.${classAnnotation}`, annotated, detail)]);
   },
   validateStatusUpdate: ({ status }) =>
-    externalOnly(
-      (status?.loadBalancer?.ingress ?? []).flatMap((each, index) =>
-        validateBalancerAddress(each, `status.loadBalancer.ingress[${index}]`),
-      ),
-    ),
-
+    externalOnly(checkEach(status?.loadBalancer?.ingress, 'status.loadBalancer.ingress', validateBalancerAddress)),
   warnings({ metadata, spec }, previous) {
     if (previous || !(classAnnotation in (metadata.annotations ?? {})) || spec?.ingressClassName != null) return [];
     return [`annotation "${classAnnotation}" is deprecated, please use 'spec.ingressClassName' instead`];
@@ -85,15 +78,13 @@ export const ingressKind: KindDefinition<Ingress> = {
 
 function hostsCell({ spec }: Ingress): string {
   const hosts = (spec?.rules ?? []).flatMap(({ host }) => (host ? [host] : []));
-  if (hosts.length === 0) return '*';
-  const shown = hosts.slice(0, hostsShown).join(',');
-  return hosts.length > hostsShown ? `${shown} + ${hosts.length - hostsShown} more...` : shown;
+  return firstOf(hosts, hostsShown, '*');
 }
 
 function validateSpec({ ingressClassName, defaultBackend, rules = [], tls = [] }: Spec): FieldError[] {
   const errors: FieldError[] = [];
   if (rules.length === 0 && !defaultBackend) {
-    errors.push(invalidValue('spec', rules.length ? rules : null, 'either `defaultBackend` or `rules` must be specified'));
+    errors.push(invalidValue('spec', null, 'either `defaultBackend` or `rules` must be specified'));
   }
   if (defaultBackend) errors.push(...validateBackend(defaultBackend, 'spec.defaultBackend'));
   for (const [index, { host, http }] of rules.entries()) {
@@ -103,10 +94,10 @@ function validateSpec({ ingressClassName, defaultBackend, rules = [], tls = [] }
     else if (host) errors.push(...validateHost(host, `${path}.host`));
     if (!http) continue;
     if (!http.paths?.length) errors.push(required(`${path}.http.paths`));
-    for (const [index, one] of (http.paths ?? []).entries()) errors.push(...validatePath(one, `${path}.http.paths[${index}]`));
+    errors.push(...checkEach(http.paths, `${path}.http.paths`, validatePath));
   }
   for (const [index, { hosts = [], secretName }] of tls.entries()) {
-    for (const [position, host] of hosts.entries()) errors.push(...validateHost(host, `spec.tls[${index}].hosts[${position}]`));
+    errors.push(...checkEach(hosts, `spec.tls[${index}].hosts`, validateHost));
     if (secretName) errors.push(...invalidWhen(`spec.tls[${index}].secretName`, secretName, isDns1123Subdomain));
   }
   if (ingressClassName != null) errors.push(...invalidWhen('spec.ingressClassName', ingressClassName, isDns1123Subdomain));

@@ -12,6 +12,7 @@ import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
 import { checkCidr, cidrWarnings, isWithin, notWithin } from '../../objects/addresses.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
 import {
   checkOneOf,
@@ -54,7 +55,7 @@ export const networkPolicyKind: KindDefinition<NetworkPolicy> = {
 
   validate: ({ spec }) => validateSpec(spec as Spec),
 
-  warnings: ({ spec }) => warningsOf(spec as Spec),
+  warnings: ({ spec }) => rulesOf(spec as Spec).flatMap(({ peers, peersAt }) => checkEach(peers, peersAt, peerWarnings)),
 
   columns: [
     nameColumn,
@@ -65,13 +66,8 @@ export const networkPolicyKind: KindDefinition<NetworkPolicy> = {
 
 function validateSpec(spec: Spec): FieldError[] {
   const errors = validateLabelSelector(spec.podSelector as LabelSelector, 'spec.podSelector');
-  for (const [index, { ports, from }] of ((spec.ingress ?? []) as NetworkPolicyIngressRule[]).entries()) {
-    errors.push(...validatePorts(ports, `spec.ingress[${index}].ports`));
-    errors.push(...validatePeers(from, `spec.ingress[${index}].from`));
-  }
-  for (const [index, { ports, to }] of (spec.egress ?? []).entries()) {
-    errors.push(...validatePorts(ports, `spec.egress[${index}].ports`));
-    errors.push(...validatePeers(to, `spec.egress[${index}].to`));
+  for (const { ports, peers, at, peersAt } of rulesOf(spec)) {
+    errors.push(...checkEach(ports, `${at}.ports`, validatePort), ...checkEach(peers, peersAt, validatePeer));
   }
   const types = spec.policyTypes ?? [];
   if (types.length > policyTypes.length) {
@@ -82,36 +78,29 @@ function validateSpec(spec: Spec): FieldError[] {
   return errors;
 }
 
-function validatePorts(ports: NetworkPolicyPort[] | undefined, path: string): FieldError[] {
-  return (ports ?? []).flatMap(({ protocol, port, endPort }, index) => {
-    const at = `${path}[${index}]`;
-    const errors = checkOptional(`${at}.protocol`, protocol, protocols);
-    if (typeof port === 'number') errors.push(...checkPortNumber(`${at}.port`, port));
-    else if (port !== undefined) errors.push(...invalidWhen(`${at}.port`, port, isPortName));
-    if (endPort === undefined) return errors;
-    if (port === undefined)
-      return [...errors, notPermitted(`${at}.endPort`, 'may not be specified when `port` is not specified')];
-    if (typeof port === 'string')
-      return [...errors, notPermitted(`${at}.endPort`, 'may not be specified when `port` is non-numeric')];
-    if (endPort < port) errors.push(invalidValue(`${at}.endPort`, endPort, 'must be greater than or equal to `port`'));
-    return [...errors, ...checkPortNumber(`${at}.endPort`, endPort)];
-  });
+function validatePort({ protocol, port, endPort }: NetworkPolicyPort, at: string): FieldError[] {
+  const errors = checkOptional(`${at}.protocol`, protocol, protocols);
+  if (typeof port === 'number') errors.push(...checkPortNumber(`${at}.port`, port));
+  else if (port !== undefined) errors.push(...invalidWhen(`${at}.port`, port, isPortName));
+  if (endPort === undefined) return errors;
+  if (port === undefined) return [...errors, notPermitted(`${at}.endPort`, 'may not be specified when `port` is not specified')];
+  if (typeof port === 'string')
+    return [...errors, notPermitted(`${at}.endPort`, 'may not be specified when `port` is non-numeric')];
+  if (endPort < port) errors.push(invalidValue(`${at}.endPort`, endPort, 'must be greater than or equal to `port`'));
+  return [...errors, ...checkPortNumber(`${at}.endPort`, endPort)];
 }
 
-function validatePeers(peers: NetworkPolicyPeer[] | undefined, path: string): FieldError[] {
-  return (peers ?? []).flatMap(({ podSelector, namespaceSelector, ipBlock }, index) => {
-    const at = `${path}[${index}]`;
-    const errors = [
-      ...validateLabelSelector(podSelector as LabelSelector | undefined, `${at}.podSelector`),
-      ...validateLabelSelector(namespaceSelector as LabelSelector | undefined, `${at}.namespaceSelector`),
-    ];
-    if (!podSelector && !namespaceSelector && !ipBlock) return [...errors, required(at, 'must specify a peer')];
-    if (!ipBlock) return errors;
-    if (podSelector || namespaceSelector) {
-      errors.push(notPermitted(at, 'may not specify both ipBlock and another peer'));
-    }
-    return [...errors, ...validateBlock(ipBlock, `${at}.ipBlock`)];
-  });
+function validatePeer({ podSelector, namespaceSelector, ipBlock }: NetworkPolicyPeer, at: string): FieldError[] {
+  const errors = [
+    ...validateLabelSelector(podSelector as LabelSelector | undefined, `${at}.podSelector`),
+    ...validateLabelSelector(namespaceSelector as LabelSelector | undefined, `${at}.namespaceSelector`),
+  ];
+  if (!podSelector && !namespaceSelector && !ipBlock) return [...errors, required(at, 'must specify a peer')];
+  if (!ipBlock) return errors;
+  if (podSelector || namespaceSelector) {
+    errors.push(notPermitted(at, 'may not specify both ipBlock and another peer'));
+  }
+  return [...errors, ...validateBlock(ipBlock, `${at}.ipBlock`)];
 }
 
 function validateBlock({ cidr, except = [] }: IpBlock, path: string): FieldError[] {
@@ -125,16 +114,18 @@ function validateBlock({ cidr, except = [] }: IpBlock, path: string): FieldError
   return errors;
 }
 
-function warningsOf(spec: Spec): string[] {
-  const ofPeers = (peers: NetworkPolicyPeer[] | undefined, path: string) =>
-    (peers ?? []).flatMap(({ ipBlock }, index) => [
-      ...cidrWarnings(ipBlock?.cidr, `${path}[${index}].ipBlock.cidr`),
-      ...(ipBlock?.except ?? []).flatMap((range, at) => cidrWarnings(range, `${path}[${index}].ipBlock.except[${at}]`)),
-    ]);
+function peerWarnings({ ipBlock }: NetworkPolicyPeer, at: string): string[] {
   return [
-    ...((spec.ingress ?? []) as NetworkPolicyIngressRule[]).flatMap(({ from }, index) =>
-      ofPeers(from, `spec.ingress[${index}].from`),
-    ),
-    ...(spec.egress ?? []).flatMap(({ to }, index) => ofPeers(to, `spec.egress[${index}].to`)),
+    ...cidrWarnings(ipBlock?.cidr, `${at}.ipBlock.cidr`),
+    ...checkEach(ipBlock?.except, `${at}.ipBlock.except`, cidrWarnings),
+  ];
+}
+
+/** The ingress and egress rules, with their paths. */
+function rulesOf({ ingress, egress }: Spec) {
+  const inbound = ingress as NetworkPolicyIngressRule[] | undefined;
+  return [
+    ...checkEach(inbound, 'spec.ingress', ({ ports, from }, at) => [{ ports, peers: from, at, peersAt: `${at}.from` }]),
+    ...checkEach(egress, 'spec.egress', ({ ports, to }, at) => [{ ports, peers: to, at, peersAt: `${at}.to` }]),
   ];
 }

@@ -18,12 +18,9 @@ export const serviceCidrKind: KindDefinition<ServiceCidr> = {
   namespaced: false,
   versions: [{ name: 'v1', schema: 'networking.v1.ServiceCIDR' }],
   hasStatus: true,
+  initialStatus: {},
   statusKeeps: 'all',
   generationFields: [],
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
-  },
 
   validate({ spec }) {
     const ranges = spec?.cidrs ?? [];

@@ -5,11 +5,14 @@ import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../ma
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Service } from '../../../machinery/types.ts';
 import { checkCidr, checkIp } from '../../objects/addresses.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import {
+  checkName,
   checkOneOf,
   checkOptional,
   checkPortNumber,
   duplicate,
+  duplicateDetector,
   externalOnly,
   invalidValue,
   invalidWhen,
@@ -21,10 +24,11 @@ import { validatePort } from '../pods/probe-validation.ts';
 import { validateReachableIp } from './endpoints.ts';
 
 export type ServiceSpec = NonNullable<Service['spec']>;
-type ServicePort = NonNullable<ServiceSpec['ports']>[number];
 
 const types = ['ClusterIP', 'ExternalName', 'LoadBalancer', 'NodePort'];
 const protocols = ['SCTP', 'TCP', 'UDP'];
+const distributions = ['PreferClose', 'PreferSameZone', 'PreferSameNode'];
+const familyPolicies = ['PreferDualStack', 'RequireDualStack', 'SingleStack'];
 const affinitySecondsMax = 86_400;
 const headless = 'None';
 
@@ -48,7 +52,7 @@ export function validateServiceSpec(spec: ServiceSpec): FieldError[] {
     ...validateLabels(spec.selector, 'spec.selector'),
     ...validateAffinity(spec),
     ...validateClusterIps(spec),
-    ...validateExternalIps(spec),
+    ...checkEach(spec.externalIPs, 'spec.externalIPs', (ip, at) => [...checkIp(ip, at), ...validateReachableIp(ip, at)]),
     ...checkOneOf('spec.type', spec.type, types),
     ...validatePortNumbers(spec),
     ...validateLoadBalancer(spec),
@@ -70,17 +74,22 @@ function validateType(spec: ServiceSpec): FieldError[] {
     for (const field of ['ipFamilies', 'ipFamilyPolicy'] as const) {
       if (spec[field]?.length) errors.push(notPermitted(`spec.${field}`, 'may not be set for ExternalName services'));
     }
-    const name = spec.externalName?.replace(/\.$/, '');
-    if (name) errors.push(...invalidWhen('spec.externalName', name, isDns1123Subdomain));
-    else errors.push(required('spec.externalName'));
+    errors.push(...checkName('spec.externalName', spec.externalName?.replace(/\.$/, ''), isDns1123Subdomain));
   }
   return errors;
 }
 
 function validatePorts(spec: ServiceSpec): FieldError[] {
   const ports = spec.ports ?? [];
-  const names = new Set<string>();
-  return ports.flatMap((port, index) => validatePortFields(port, ports.length > 1, names, `spec.ports[${index}]`));
+  const isRepeated = duplicateDetector<string>();
+  return checkEach(ports, 'spec.ports', ({ name, port = 0, protocol, targetPort, appProtocol }, path) => [
+    ...(name || ports.length > 1 ? checkName(`${path}.name`, name, isDns1123Label) : []),
+    ...(name && isRepeated(name) ? [duplicate(`${path}.name`, name)] : []),
+    ...checkPortNumber(`${path}.port`, port),
+    ...checkOneOf(`${path}.protocol`, protocol, protocols),
+    ...validatePort(targetPort, `${path}.targetPort`),
+    ...(appProtocol == null ? [] : invalidWhen(`${path}.appProtocol`, appProtocol, isQualifiedName)),
+  ]);
 }
 
 /** Port numbers are unique per protocol. */
@@ -97,22 +106,6 @@ function validatePortNumbers({ ports = [], type }: ServiceSpec): FieldError[] {
     if (!isNew(`${protocol} ${port}`)) ofService?.push(duplicate(path, { port, protocol }));
   }
   return [ofType, ofNodes, ofService].flatMap((errors) => errors ?? []);
-}
-
-function validatePortFields(port: ServicePort, nameRequired: boolean, names: Set<string>, path: string): FieldError[] {
-  const errors: FieldError[] = [];
-  if (!port.name) {
-    if (nameRequired) errors.push(required(`${path}.name`));
-  } else {
-    errors.push(...invalidWhen(`${path}.name`, port.name, isDns1123Label));
-    if (names.has(port.name)) errors.push(duplicate(`${path}.name`, port.name));
-    names.add(port.name);
-  }
-  errors.push(...checkPortNumber(`${path}.port`, port.port ?? 0));
-  errors.push(...checkOneOf(`${path}.protocol`, port.protocol, protocols));
-  errors.push(...validatePort(port.targetPort, `${path}.targetPort`));
-  if (port.appProtocol != null) errors.push(...invalidWhen(`${path}.appProtocol`, port.appProtocol, isQualifiedName));
-  return errors;
 }
 
 function validateAffinity({ sessionAffinity, sessionAffinityConfig }: ServiceSpec): FieldError[] {
@@ -138,21 +131,12 @@ function validateClusterIps({ type, clusterIP, clusterIPs = [] }: ServiceSpec): 
   if (clusterIP && clusterIPs.length > 0 && clusterIPs[0] !== clusterIP) {
     errors.push(invalidValue('spec.clusterIPs', clusterIPs, 'first value must match `clusterIP`'));
   }
-  const addresses = clusterIPs.length > 0 ? clusterIPs : clusterIP ? [clusterIP] : [];
+  const addresses = addressesOf({ clusterIP, clusterIPs });
   if (addresses.length > 1 && addresses.includes(headless)) {
     errors.push(invalidValue('spec.clusterIPs[0]', addresses, "'None' must be the first and only value"));
   }
   for (const [index, address] of addresses.entries()) {
     if (address !== headless) errors.push(...checkIp(address, `spec.clusterIPs[${index}]`));
-  }
-  return errors;
-}
-
-function validateExternalIps(spec: ServiceSpec): FieldError[] {
-  const errors: FieldError[] = [];
-  for (const [index, address] of (spec.externalIPs ?? []).entries()) {
-    const path = `spec.externalIPs[${index}]`;
-    errors.push(...checkIp(address, path), ...validateReachableIp(address, path));
   }
   return errors;
 }
@@ -164,9 +148,7 @@ function validateLoadBalancer(spec: ServiceSpec): FieldError[] {
   // Capitalized as in Kubernetes.
   const path = 'spec.LoadBalancerSourceRanges';
   if (spec.loadBalancerSourceRanges?.length && !isOne) errors.push(onlyThere(path));
-  for (const [index, range] of (spec.loadBalancerSourceRanges ?? []).entries()) {
-    errors.push(...checkCidr(range.trim(), `${path}[${index}]`));
-  }
+  errors.push(...checkEach(spec.loadBalancerSourceRanges, path, (range, at) => checkCidr(range.trim(), at)));
   if (spec.allocateLoadBalancerNodePorts != null && !isOne) errors.push(onlyThere('spec.allocateLoadBalancerNodePorts'));
   if (spec.loadBalancerClass == null) return errors;
   if (!isOne) return [...errors, onlyThere('spec.loadBalancerClass')];
@@ -190,19 +172,13 @@ function validateTrafficPolicies(spec: ServiceSpec): FieldError[] {
     errors.push(...checkOptional('spec.internalTrafficPolicy', spec.internalTrafficPolicy, policies));
   }
   if (spec.trafficDistribution != null) {
-    errors.push(
-      ...checkOneOf('spec.trafficDistribution', spec.trafficDistribution, ['PreferClose', 'PreferSameZone', 'PreferSameNode']),
-    );
+    errors.push(...checkOneOf('spec.trafficDistribution', spec.trafficDistribution, distributions));
   }
-  if (spec.ipFamilyPolicy != null) {
-    const known = ['PreferDualStack', 'RequireDualStack', 'SingleStack'];
-    errors.push(...checkOptional('spec.ipFamilyPolicy', spec.ipFamilyPolicy, known));
-  }
-  return errors;
+  return [...errors, ...checkOptional('spec.ipFamilyPolicy', spec.ipFamilyPolicy, familyPolicies)];
 }
 
 export function validateServiceUpdate(next: ServiceSpec, previous: ServiceSpec): FieldError[] {
-  const errors = [...secondReleased(next, previous)];
+  const errors = secondReleased(next, previous);
   const isOne = next.type === 'LoadBalancer' && previous.type === 'LoadBalancer';
   if (isOne && next.loadBalancerClass !== previous.loadBalancerClass) {
     errors.push(invalidValue('spec.loadBalancerClass', next.loadBalancerClass ?? null, 'may not change once set'));
@@ -246,8 +222,7 @@ export function validateBalancerStatus(ingress: Ingress[], type: string | undefi
   if (type !== 'LoadBalancer' && ingress.length > 0) {
     return [notPermitted(path, "may only be used when `spec.type` is 'LoadBalancer'")];
   }
-  return ingress.flatMap(({ ip, ipMode, hostname }, index) => {
-    const at = `${path}[${index}]`;
+  return checkEach(ingress, path, ({ ip, ipMode, hostname }, at) => {
     const errors = validateBalancerAddress({ ip, hostname }, at);
     if (ipMode !== undefined && !ip) errors.push(notPermitted(`${at}.ipMode`, 'may not be specified when `ip` is not set'));
     else if (ipMode !== undefined) errors.push(...checkOneOf(`${at}.ipMode`, ipMode, ['Proxy', 'VIP']));

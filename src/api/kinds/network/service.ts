@@ -4,6 +4,7 @@ import type { KindDefinition } from '../../../machinery/kind.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
 import type { Service } from '../../../machinery/types.ts';
 import { cidrWarnings, ipWarnings } from '../../objects/addresses.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import { ageColumn, column, formatMap, nameColumn, wideColumn } from '../../objects/columns.ts';
 import { externalOnly } from '../../objects/field-errors.ts';
 import { dropUnused } from './service-type-change.ts';
@@ -31,6 +32,7 @@ export const serviceKind: KindDefinition<Service> = {
   nameCheck: isDns1123Label,
   versions: [{ name: 'v1', schema: 'core.v1.Service' }],
   hasStatus: true,
+  initialStatus: { loadBalancer: {} },
   subresources: ['proxy'],
   createOnUpdate: true,
   generationFields: [],
@@ -43,8 +45,7 @@ export const serviceKind: KindDefinition<Service> = {
     for (const ingress of service.status.loadBalancer.ingress ?? []) if (ingress.ip) ingress.ipMode ??= 'VIP';
   },
 
-  prepare(next, previous, { creating }) {
-    if (creating) next.status = { loadBalancer: {} };
+  prepare(next, previous) {
     if (previous) dropUnused(next, previous);
   },
 
@@ -63,9 +64,7 @@ export const serviceKind: KindDefinition<Service> = {
       warnings.push(`annotation ${hintsAnnotation} is deprecated, please use ${modeAnnotation} instead`);
     }
     const isName = spec.type === 'ExternalName';
-    if (!isName && !isHeadless(spec)) {
-      warnings.push(...(spec.clusterIPs ?? []).flatMap((ip, index) => ipWarnings(ip, `spec.clusterIPs[${index}]`)));
-    }
+    if (!isName && !isHeadless(spec)) warnings.push(...checkEach(spec.clusterIPs, 'spec.clusterIPs', ipWarnings));
     if (isHeadless(spec)) {
       if (spec.loadBalancerIP) warnings.push('spec.loadBalancerIP is ignored for headless services');
       if (spec.externalIPs?.length) warnings.push('spec.externalIPs is ignored for headless services');
@@ -75,11 +74,9 @@ export const serviceKind: KindDefinition<Service> = {
       else warnings.push('spec.externalIPs is deprecated and may no longer be implemented in some clusters');
     }
     warnings.push(
-      ...(spec.externalIPs ?? []).flatMap((ip, index) => ipWarnings(ip, `spec.externalIPs[${index}]`)),
+      ...checkEach(spec.externalIPs, 'spec.externalIPs', ipWarnings),
       ...ipWarnings(spec.loadBalancerIP, 'spec.loadBalancerIP'),
-      ...(spec.loadBalancerSourceRanges ?? []).flatMap((range, index) =>
-        cidrWarnings(range, `spec.loadBalancerSourceRanges[${index}]`),
-      ),
+      ...checkEach(spec.loadBalancerSourceRanges, 'spec.loadBalancerSourceRanges', cidrWarnings),
     );
     if (spec.externalName && !isName) warnings.push('spec.externalName is ignored when spec.type is not "ExternalName"');
     if (spec.trafficDistribution === 'PreferClose') {

@@ -3,27 +3,31 @@
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodSpec } from '../../../machinery/types.ts';
-import { duplicate, externalOnly, invalidValue, invalidWhen, missingReference, required } from '../../objects/field-errors.ts';
+import { checkEach } from '../../objects/check-each.ts';
+import {
+  checkName,
+  duplicate,
+  externalOnly,
+  invalidValue,
+  invalidWhen,
+  missingReference,
+  required,
+} from '../../objects/field-errors.ts';
+import { containersOf } from './containers.ts';
 
 type PodClaim = NonNullable<PodSpec['resourceClaims']>[number];
 
 /** `path` is that of the pod's spec. */
 export function validatePodClaims(spec: PodSpec, path: string): FieldError[] {
   const names = new Set<string>();
-  const errors = (spec.resourceClaims ?? []).flatMap((claim, index) => {
-    const at = `${path}.resourceClaims[${index}]`;
-    const ofName = names.has(claim.name)
-      ? [duplicate(`${at}.name`, claim.name)]
-      : claim.name
-        ? invalidWhen(`${at}.name`, claim.name, isDns1123Label)
-        : [required(`${at}.name`)];
+  const errors = checkEach(spec.resourceClaims, `${path}.resourceClaims`, (claim, at) => {
+    const field = `${at}.name`;
+    const ofName = names.has(claim.name) ? [duplicate(field, claim.name)] : checkName(field, claim.name, isDns1123Label);
     names.add(claim.name);
     return [...ofName, ...validateSource(claim, at)];
   });
-  for (const list of ['containers', 'initContainers'] as const) {
-    for (const [index, container] of (spec[list] ?? []).entries()) {
-      errors.push(...validateUses(container, names, `${path}.${list}[${index}].resources.claims`));
-    }
+  for (const [container, at] of containersOf(spec, path, ['containers', 'initContainers'])) {
+    errors.push(...validateUses(container, names, `${at}.resources.claims`));
   }
   return errors;
 }
@@ -43,8 +47,7 @@ function validateSource(claim: PodClaim, path: string): FieldError[] {
 /** A container uses a whole claim or some of its requests, each once. */
 function validateUses({ resources }: Container, known: ReadonlySet<string>, path: string): FieldError[] {
   const used = new Set<string>();
-  return (resources?.claims ?? []).flatMap(({ name, request }, index) => {
-    const at = `${path}[${index}]`;
+  return checkEach(resources?.claims, path, ({ name, request }, at) => {
     if (!name) return [required(at)];
     const errors = request ? invalidWhen(`${at}.request`, request, isDns1123Label) : [];
     const key = request ? `${name}/${request}` : name;

@@ -7,6 +7,7 @@ import {
   checkOneOf,
   checkPortNumber,
   duplicate,
+  duplicateDetector,
   invalidValue,
   invalidWhen,
   required,
@@ -38,45 +39,35 @@ export function validateContainers(spec: PodSpec, volumes: PodVolumes, path: str
     hostUsers: spec.hostUsers ?? true,
     graceSeconds: spec.terminationGracePeriodSeconds ?? 30,
   };
-  const names = new Set<string>();
+  const isRepeated = duplicateDetector<string>();
+  const checkUnique = ({ name }: Container, at: string) => (name && isRepeated(name) ? [duplicate(`${at}.name`, name)] : []);
   const errors: FieldError[] = [];
   const containers = spec.containers ?? [];
   if (containers.length === 0) errors.push(required(`${path}.containers`));
   for (const [index, container] of containers.entries()) {
     const at = `${path}.containers[${index}]`;
-    errors.push(...validateContainer(container, context, at), ...validateUniqueName(container, names, at));
-    errors.push(
-      ...validateLifecycle(container.lifecycle, context.graceSeconds, `${at}.lifecycle`),
-      ...validateProbes(container, at),
-      ...validateRestarts(container, at),
-    );
+    errors.push(...validateContainer(container, context, at), ...checkUnique(container, at));
+    errors.push(...validateHooksAndProbes(container, context, at), ...validateRestarts(container, at));
   }
   errors.push(...validateHostPorts(containers, (index) => `${path}.containers[${index}]`));
   for (const [index, container] of (spec.initContainers ?? []).entries()) {
     const at = `${path}.initContainers[${index}]`;
-    errors.push(...validateContainer(container, context, at), ...validateUniqueName(container, names, at));
+    errors.push(...validateContainer(container, context, at), ...checkUnique(container, at));
     // Init containers run sequentially, so each is checked alone. The index is always 0, as in Kubernetes.
     errors.push(...validateHostPorts([container], () => `${path}.initContainers[0]`));
-    errors.push(...validateInitContainer(container, context, at));
+    // A sidecar may have the fields of regular containers.
+    const isSidecar = container.restartPolicy === 'Always';
+    errors.push(...(isSidecar ? validateHooksAndProbes(container, context, at) : forbidProbes(container, at)));
     if (container.restartPolicy != null) errors.push(...validateRestarts(container, at));
   }
   return [...errors, ...validateHostNetwork(spec, path)];
 }
 
-/** With `restartPolicy: Always` it is a sidecar, and may have the fields of regular containers. */
-function validateInitContainer(container: Container, context: PodContext, path: string): FieldError[] {
-  if (container.restartPolicy !== 'Always') return forbidProbes(container, path);
+function validateHooksAndProbes(container: Container, context: PodContext, path: string): FieldError[] {
   return [
     ...validateLifecycle(container.lifecycle, context.graceSeconds, `${path}.lifecycle`),
     ...validateProbes(container, path),
   ];
-}
-
-function validateUniqueName(container: Container, names: Set<string>, path: string): FieldError[] {
-  if (!container.name) return [];
-  if (names.has(container.name)) return [duplicate(`${path}.name`, container.name)];
-  names.add(container.name);
-  return [];
 }
 
 export function validateContainer(container: Container, context: PodContext, path: string): FieldError[] {
@@ -123,13 +114,12 @@ function validatePorts(ports: Port[] | undefined, path: string): FieldError[] {
 /** Concurrent containers cannot share a host port. */
 function validateHostPorts(containers: readonly Container[], pathOf: (index: number) => string): FieldError[] {
   const errors: FieldError[] = [];
-  const taken = new Set<string>();
+  const isTaken = duplicateDetector<string>();
   for (const [index, container] of containers.entries()) {
     for (const [position, port] of (container.ports ?? []).entries()) {
       if (!port.hostPort) continue;
       const key = `${port.protocol}/${port.hostIP ?? ''}/${port.hostPort}`;
-      if (taken.has(key)) errors.push(duplicate(`${pathOf(index)}.ports[${position}].hostPort`, key));
-      taken.add(key);
+      if (isTaken(key)) errors.push(duplicate(`${pathOf(index)}.ports[${position}].hostPort`, key));
     }
   }
   return errors;

@@ -4,7 +4,16 @@ import { isConfigMapKey, isDns1123Label, isDns1123Subdomain, isEnvVarName, isQua
 import { canonicalQuantity, isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodSpec } from '../../../machinery/types.ts';
-import { checkName, externalOnly, invalidValue, invalidWhen, required, unsupported } from '../../objects/field-errors.ts';
+import {
+  checkName,
+  externalOnly,
+  invalidValue,
+  invalidWhen,
+  missingReference,
+  required,
+  unsupported,
+} from '../../objects/field-errors.ts';
+import { containersOf } from './containers.ts';
 
 type Variable = NonNullable<Container['env']>[number];
 type Source = NonNullable<Variable['valueFrom']>;
@@ -79,16 +88,14 @@ function validateValueFrom(variable: Variable, source: Source, path: string): Fi
 /** The file of a variable must be in an emptyDir of the pod. */
 export function validateEnvFiles(spec: PodSpec, path: string): FieldError[] {
   const errors: FieldError[] = [];
-  for (const list of ['initContainers', 'containers', 'ephemeralContainers'] as const) {
-    for (const [index, { env = [] }] of (spec[list] ?? []).entries()) {
-      for (const [at, { valueFrom }] of env.entries()) {
-        if (!valueFrom?.fileKeyRef) continue;
-        const { volumeName = '' } = valueFrom.fileKeyRef;
-        const field = `${path}.${list}[${index}].env[${at}].valueFrom.fileKeyRef.volumeName`;
-        const volume = spec.volumes?.find(({ name }) => name === volumeName);
-        if (!volume) errors.push({ type: 'NotFound', field, value: volumeName, detail: '' });
-        else if (!volume.emptyDir) errors.push(invalidValue(field, volumeName, 'referenced volume must be of type emptyDir'));
-      }
+  for (const [{ env = [] }, at] of containersOf(spec, path)) {
+    for (const [index, { valueFrom }] of env.entries()) {
+      if (!valueFrom?.fileKeyRef) continue;
+      const { volumeName = '' } = valueFrom.fileKeyRef;
+      const field = `${at}.env[${index}].valueFrom.fileKeyRef.volumeName`;
+      const volume = spec.volumes?.find(({ name }) => name === volumeName);
+      if (!volume) errors.push(missingReference(field, volumeName));
+      else if (!volume.emptyDir) errors.push(invalidValue(field, volumeName, 'referenced volume must be of type emptyDir'));
     }
   }
   return errors;

@@ -3,9 +3,11 @@
 import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../../machinery/names.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector, PodSpec, Taint, Toleration } from '../../../machinery/types.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import {
   checkOneOf,
   duplicate,
+  duplicateDetector,
   externalOnly,
   invalidValue,
   invalidWhen,
@@ -13,7 +15,7 @@ import {
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
-import { validateLabelSelector } from '../../objects/metadata-validation.ts';
+import { validateLabelSelector, validateOperator } from '../../objects/metadata-validation.ts';
 
 type Affinity = NonNullable<PodSpec['affinity']>;
 type NodeTerm = NonNullable<
@@ -29,18 +31,11 @@ const inclusion = ['Honor', 'Ignore'];
 const effects = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
 
 export function validateTolerations(tolerations: Toleration[] | undefined, path: string): FieldError[] {
-  return (tolerations ?? []).flatMap((toleration, index) => {
-    const at = `${path}[${index}]`;
-    const { key, operator, value, effect, tolerationSeconds } = toleration;
+  return checkEach(tolerations, path, ({ key, operator, value, effect, tolerationSeconds }, at) => {
     const errors: FieldError[] = key ? invalidWhen(`${at}.key`, key, isQualifiedName) : [];
     if (!key && operator !== 'Exists') {
-      errors.push(
-        invalidValue(
-          `${at}.operator`,
-          operator ?? '',
-          'operator must be Exists when `key` is empty, which means "match all values and all keys"',
-        ),
-      );
+      const detail = 'operator must be Exists when `key` is empty, which means "match all values and all keys"';
+      errors.push(invalidValue(`${at}.operator`, operator ?? '', detail));
     }
     if (tolerationSeconds != null && effect !== 'NoExecute') {
       errors.push(invalidValue(`${at}.effect`, effect ?? '', "effect must be 'NoExecute' when `tolerationSeconds` is set"));
@@ -60,20 +55,17 @@ export function validateTolerations(tolerations: Toleration[] | undefined, path:
 
 /** A node's taints must be unique by key and effect. Kubernetes' messages report them under the metadata path. */
 export function validateTaints(taints: Taint[] | undefined, path: string): FieldError[] {
-  const seen = new Set<string>();
-  return (taints ?? []).flatMap((taint, index) => {
-    const at = `${path}[${index}]`;
+  const isRepeated = duplicateDetector<string>();
+  return checkEach(taints, path, (taint, at) => {
     const badValue = isLabelValue(taint.value ?? '');
     const errors = [
       ...invalidWhen(`${at}.key`, taint.key ?? '', isQualifiedName),
       ...(badValue.length > 0 ? [invalidValue(`${at}.value`, taint.value, badValue.join(';'))] : []),
       ...checkOneOf(`${at}.effect`, taint.effect, effects),
     ];
-    const identity = `${taint.key}:${taint.effect}`;
-    if (seen.has(identity)) {
+    if (isRepeated(`${taint.key}:${taint.effect}`)) {
       errors.push({ ...duplicate(at, taint), detail: 'taints must be unique by key and effect pair' });
     }
-    seen.add(identity);
     return errors;
   });
 }
@@ -90,15 +82,11 @@ export function validateAffinity(affinity: Affinity | undefined, path: string): 
   }
   for (const name of ['podAffinity', 'podAntiAffinity'] as const) {
     const pods = affinity?.[name];
-    for (const [index, term] of (pods?.requiredDuringSchedulingIgnoredDuringExecution ?? []).entries()) {
-      errors.push(...validatePodTerm(term, `${path}.${name}.requiredDuringSchedulingIgnoredDuringExecution[${index}]`));
-    }
-    for (const [index, preferred] of (pods?.preferredDuringSchedulingIgnoredDuringExecution ?? []).entries()) {
+    const requiredAt = `${path}.${name}.requiredDuringSchedulingIgnoredDuringExecution`;
+    errors.push(...checkEach(pods?.requiredDuringSchedulingIgnoredDuringExecution, requiredAt, validatePodTerm));
+    for (const [index, { weight, podAffinityTerm }] of (pods?.preferredDuringSchedulingIgnoredDuringExecution ?? []).entries()) {
       const field = `${path}.${name}.preferredDuringSchedulingIgnoredDuringExecution[${index}]`;
-      errors.push(
-        ...validateWeight(preferred.weight, field),
-        ...validatePodTerm(preferred.podAffinityTerm, `${field}.podAffinityTerm`),
-      );
+      errors.push(...validateWeight(weight, field), ...validatePodTerm(podAffinityTerm, `${field}.podAffinityTerm`));
     }
   }
   return errors;
@@ -111,26 +99,18 @@ export function validateNodeSelector({ nodeSelectorTerms }: { nodeSelectorTerms?
   return nodeSelectorTerms.flatMap((term, index) => validateNodeTerm(term, `${at}[${index}]`, { values: true }));
 }
 
-function validateWeight(weight: number | undefined, path: string): FieldError[] {
-  return weight != null && weight >= 1 && weight <= 100
-    ? []
-    : [invalidValue(`${path}.weight`, weight ?? 0, 'must be in the range 1-100')];
+function validateWeight(weight = 0, path: string): FieldError[] {
+  return weight >= 1 && weight <= 100 ? [] : [invalidValue(`${path}.weight`, weight, 'must be in the range 1-100')];
 }
 
 /** `values`: also rejects invalid label values. Preferred terms allow them, since they just match nothing. */
 function validateNodeTerm(term: NodeTerm, path: string, { values = false } = {}): FieldError[] {
-  const expressions = (term?.matchExpressions ?? []).flatMap((requirement, index) => {
-    const at = `${path}.matchExpressions[${index}]`;
-    return [
-      ...validateNodeRequirement(requirement, at),
-      ...invalidWhen(`${at}.key`, requirement.key ?? '', isQualifiedName),
-      ...(values ? (requirement.values ?? []) : []).flatMap((value, valueIndex) =>
-        invalidWhen(`${at}.values[${valueIndex}]`, value, isLabelValue),
-      ),
-    ];
-  });
-  const fields = (term?.matchFields ?? []).flatMap((requirement, index) => {
-    const at = `${path}.matchFields[${index}]`;
+  const expressions = checkEach(term?.matchExpressions, `${path}.matchExpressions`, (requirement, at) => [
+    ...validateNodeRequirement(requirement, at),
+    ...invalidWhen(`${at}.key`, requirement.key ?? '', isQualifiedName),
+    ...(values ? checkEach(requirement.values, `${at}.values`, (value, field) => invalidWhen(field, value, isLabelValue)) : []),
+  ]);
+  const fields = checkEach(term?.matchFields, `${path}.matchFields`, (requirement, at) => {
     if (requirement.key !== 'metadata.name') {
       return [invalidValue(`${at}.key`, requirement.key ?? '', 'not a valid field selector key')];
     }
@@ -145,20 +125,9 @@ function validateNodeTerm(term: NodeTerm, path: string, { values = false } = {})
 }
 
 function validateNodeRequirement(requirement: NodeRequirement, path: string): FieldError[] {
-  const count = requirement.values?.length ?? 0;
-  switch (requirement.operator) {
-    case 'In':
-    case 'NotIn':
-      return count ? [] : [required(`${path}.values`, "must be specified when `operator` is 'In' or 'NotIn'")];
-    case 'Exists':
-    case 'DoesNotExist':
-      return count ? [notPermitted(`${path}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")] : [];
-    case 'Gt':
-    case 'Lt':
-      return count === 1 ? [] : [required(`${path}.values`, "must be specified single value when `operator` is 'Lt' or 'Gt'")];
-    default:
-      return [invalidValue(`${path}.operator`, requirement.operator ?? '', 'not a valid selector operator')];
-  }
+  if (requirement.operator !== 'Gt' && requirement.operator !== 'Lt') return validateOperator(requirement, path);
+  if (requirement.values?.length === 1) return [];
+  return [required(`${path}.values`, "must be specified single value when `operator` is 'Lt' or 'Gt'")];
 }
 
 function validatePodTerm(term: PodTerm, path: string): FieldError[] {

@@ -50,9 +50,7 @@ function restartsCell(pod: Pod, nowMs: number): string {
 function readinessGates(pod: Pod): string {
   const gates = pod.spec?.readinessGates ?? [];
   if (gates.length === 0) return '<none>';
-  const holds = (type: string) =>
-    pod.status?.conditions?.some((condition) => condition.type === type && condition.status === 'True');
-  return `${gates.filter((gate) => holds(gate.conditionType)).length}/${gates.length}`;
+  return `${gates.filter((gate) => isTrue(pod.status ?? {}, gate.conditionType)).length}/${gates.length}`;
 }
 
 /** READY, STATUS and RESTARTS are three views of one walk over the container statuses. */

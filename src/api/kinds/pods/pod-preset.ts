@@ -44,16 +44,12 @@ export const podPresetKind: KindDefinition<PodPreset> = {
       ...validateEnv(env, 'spec.env'),
       ...validateEnvFrom(envFrom, 'spec.envFrom'),
       ...validateVolumes(volumes, 'spec.volumes').errors,
-      ...validateMounts(volumeMounts),
+      ...volumeMounts.flatMap(({ name, mountPath }, index) => [
+        ...(name ? [] : [required(`spec.volumeMounts[${index}].name`)]),
+        ...(mountPath ? [] : [required(`spec.volumeMounts[${index}].mountPath`)]),
+      ]),
     ];
   },
 
   columns: [nameColumn, ageColumn],
 };
-
-function validateMounts(mounts: NonNullable<Container['volumeMounts']>): FieldError[] {
-  return mounts.flatMap(({ name, mountPath }, index) => [
-    ...(name ? [] : [required(`spec.volumeMounts[${index}].name`)]),
-    ...(mountPath ? [] : [required(`spec.volumeMounts[${index}].mountPath`)]),
-  ]);
-}

@@ -5,9 +5,12 @@ import { labelSelectorMatches } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector, Pod, PodSpec, PodTemplateSpec } from '../../../machinery/types.ts';
 import { checkIp } from '../../objects/addresses.ts';
+import { selectsAll } from '../../objects/admission-rules.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import {
   checkOneOf,
   duplicate,
+  duplicateDetector,
   externalOnly,
   invalidValue,
   invalidWhen,
@@ -87,7 +90,7 @@ function validateDnsConfig(spec: PodSpec, path: string): FieldError[] {
   if (nameservers.length > nameserversMax) {
     errors.push(invalidValue(`${at}.nameservers`, nameservers, `must not have more than ${nameserversMax} nameservers`));
   }
-  for (const [index, server] of nameservers.entries()) errors.push(...checkIp(server, `${at}.nameservers[${index}]`));
+  errors.push(...checkEach(nameservers, `${at}.nameservers`, checkIp));
   const searches = config?.searches ?? [];
   if (searches.length > searchPathsMax) {
     errors.push(invalidValue(`${at}.searches`, searches, `must not have more than ${searchPathsMax} search paths`));
@@ -109,13 +112,8 @@ function validateDnsConfig(spec: PodSpec, path: string): FieldError[] {
 function validateSecurity(spec: PodSpec, path: string): FieldError[] {
   const errors = validatePodSecurity(spec.securityContext, `${path}.securityContext`);
   if (spec.shareProcessNamespace && spec.hostPID) {
-    errors.push(
-      invalidValue(
-        `${path}.securityContext.shareProcessNamespace`,
-        true,
-        'ShareProcessNamespace and HostPID cannot both be enabled',
-      ),
-    );
+    const detail = 'ShareProcessNamespace and HostPID cannot both be enabled';
+    errors.push(invalidValue(`${path}.securityContext.shareProcessNamespace`, true, detail));
   }
   if (spec.hostUsers === false) {
     // These are Kubernetes' paths.
@@ -159,26 +157,23 @@ function isHostname(value: string): string[] {
 }
 
 function validateHostAliases(spec: PodSpec, path: string): FieldError[] {
-  return (spec.hostAliases ?? []).flatMap((alias, index) => [
-    ...checkIp(alias.ip, `${path}.hostAliases[${index}].ip`),
-    ...(alias.hostnames ?? []).flatMap((name, nameIndex) =>
-      invalidWhen(`${path}.hostAliases[${index}].hostnames[${nameIndex}]`, name, isDns1123Subdomain),
-    ),
+  return checkEach(spec.hostAliases, `${path}.hostAliases`, ({ ip, hostnames }, at) => [
+    ...checkIp(ip, `${at}.ip`),
+    ...checkEach(hostnames, `${at}.hostnames`, (name, field) => invalidWhen(field, name, isDns1123Subdomain)),
   ]);
 }
 
 function validateGates(spec: PodSpec, path: string): FieldError[] {
-  const errors: FieldError[] = [];
-  for (const [index, gate] of (spec.readinessGates ?? []).entries()) {
-    errors.push(...invalidWhen(`${path}.readinessGates[${index}].conditionType`, gate.conditionType ?? '', isQualifiedName));
-  }
-  const names = new Set<string>();
-  for (const [index, gate] of (spec.schedulingGates ?? []).entries()) {
-    const field = `${path}.schedulingGates[${index}]`;
-    errors.push(...invalidWhen(field, gate.name ?? '', isQualifiedName));
-    if (names.has(gate.name)) errors.push(duplicate(field, gate.name));
-    names.add(gate.name);
-  }
+  const isRepeated = duplicateDetector<string>();
+  const errors = [
+    ...checkEach(spec.readinessGates, `${path}.readinessGates`, ({ conditionType = '' }, at) =>
+      invalidWhen(`${at}.conditionType`, conditionType, isQualifiedName),
+    ),
+    ...checkEach(spec.schedulingGates, `${path}.schedulingGates`, ({ name }, at) => [
+      ...invalidWhen(at, name ?? '', isQualifiedName),
+      ...(isRepeated(name) ? [duplicate(at, name)] : []),
+    ]),
+  ];
   // A template may have both.
   if (path === 'spec' && spec.nodeName && spec.schedulingGates?.length) {
     errors.push(notPermitted(`${path}.nodeName`, 'cannot be set until all schedulingGates have been cleared'));
@@ -231,12 +226,11 @@ export function validatePodTemplate(
 ): FieldError[] {
   const errors: FieldError[] = [];
   const labels = template.metadata?.labels;
-  const given = Object.keys(selector?.matchLabels ?? {}).length + (selector?.matchExpressions?.length ?? 0) > 0;
   const broken = validateLabelSelector(selector, '').length > 0;
   // The template cannot be checked then. The message differs by workload.
   if (broken && workload === 'ReplicaSet') return [invalidValue('spec.selector', selector, 'invalid label selector')];
   if (broken && workload === 'StatefulSet') return [invalidValue('spec.selector', selector, '')];
-  if (!selector || (given && !broken && !labelSelectorMatches(selector, labels))) {
+  if (!selector || (!selectsAll(selector) && !broken && !labelSelectorMatches(selector, labels))) {
     errors.push(invalidValue(`${path}.metadata.labels`, labels ?? null, '`selector` does not match template `labels`'));
   }
   errors.push(...validateTemplateParts(template, path));

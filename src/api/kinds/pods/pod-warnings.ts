@@ -7,7 +7,9 @@ import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { Container, KubeObject, ObjectMeta, Pod, PodSpec, PodTemplateSpec } from '../../../machinery/types.ts';
 import { ipWarnings } from '../../objects/addresses.ts';
+import { checkEach } from '../../objects/check-each.ts';
 import type { ClaimSpec } from '../../objects/claim-spec.ts';
+import { duplicateDetector } from '../../objects/field-errors.ts';
 import { sourceWarnings } from '../../objects/volume-sources.ts';
 import { appArmorPrefix, podSeccompAnnotation, profileOf, seccompPrefix } from './annotation-validation.ts';
 import { containersOf } from './containers.ts';
@@ -35,15 +37,12 @@ export function labelWarnings(key: string, path: string): string[] {
 }
 
 export function termWarnings(term: NodeTerm['preference'] | undefined, path: string): string[] {
-  return (term?.matchExpressions ?? []).flatMap(({ key, values = [] }, index) => {
-    const at = `${path}.matchExpressions[${index}]`;
-    return [
-      ...(Object.hasOwn(replacedLabels, key) ? [`${at}.key: ${key} is ${replacedLabels[key]}`] : []),
-      ...values.flatMap((value, termPath) =>
-        isLabelValue(value).map((why) => `${at}.values[${termPath}]: ${value} is invalid, ${why}`),
-      ),
-    ];
-  });
+  return checkEach(term?.matchExpressions, `${path}.matchExpressions`, ({ key, values }, at) => [
+    ...(Object.hasOwn(replacedLabels, key) ? [`${at}.key: ${key} is ${replacedLabels[key]}`] : []),
+    ...checkEach(values, `${at}.values`, (value, field) =>
+      isLabelValue(value).map((why) => `${field}: ${value} is invalid, ${why}`),
+    ),
+  ]);
 }
 const idleAnnotations: Record<string, string> = {
   'scheduler.alpha.kubernetes.io/critical-pod': 'non-functional in v1.16+; use the "priorityClassName" field instead',
@@ -81,6 +80,7 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
   const annotations = metadata?.annotations ?? {};
   const annotation = (key: string, why: string) => (key in annotations ? [`${root}metadata.annotations[${key}]: ${why}`] : []);
   const containers = containersOf(spec, at);
+  const isRepeatedIp = duplicateDetector<string>();
   const isCoveredByField = ({ name, securityContext }: Container) => {
     const ofPod = spec.securityContext?.appArmorProfile;
     return securityContext?.appArmorProfile || (ofPod && sameJson(ofPod, profileOf(annotations[appArmorPrefix + name] ?? '')));
@@ -90,30 +90,25 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
     ...nodeAffinityWarnings(spec, at),
     ...spreadWarnings(spec, at),
     ...Object.entries(idleAnnotations).flatMap(([key, why]) => annotation(key, why)),
-    ...(spec.volumes ?? []).flatMap((volume, index) => [
-      ...sourceWarnings(volume, `${at}.volumes[${index}]`),
-      ...storageWarnings(
-        volume.ephemeral?.volumeClaimTemplate?.spec,
-        `${at}.volumes[${index}].ephemeral.volumeClaimTemplate.spec`,
-      ),
+    ...checkEach(spec.volumes, `${at}.volumes`, (volume, field) => [
+      ...sourceWarnings(volume, field),
+      ...storageWarnings(volume.ephemeral?.volumeClaimTemplate?.spec, `${field}.ephemeral.volumeClaimTemplate.spec`),
       ...pathWarnings(volume),
     ]),
-    ...repeated(
-      spec.hostAliases,
-      ({ ip }) => ip,
-      (index, ip) => `${at}.hostAliases[${index}].ip: duplicate ip ${JSON.stringify(ip)}`,
+    ...checkEach(spec.hostAliases, `${at}.hostAliases`, ({ ip }, field) =>
+      isRepeatedIp(ip) ? [`${field}.ip: duplicate ip ${JSON.stringify(ip)}`] : [],
     ),
-    ...(spec.hostAliases ?? []).flatMap(({ ip }, index) => ipWarnings(ip, `${at}.hostAliases[${index}].ip`)),
-    ...(spec.dnsConfig?.nameservers ?? []).flatMap((ip, index) => ipWarnings(ip, `${at}.dnsConfig.nameservers[${index}]`)),
+    ...checkEach(spec.hostAliases, `${at}.hostAliases`, ({ ip }, field) => ipWarnings(ip, `${field}.ip`)),
+    ...checkEach(spec.dnsConfig?.nameservers, `${at}.dnsConfig.nameservers`, ipWarnings),
     ...secretWarnings(spec, at),
     ...fractions(spec.overhead, `${at}.overhead`),
     ...(spec.securityContext?.seccompProfile ? [] : annotation(podSeccompAnnotation, useSeccompField)),
-    ...containers.flatMap(([container, termPath]) => [
+    ...containers.flatMap(([container, containerPath]) => [
       ...(container.securityContext?.seccompProfile ? [] : annotation(seccompPrefix + container.name, useSeccompField)),
       ...(isCoveredByField(container) ? [] : annotation(appArmorPrefix + container.name, useAppArmorField)),
-      ...fractions(container.resources?.limits, `${termPath}.resources.limits`),
-      ...fractions(container.resources?.requests, `${termPath}.resources.requests`),
-      ...variableWarnings(container, termPath),
+      ...fractions(container.resources?.limits, `${containerPath}.resources.limits`),
+      ...fractions(container.resources?.requests, `${containerPath}.resources.requests`),
+      ...variableWarnings(container, containerPath),
     ]),
     ...portWarnings(containers),
     ...((spec.terminationGracePeriodSeconds ?? 0) < 0
@@ -123,23 +118,12 @@ export function podWarnings({ metadata, spec }: Pick<Pod, 'spec'> & { metadata?:
   ];
 }
 
-function repeated<T>(items: T[] | undefined, identity: (item: T) => string, text: (index: number, identity: string) => string) {
-  const seen = new Set<string>();
-  return (items ?? []).flatMap((item, index) => {
-    const one = identity(item);
-    if (seen.has(one)) return [text(index, one)];
-    seen.add(one);
-    return [];
-  });
-}
-
 function secretWarnings({ imagePullSecrets = [] }: PodSpec, path: string): string[] {
   const at = (index: number) => `${path}.imagePullSecrets[${index}].name`;
+  const isRepeated = duplicateDetector<string>();
   return [
-    ...repeated(
-      imagePullSecrets,
-      ({ name = '' }) => name,
-      (index, name) => `${at(index)}: duplicate name ${JSON.stringify(name)}`,
+    ...imagePullSecrets.flatMap(({ name = '' }, index) =>
+      isRepeated(name) ? [`${at(index)}: duplicate name ${JSON.stringify(name)}`] : [],
     ),
     ...imagePullSecrets.flatMap(({ name }, index) => (name ? [] : [`${at(index)}: invalid empty name ""`])),
   ];
@@ -163,12 +147,10 @@ function fractions(amounts: Record<string, string> | undefined, path: string, na
 
 /** A repeated variable is fine if it refers to its previous value. */
 function variableWarnings({ env = [] }: Container, path: string): string[] {
-  const seen = new Set<string>();
+  const isRepeated = duplicateDetector<string>();
   return env.flatMap(({ name, value = '', valueFrom }, index) => {
-    const known = seen.has(name);
-    seen.add(name);
     const reference = `$(${name})`;
-    if (!known || (!valueFrom && value !== reference && value.includes(reference))) return [];
+    if (!isRepeated(name) || (!valueFrom && value !== reference && value.includes(reference))) return [];
     const what = `hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`;
     return [`${path}.env[${index}]: ${what}`];
   });
@@ -180,8 +162,10 @@ function nodeAffinityWarnings({ affinity }: PodSpec, path: string): string[] {
     affinity?.nodeAffinity ?? {};
 
   return [
-    ...(needed?.nodeSelectorTerms ?? []).flatMap((term, index) =>
-      termWarnings(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[${index}]`),
+    ...checkEach(
+      needed?.nodeSelectorTerms,
+      `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms`,
+      termWarnings,
     ),
     ...(preferred ?? []).flatMap(({ preference }, index) =>
       termWarnings(preference, `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}].preference`),
@@ -189,14 +173,11 @@ function nodeAffinityWarnings({ affinity }: PodSpec, path: string): string[] {
   ];
 }
 
-function spreadWarnings({ topologySpreadConstraints = [] }: PodSpec, path: string): string[] {
-  return topologySpreadConstraints.flatMap(({ topologyKey: key, labelSelector }, index) => {
-    const at = `${path}.topologySpreadConstraints[${index}]`;
-    return [
-      ...(Object.hasOwn(replacedLabels, key) ? [`${at}.topologyKey: ${key} is ${replacedLabels[key]}`] : []),
-      ...(labelSelector ? [] : [`${at}.labelSelector: ${nullSelector}`]),
-    ];
-  });
+function spreadWarnings({ topologySpreadConstraints: constraints }: PodSpec, path: string): string[] {
+  return checkEach(constraints, `${path}.topologySpreadConstraints`, ({ topologyKey: key, labelSelector }, at) => [
+    ...(Object.hasOwn(replacedLabels, key) ? [`${at}.topologyKey: ${key} is ${replacedLabels[key]}`] : []),
+    ...(labelSelector ? [] : [`${at}.labelSelector: ${nullSelector}`]),
+  ]);
 }
 
 function podAffinityWarnings({ affinity }: PodSpec, path: string): string[] {

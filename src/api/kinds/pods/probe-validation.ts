@@ -9,7 +9,6 @@ import {
   invalidValue,
   invalidWhen,
   notPermitted,
-  portRangeDetail,
   required,
 } from '../../objects/field-errors.ts';
 
@@ -19,6 +18,7 @@ type Handler = Pick<Probe, 'exec' | 'httpGet' | 'tcpSocket' | 'grpc'> & Pick<Non
 type HttpGet = NonNullable<Probe['httpGet']>;
 
 const probeNames = ['livenessProbe', 'readinessProbe', 'startupProbe'] as const;
+const probeNumbers = ['initialDelaySeconds', 'timeoutSeconds', 'periodSeconds', 'successThreshold', 'failureThreshold'] as const;
 const headerName = /^[-A-Za-z0-9]+$/;
 
 /** Checks the probes of containers that keep running. */
@@ -38,15 +38,7 @@ export function forbidProbes(container: Container, path: string): FieldError[] {
 
 function validateProbe(probe: Probe, name: (typeof probeNames)[number], path: string): FieldError[] {
   const errors = validateHandler(probe, path);
-  for (const field of [
-    'initialDelaySeconds',
-    'timeoutSeconds',
-    'periodSeconds',
-    'successThreshold',
-    'failureThreshold',
-  ] as const) {
-    errors.push(...checkNotNegative(`${path}.${field}`, probe[field]));
-  }
+  for (const field of probeNumbers) errors.push(...checkNotNegative(`${path}.${field}`, probe[field]));
   const grace = probe.terminationGracePeriodSeconds;
   if (grace != null) {
     const field = `${path}.terminationGracePeriodSeconds`;
@@ -61,12 +53,10 @@ function validateProbe(probe: Probe, name: (typeof probeNames)[number], path: st
 
 /** `graceSeconds` limits how long a hook may sleep. */
 export function validateLifecycle(lifecycle: Lifecycle | undefined, graceSeconds: number | bigint, path: string): FieldError[] {
-  const errors: FieldError[] = [];
-  for (const name of ['postStart', 'preStop'] as const) {
+  return (['postStart', 'preStop'] as const).flatMap((name) => {
     const hook = lifecycle?.[name];
-    if (hook) errors.push(...validateHandler(hook, `${path}.${name}`, graceSeconds));
-  }
-  return errors;
+    return hook ? validateHandler(hook, `${path}.${name}`, graceSeconds) : [];
+  });
 }
 
 function validateHandler(handler: Handler, path: string, graceSeconds: number | bigint = 0): FieldError[] {
@@ -109,5 +99,5 @@ function validateHttpGet(http: HttpGet, path: string): FieldError[] {
 /** A number, or the name of one of the container's ports. */
 export function validatePort(port: number | string | undefined, path: string): FieldError[] {
   if (typeof port === 'string') return invalidWhen(path, port, isPortName);
-  return port == null ? [invalidValue(path, 0, portRangeDetail)] : checkPortNumber(path, port);
+  return checkPortNumber(path, port ?? 0);
 }

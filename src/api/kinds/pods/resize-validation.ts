@@ -4,35 +4,33 @@
  */
 
 import { isMirrorPod } from '../../../machinery/pods/mirror-pods.ts';
+import type { Amounts } from '../../../machinery/pods/pod-resources.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, Pod, PodSpec } from '../../../machinery/types.ts';
-import { duplicate, invalidValue, notPermitted, required, unsupported } from '../../objects/field-errors.ts';
+import { duplicate, duplicateDetector, invalidValue, notPermitted, required, unsupported } from '../../objects/field-errors.ts';
+import { containersOf } from './containers.ts';
 
 const resizable = ['cpu', 'memory'];
 const restartPolicies = ['NotRequired', 'RestartContainer'];
 
-type Amounts = Record<string, string>;
 type Resources = Pick<NonNullable<Container['resources']>, 'requests' | 'limits'>;
 
 /** Validates the resize policies of all containers. `path` is that of the spec. */
 export function validateResizePolicies(spec: PodSpec, path: string): FieldError[] {
   const errors: FieldError[] = [];
-  for (const list of ['containers', 'initContainers'] as const) {
-    for (const [index, { resizePolicy = [] }] of (spec[list] ?? []).entries()) {
-      const at = `${path}.${list}[${index}].resizePolicy`;
-      const seen = new Set<string>();
-      for (const [i, { resourceName, restartPolicy }] of resizePolicy.entries()) {
-        if (seen.has(resourceName)) errors.push(duplicate(`${at}[${i}]`, resourceName));
-        seen.add(resourceName);
-        if (!resourceName || !restartPolicy) errors.push(required(at));
-        if (resourceName && !resizable.includes(resourceName)) errors.push(unsupported(at, resourceName, resizable));
-        if (restartPolicy && !restartPolicies.includes(restartPolicy)) {
-          errors.push(unsupported(at, restartPolicy, restartPolicies));
-        } else if (restartPolicy === 'RestartContainer' && spec.restartPolicy === 'Never') {
-          errors.push(invalidValue(at, restartPolicy, "must be 'NotRequired' when pod `restartPolicy` is 'Never'"));
-        }
+  for (const [{ resizePolicy = [] }, containerPath] of containersOf(spec, path, ['containers', 'initContainers'])) {
+    const at = `${containerPath}.resizePolicy`;
+    const isRepeated = duplicateDetector<string>();
+    for (const [index, { resourceName, restartPolicy }] of resizePolicy.entries()) {
+      if (isRepeated(resourceName)) errors.push(duplicate(`${at}[${index}]`, resourceName));
+      if (!resourceName || !restartPolicy) errors.push(required(at));
+      if (resourceName && !resizable.includes(resourceName)) errors.push(unsupported(at, resourceName, resizable));
+      if (restartPolicy && !restartPolicies.includes(restartPolicy)) {
+        errors.push(unsupported(at, restartPolicy, restartPolicies));
+      } else if (restartPolicy === 'RestartContainer' && spec.restartPolicy === 'Never') {
+        errors.push(invalidValue(at, restartPolicy, "must be 'NotRequired' when pod `restartPolicy` is 'Never'"));
       }
     }
   }

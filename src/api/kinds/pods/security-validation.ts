@@ -2,7 +2,15 @@
 
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodSpec } from '../../../machinery/types.ts';
-import { checkOneOf, duplicate, invalidValue, required, tooLong, unsupported } from '../../objects/field-errors.ts';
+import {
+  checkOneOf,
+  duplicate,
+  duplicateDetector,
+  invalidValue,
+  required,
+  tooLong,
+  unsupported,
+} from '../../objects/field-errors.ts';
 import { validateDescendingPath } from '../../objects/volume-sources.ts';
 
 type PodContext = NonNullable<PodSpec['securityContext']>;
@@ -17,24 +25,20 @@ const sysctlLengthMax = 253;
 /** Checks the context of a pod. `path` is that of the context. */
 export function validatePodSecurity(context: PodContext | undefined, path: string): FieldError[] {
   if (!context) return [];
-  const { supplementalGroups = [], fsGroupChangePolicy, supplementalGroupsPolicy, seLinuxChangePolicy } = context;
+  const { supplementalGroups = [] } = context;
+  const checkPolicy = (name: 'fsGroupChangePolicy' | 'seLinuxChangePolicy' | 'supplementalGroupsPolicy', supported: string[]) =>
+    context[name] == null ? [] : checkOneOf(`${path}.${name}`, context[name], supported);
   return [
     ...validateId(context.fsGroup, `${path}.fsGroup`),
     ...validateId(context.runAsUser, `${path}.runAsUser`),
     ...validateId(context.runAsGroup, `${path}.runAsGroup`),
     ...supplementalGroups.flatMap((group, index) => validateId(group, `${path}.supplementalGroups[${index}]`)),
     ...validateSysctls(context.sysctls, `${path}.sysctls`),
-    ...(fsGroupChangePolicy == null
-      ? []
-      : checkOneOf(`${path}.fsGroupChangePolicy`, fsGroupChangePolicy, ['Always', 'OnRootMismatch'])),
-    ...(seLinuxChangePolicy == null
-      ? []
-      : checkOneOf(`${path}.seLinuxChangePolicy`, seLinuxChangePolicy, ['MountOption', 'Recursive'])),
+    ...checkPolicy('fsGroupChangePolicy', ['Always', 'OnRootMismatch']),
+    ...checkPolicy('seLinuxChangePolicy', ['MountOption', 'Recursive']),
     ...validateSeccomp(context.seccompProfile, `${path}.seccompProfile`),
     ...validateAppArmor(context.appArmorProfile, `${path}.appArmorProfile`),
-    ...(supplementalGroupsPolicy == null
-      ? []
-      : checkOneOf(`${path}.supplementalGroupsPolicy`, supplementalGroupsPolicy, ['Merge', 'Strict'])),
+    ...checkPolicy('supplementalGroupsPolicy', ['Merge', 'Strict']),
   ];
 }
 
@@ -54,16 +58,14 @@ export function validateHostSysctls({ hostNetwork, hostIPC, securityContext }: P
 }
 
 function validateSysctls(settings: PodContext['sysctls'], path: string): FieldError[] {
-  const names = new Set<string>();
+  const isRepeated = duplicateDetector<string>();
   return (settings ?? []).flatMap(({ name }, index) => {
     const field = `${path}[${index}].name`;
     if (!name) return [required(field)];
     if (name.length > sysctlLengthMax || !sysctlName.test(name)) {
       return [invalidValue(field, name, `must have at most ${sysctlLengthMax} characters and match regex ${sysctlName.source}`)];
     }
-    if (names.has(name)) return [duplicate(field, name)];
-    names.add(name);
-    return [];
+    return isRepeated(name) ? [duplicate(field, name)] : [];
   });
 }
 

@@ -18,7 +18,7 @@ import {
 } from '../../objects/field-errors.ts';
 import { validateLabelSelector, validateTemplateMetadata } from '../../objects/metadata-validation.ts';
 import { validateDescendingPath, validateSharedSource } from '../../objects/volume-sources.ts';
-import { validateSignerName } from '../access/signer-name.ts';
+import { certificateSecondsMax, validateSignerName } from '../access/signer-name.ts';
 import { validateFieldReference, validateResourceReference } from './env-validation.ts';
 
 type KeyToPath = NonNullable<NonNullable<Volume['secret']>['items']>[number];
@@ -34,9 +34,6 @@ const tokenSecondsMax = 2 ** 32;
 const keyTypes = ['ECDSAP256', 'ECDSAP384', 'ECDSAP521', 'ED25519', 'RSA3072', 'RSA4096'];
 const certificatePaths = ['credentialBundlePath', 'keyPath', 'certificateChainPath'] as const;
 const certificateSecondsMin = 3600;
-/** 91 days; one day for Kubernetes' own signers. */
-const certificateSecondsMax = 7_862_400;
-const ownCertificateSecondsMax = 86_400;
 
 export type PodVolumes = ReadonlyMap<string, Volume>;
 
@@ -83,22 +80,10 @@ function validateOne(volume: Volume, type: string, path: string): FieldError[] {
   switch (type) {
     case 'emptyDir':
       return validateEmptyDir(volume.emptyDir?.sizeLimit, path);
-    case 'secret': {
-      const { secretName, defaultMode, items } = volume.secret ?? {};
-      return [
-        ...(secretName ? [] : [required(`${path}.secretName`)]),
-        ...validateMode(defaultMode, `${path}.defaultMode`),
-        ...validateItems(items, `${path}.items`),
-      ];
-    }
-    case 'configMap': {
-      const { name, defaultMode, items } = volume.configMap ?? {};
-      return [
-        ...(name ? [] : [required(`${path}.name`)]),
-        ...validateMode(defaultMode, `${path}.defaultMode`),
-        ...validateItems(items, `${path}.items`),
-      ];
-    }
+    case 'secret':
+      return [...(volume.secret?.secretName ? [] : [required(`${path}.secretName`)]), ...validateFiles(volume.secret, path)];
+    case 'configMap':
+      return [...(volume.configMap?.name ? [] : [required(`${path}.name`)]), ...validateFiles(volume.configMap, path)];
     case 'downwardAPI': {
       const { defaultMode, items } = volume.downwardAPI ?? {};
       return [...validateMode(defaultMode, `${path}.defaultMode`), ...validateDownward(items, path)];
@@ -192,7 +177,7 @@ function validateCertificate(source: NonNullable<ProjectedSource['podCertificate
   const { signerName = '', keyType, maxExpirationSeconds: seconds, userAnnotations = {} } = source;
   const errors = validateSignerName(signerName, `${path}.signerName`);
   if (!keyTypes.includes(keyType)) errors.push(unsupported(`${path}.keyType`, keyType ?? '', keyTypes));
-  const secondsMax = /^([^/]+\.)?kubernetes\.io\//.test(signerName) ? ownCertificateSecondsMax : certificateSecondsMax;
+  const secondsMax = certificateSecondsMax(signerName);
   if (seconds != null && (seconds < certificateSecondsMin || seconds > secondsMax)) {
     const bound = seconds < certificateSecondsMin ? `>= ${certificateSecondsMin}` : `<= ${secondsMax}`;
     const detail = `if provided, maxExpirationSeconds must be ${bound}`;
@@ -231,6 +216,10 @@ function validateTrustBundle(bundle: NonNullable<ProjectedSource['clusterTrustBu
     errors.push(...externalOnly(validateLabelSelector(labelSelector, `${path}.labelSelector`)));
   } else errors.push(required(path, 'either name or signerName must be specified'));
   return [...errors, ...(file ? validateLocalPath(file, `${path}.path`) : [required(`${path}.path`)])];
+}
+
+function validateFiles(source: Volume['secret' | 'configMap'], path: string): FieldError[] {
+  return [...validateMode(source?.defaultMode, `${path}.defaultMode`), ...validateItems(source?.items, `${path}.items`)];
 }
 
 function validateItems(items: KeyToPath[] | undefined, path: string): FieldError[] {

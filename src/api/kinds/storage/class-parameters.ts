@@ -1,7 +1,8 @@
 /** Shared by StorageClasses and VolumeAttributesClasses: the driver name and its opaque parameters. */
 import { isQualifiedName } from '../../../machinery/names.ts';
+import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import { bytesOf, checkName, invalidValue, tooLong } from '../../objects/field-errors.ts';
+import { bytesOf, checkName, invalidValue, notPermitted, tooLong } from '../../objects/field-errors.ts';
 
 const countMax = 512;
 const sizeMax = 256 << 10;
@@ -18,4 +19,11 @@ export function validateParameters(parameters: Record<string, string> = {}): Fie
   const errors = '' in parameters ? [invalidValue('parameters', '', 'field can not be empty.')] : [];
   const size = entries.reduce((sum, [key, value]) => sum + bytesOf(key) + bytesOf(value), 0);
   return size > sizeMax ? [...errors, tooLong('parameters', sizeMax)] : errors;
+}
+
+/** An error for each of the fields that has changed. */
+export function forbidUpdates<T extends object>(next: T, previous: T, fields: (keyof T & string)[]): FieldError[] {
+  const of = (object: T, field: keyof T) => (field === 'parameters' ? (object[field] ?? {}) : object[field]);
+  const changed = fields.filter((field) => !sameJson(of(next, field), of(previous, field)));
+  return changed.map((field) => notPermitted(field, `updates to ${field} are forbidden.`));
 }

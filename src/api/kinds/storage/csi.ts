@@ -6,7 +6,7 @@ import { isDns1123Subdomain, isQualifiedName } from '../../../machinery/names.ts
 import { canonicalQuantity, isQuantity } from '../../../machinery/quantity.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
-import { ageColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
+import { ageColumn, booleanColumn, column, integerColumn, nameColumn } from '../../objects/columns.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
 import {
   checkImmutable,
@@ -57,17 +57,16 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
     if (period < 10) {
       errors.push(invalidValue('spec.nodeAllocatableUpdatePeriodSeconds', period, 'must be greater than or equal to 10 seconds'));
     }
-    const audiences = new Set<string>();
+    const isRepeated = duplicateDetector<string>();
     for (const [index, { audience, expirationSeconds = 600 }] of (spec.tokenRequests ?? []).entries()) {
       if (expirationSeconds < 600 || expirationSeconds > 2 ** 32) {
         const detail = `may not specify a duration ${expirationSeconds < 600 ? 'less than 10 minutes' : 'larger than 2^32 seconds'}`;
         errors.push(invalidValue(`spec.tokenRequests[${index}].expirationSeconds`, expirationSeconds, detail));
       }
-      if (audiences.has(audience)) errors.push(duplicate(`spec.tokenRequests[${index}].audience`, audience));
-      audiences.add(audience);
+      if (isRepeated(audience)) errors.push(duplicate(`spec.tokenRequests[${index}].audience`, audience));
     }
     const { serviceAccountTokenInSecrets: inSecrets } = spec;
-    if (inSecrets !== undefined && audiences.size === 0) {
+    if (inSecrets !== undefined && !spec.tokenRequests?.length) {
       errors.push(invalidValue('spec.serviceAccountTokenInSecrets', inSecrets, 'must not be set without tokenRequests'));
     }
     for (const mode of spec.volumeLifecycleModes ?? []) {
@@ -90,31 +89,19 @@ export const csiDriverKind: KindDefinition<CsiDriver> = {
 
   columns: [
     nameColumn,
-    {
-      ...column('AttachRequired', ({ spec }) => spec.attachRequired ?? true, 'Whether volumes must be attached to nodes.'),
-      type: 'boolean',
-    },
-    {
-      ...column('PodInfoOnMount', ({ spec }) => spec.podInfoOnMount ?? false, 'Whether pod information is passed on mount.'),
-      type: 'boolean',
-    },
-    {
-      ...column('StorageCapacity', ({ spec }) => spec.storageCapacity ?? false, 'Whether the driver reports storage capacity.'),
-      type: 'boolean',
-    },
+    booleanColumn('AttachRequired', ({ spec }) => spec.attachRequired ?? true, 'Whether volumes must be attached to nodes.'),
+    booleanColumn('PodInfoOnMount', ({ spec }) => spec.podInfoOnMount ?? false, 'Whether pod information is passed on mount.'),
+    booleanColumn('StorageCapacity', ({ spec }) => spec.storageCapacity ?? false, 'Whether the driver reports storage capacity.'),
     column(
       'TokenRequests',
       ({ spec }) => (spec.tokenRequests ?? []).map(({ audience }) => audience).join(',') || '<unset>',
       'Audiences of the tokens that it gets.',
     ),
-    {
-      ...column(
-        'RequiresRepublish',
-        ({ spec }) => spec.requiresRepublish ?? false,
-        'Whether volumes are republished periodically.',
-      ),
-      type: 'boolean',
-    },
+    booleanColumn(
+      'RequiresRepublish',
+      ({ spec }) => spec.requiresRepublish ?? false,
+      'Whether volumes are republished periodically.',
+    ),
     column('Modes', ({ spec }) => spec.volumeLifecycleModes?.join(',') || '<none>', 'The supported volume lifecycle modes.'),
     ageColumn,
   ],
@@ -136,7 +123,7 @@ export const csiNodeKind: KindDefinition<CsiNode> = {
 
   validate({ spec }) {
     const errors: FieldError[] = [];
-    const names = new Set<string>();
+    const isRepeatedDriver = duplicateDetector<string>();
     for (const [index, driver] of spec.drivers.entries()) {
       const path = `spec.drivers[${index}]`;
       errors.push(...validateDriverName(driver.name, `${path}.name`));
@@ -144,8 +131,7 @@ export const csiNodeKind: KindDefinition<CsiNode> = {
       if (driver.nodeID?.length > nodeIdMax) {
         errors.push(invalidValue(`${path}.nodeID`, driver.nodeID, `must be ${nodeIdMax} characters or less`));
       }
-      if (names.has(driver.name)) errors.push(duplicate(`${path}.name`, driver.name));
-      names.add(driver.name);
+      if (isRepeatedDriver(driver.name)) errors.push(duplicate(`${path}.name`, driver.name));
       errors.push(...checkNotNegative(`${path}.allocatable.count`, driver.allocatable?.count));
       const isRepeated = duplicateDetector<string>();
       for (const key of driver.topologyKeys ?? []) {

@@ -1,7 +1,7 @@
 /** PersistentVolumeClaim: a request for persistent storage. */
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
-import type { PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import { isQualifiedName } from '../../../machinery/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/quantity.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
@@ -21,6 +21,12 @@ import {
 } from '../../objects/field-errors.ts';
 import { storageWarnings } from '../pods/pod-warnings.ts';
 
+export const attributesClassColumn = column<PersistentVolume | PersistentVolumeClaim>(
+  'VolumeAttributesClass',
+  ({ spec }) => spec?.volumeAttributesClassName ?? '<unset>',
+  'The name of the VolumeAttributesClass.',
+);
+
 export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = {
   group: '',
   kind: 'PersistentVolumeClaim',
@@ -29,6 +35,7 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
   namespaced: true,
   versions: [{ name: 'v1', schema: 'core.v1.PersistentVolumeClaim' }],
   hasStatus: true,
+  initialStatus: { phase: 'Pending' },
   generationFields: [],
 
   setDefaults(claim) {
@@ -38,8 +45,7 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
     claim.status.phase ||= 'Pending';
   },
 
-  prepare(next, previous, { creating }) {
-    if (creating) next.status = { phase: 'Pending' };
+  prepare(next, previous) {
     alignDataSources(next.spec as ClaimSpec, previous?.spec);
   },
 
@@ -80,11 +86,7 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
 
   columns: [
     nameColumn,
-    column(
-      'Status',
-      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : (status?.phase ?? '')),
-      'The phase of the PVC.',
-    ),
+    column('Status', phaseCell, 'The phase of the PVC.'),
     column('Volume', ({ spec }) => spec?.volumeName ?? '', 'The bound PV.'),
     column('Capacity', ({ spec, status }) => (spec?.volumeName ? (status?.capacity?.storage ?? '0') : ''), 'Size of the volume.'),
     column(
@@ -93,11 +95,7 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
       'The access modes of the volume.',
     ),
     column('StorageClass', (claim) => storageClassOf(claim), 'The name of the StorageClass.'),
-    column(
-      'VolumeAttributesClass',
-      ({ spec }) => spec?.volumeAttributesClassName ?? '<unset>',
-      'The name of the VolumeAttributesClass.',
-    ),
+    attributesClassColumn,
     ageColumn,
     wideColumn('VolumeMode', ({ spec }) => spec?.volumeMode ?? '<unset>', 'Filesystem or Block.'),
     wideColumn(
@@ -106,9 +104,11 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
       'How much of the volume is in use.',
     ),
   ],
-
-  selectableFields: {},
 };
+
+export function phaseCell({ metadata, status }: PersistentVolume | PersistentVolumeClaim): string {
+  return metadata.deletionTimestamp ? 'Terminating' : (status?.phase ?? '');
+}
 
 export function classWarnings({ annotations = {} }: PersistentVolumeClaim['metadata']): string[] {
   if (!(classAnnotation in annotations)) return [];

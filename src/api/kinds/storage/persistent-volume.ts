@@ -26,7 +26,7 @@ import { invalidReplicaAnnotation } from '../../objects/replica-record-validatio
 import { sourceWarnings, validateNoBacksteps, validateSharedSource } from '../../objects/volume-sources.ts';
 import { validateNodeSelector } from '../pods/placement-validation.ts';
 import { termWarnings } from '../pods/pod-warnings.ts';
-import { classWarnings } from './persistent-volume-claim.ts';
+import { attributesClassColumn, classWarnings, phaseCell } from './persistent-volume-claim.ts';
 
 type Spec = NonNullable<PersistentVolume['spec']>;
 
@@ -133,18 +133,10 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
       ({ spec }) => spec?.persistentVolumeReclaimPolicy ?? '',
       'What happens to the volume when its PVC is deleted.',
     ),
-    column(
-      'Status',
-      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : (status?.phase ?? '')),
-      'The phase of the PV.',
-    ),
+    column('Status', phaseCell, 'The phase of the PV.'),
     column('Claim', claimCell, 'The bound PVC.'),
     column('StorageClass', (volume) => storageClassOf(volume), 'The name of the StorageClass.'),
-    column(
-      'VolumeAttributesClass',
-      ({ spec }) => spec?.volumeAttributesClassName ?? '<unset>',
-      'The name of the VolumeAttributesClass.',
-    ),
+    attributesClassColumn,
     column('Reason', ({ status }) => status?.reason ?? '', 'The reason for the current phase.'),
     ageColumn,
     wideColumn('VolumeMode', ({ spec }) => spec?.volumeMode ?? '<unset>', 'Filesystem or Block.'),

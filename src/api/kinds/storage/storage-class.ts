@@ -3,7 +3,6 @@
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { StorageClass } from '../../../machinery/kind-types.ts';
 import { isQualifiedName } from '../../../machinery/names.ts';
-import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import { descriptionAnnotation, isDefaultClass } from '../../../machinery/storage-classes.ts';
 import { localProvisioner } from '../../../machinery/volumes/local.ts';
@@ -17,12 +16,11 @@ import {
   duplicateDetector,
   invalidValue,
   invalidWhen,
-  notPermitted,
   required,
 } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
 import { labelWarnings } from '../pods/pod-warnings.ts';
-import { validateDriver, validateParameters } from './class-parameters.ts';
+import { forbidUpdates, validateDriver, validateParameters } from './class-parameters.ts';
 
 type Topology = NonNullable<StorageClass['allowedTopologies']>[number];
 
@@ -52,19 +50,10 @@ export const storageClassKind: KindDefinition<StorageClass> = {
     ...validateTopologies(storageClass.allowedTopologies ?? []),
   ],
 
-  validateUpdate(next, previous) {
-    const errors: FieldError[] = [];
-    if (!sameJson(next.parameters ?? {}, previous.parameters ?? {})) {
-      errors.push(notPermitted('parameters', 'updates to parameters are forbidden.'));
-    }
-    if (next.provisioner !== previous.provisioner) {
-      errors.push(notPermitted('provisioner', 'updates to provisioner are forbidden.'));
-    }
-    if (next.reclaimPolicy !== previous.reclaimPolicy) {
-      errors.push(notPermitted('reclaimPolicy', 'updates to reclaimPolicy are forbidden.'));
-    }
-    return [...errors, ...checkImmutable('volumeBindingMode', next.volumeBindingMode, previous.volumeBindingMode)];
-  },
+  validateUpdate: (next, previous) => [
+    ...forbidUpdates(next, previous, ['parameters', 'provisioner', 'reclaimPolicy']),
+    ...checkImmutable('volumeBindingMode', next.volumeBindingMode, previous.volumeBindingMode),
+  ],
 
   warnings: ({ provisioner, parameters, allowedTopologies = [] }) => [
     ...wrongParameters(provisioner === localProvisioner ? parameters : {}).flatMap(({ name, problem }) =>

@@ -3,7 +3,7 @@
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { VolumeAttachment } from '../../../machinery/kind-types.ts';
 import { isDns1123Subdomain } from '../../../machinery/names.ts';
-import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
+import { ageColumn, booleanColumn, column, nameColumn } from '../../objects/columns.ts';
 import { validateDriverName } from '../../objects/driver-name.ts';
 import {
   bytesOf,
@@ -30,16 +30,13 @@ export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
     oldVersion('storage.k8s.io/v1beta1 VolumeAttachment', ['1.19', '1.22']),
   ],
   hasStatus: true,
+  initialStatus: { attached: false },
   statusKeeps: 'all',
   needsVersion: true,
   generationFields: [],
 
   setDefaults({ status }) {
     if (status) status.attached ??= false;
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { attached: false };
   },
 
   validate({ spec }) {
@@ -71,7 +68,7 @@ export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
     { ...column('Attacher', ({ spec }) => spec?.attacher ?? '', 'The driver that attaches it.'), format: 'name' },
     column('PV', ({ spec }) => spec?.source?.persistentVolumeName ?? '', 'The volume.'),
     column('Node', ({ spec }) => spec?.nodeName ?? '', 'The node.'),
-    { ...column('Attached', ({ status }) => status?.attached ?? false, 'Whether the volume is attached.'), type: 'boolean' },
+    booleanColumn('Attached', ({ status }) => status?.attached ?? false, 'Whether the volume is attached.'),
     ageColumn,
   ],
 };

@@ -2,12 +2,10 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { VolumeAttributesClass } from '../../../machinery/kind-types.ts';
-import { sameJson } from '../../../machinery/same-json.ts';
-import type { FieldError } from '../../../machinery/status.ts';
 import { ageColumn, classNameColumn, column } from '../../objects/columns.ts';
-import { notPermitted, required } from '../../objects/field-errors.ts';
+import { required } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
-import { validateDriver, validateParameters } from './class-parameters.ts';
+import { forbidUpdates, validateDriver, validateParameters } from './class-parameters.ts';
 
 const defaultAnnotation = 'volumeattributesclass.alpha.kubernetes.io/is-default-class';
 
@@ -30,16 +28,7 @@ export const volumeAttributesClassKind: KindDefinition<VolumeAttributesClass> = 
     return [...errors, required('parameters', 'must contain at least one key/value pair')];
   },
 
-  validateUpdate(next, previous) {
-    const errors: FieldError[] = [];
-    if (next.driverName !== previous.driverName) {
-      errors.push(notPermitted('driverName', 'updates to driverName are forbidden.'));
-    }
-    if (!sameJson(next.parameters ?? {}, previous.parameters ?? {})) {
-      errors.push(notPermitted('parameters', 'updates to parameters are forbidden.'));
-    }
-    return errors;
-  },
+  validateUpdate: (next, previous) => forbidUpdates(next, previous, ['driverName', 'parameters']),
 
   columns: [
     classNameColumn(({ metadata }) => metadata.annotations?.[defaultAnnotation] === 'true'),

@@ -7,6 +7,7 @@ import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import {
   ageColumn,
+  booleanColumn,
   column,
   containerImages,
   containerNames,
@@ -34,6 +35,7 @@ export const cronJobKind: KindDefinition<CronJob> = {
   namespaced: true,
   versions: [{ name: 'v1', schema: 'batch.v1.CronJob' }, oldVersion('batch/v1beta1 CronJob', ['1.21', '1.25'])],
   hasStatus: true,
+  initialStatus: {},
 
   setDefaults({ spec }) {
     if (!spec) return;
@@ -42,10 +44,6 @@ export const cronJobKind: KindDefinition<CronJob> = {
     spec.successfulJobsHistoryLimit ??= 3;
     spec.failedJobsHistoryLimit ??= 1;
     if (spec.jobTemplate?.spec) setJobSpecDefaults(spec.jobTemplate.spec);
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   validate: ({ spec }) => validateSpec(spec ?? ({} as Spec)),
@@ -61,10 +59,7 @@ export const cronJobKind: KindDefinition<CronJob> = {
     nameColumn,
     column('Schedule', ({ spec }) => spec?.schedule ?? '', 'The schedule, in cron format.'),
     column('Timezone', ({ spec }) => spec?.timeZone ?? '<none>', 'The time zone of the schedule.'),
-    {
-      ...column('Suspend', suspendCell, 'Whether the CronJob is suspended.'),
-      type: 'boolean',
-    },
+    booleanColumn('Suspend', suspendCell, 'Whether the CronJob is suspended.'),
     integerColumn('Active', ({ status }) => status?.active?.length ?? 0, 'The number of running Jobs.'),
     column(
       'Last Schedule',

@@ -3,18 +3,16 @@ import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { DaemonSet } from '../../../machinery/kind-types.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
-import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
 import {
   ageColumn,
   column,
-  containerImages,
-  containerNames,
   formatMap,
   integerColumn,
   nameColumn,
-  wideColumn,
+  selectorColumn,
+  templateColumns,
 } from '../../objects/columns.ts';
 import { checkImmutable, checkNotNegative, invalidValue, required, unsupported } from '../../objects/field-errors.ts';
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
@@ -55,6 +53,7 @@ export const daemonSetKind: KindDefinition<DaemonSet> = {
     }),
   ],
   hasStatus: true,
+  initialStatus: none,
 
   setDefaults({ spec, status }) {
     if (status) Object.assign(status, { ...none, ...status });
@@ -68,10 +67,6 @@ export const daemonSetKind: KindDefinition<DaemonSet> = {
       spec.updateStrategy.rollingUpdate.maxSurge ??= 0;
     }
     if (spec.template?.spec) setPodSpecDefaults(spec.template.spec);
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { ...none };
   },
 
   validate({ spec }) {
@@ -108,9 +103,8 @@ export const daemonSetKind: KindDefinition<DaemonSet> = {
     integerColumn('Available', ({ status }) => status?.numberAvailable ?? 0, 'Pods that have been ready for long enough.'),
     column('Node Selector', ({ spec }) => formatMap(spec?.template?.spec?.nodeSelector), 'Labels of the nodes that run it.'),
     ageColumn,
-    wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
-    wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
+    ...templateColumns,
+    selectorColumn,
   ],
 };
 

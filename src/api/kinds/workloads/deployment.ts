@@ -1,10 +1,9 @@
 /** Deployment: replaces the pods of one ReplicaSet by those of the next, a few at a time. */
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
-import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Deployment, KubeObject, LabelSelector } from '../../../machinery/types.ts';
-import { ageColumn, column, containerImages, containerNames, nameColumn, wideColumn } from '../../objects/columns.ts';
+import { ageColumn, column, nameColumn, selectorColumn, templateColumns } from '../../objects/columns.ts';
 import {
   checkImmutable,
   checkNotNegative,
@@ -51,6 +50,7 @@ export const deploymentKind: KindDefinition<Deployment> = {
     oldVersion('extensions/v1beta1 Deployment', ['1.8', '1.16'], { use: 'apps/v1 Deployment', toStorage: fromExtensions }),
   ],
   hasStatus: true,
+  initialStatus: {},
   statusKeeps: ['labels'],
   generationFields: ['spec', 'metadata.annotations'],
   scale: replicasScale,
@@ -68,10 +68,6 @@ export const deploymentKind: KindDefinition<Deployment> = {
     spec.revisionHistoryLimit ??= 10;
     spec.progressDeadlineSeconds ??= 600;
     if (spec.template?.spec) setPodSpecDefaults(spec.template.spec);
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = {};
   },
 
   validate({ spec }) {
@@ -101,9 +97,8 @@ export const deploymentKind: KindDefinition<Deployment> = {
     column('Up-to-date', ({ status }) => status?.updatedReplicas ?? 0, 'Pods created from the current template.'),
     column('Available', ({ status }) => status?.availableReplicas ?? 0, 'Pods that have been ready for long enough.'),
     ageColumn,
-    wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
-    wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
+    ...templateColumns,
+    selectorColumn,
   ],
 };
 

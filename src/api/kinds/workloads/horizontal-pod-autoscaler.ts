@@ -30,6 +30,7 @@ export const horizontalPodAutoscalerKind: KindDefinition<HorizontalPodAutoscaler
     }),
   ],
   hasStatus: true,
+  initialStatus: { desiredReplicas: 0 },
   generationFields: [],
 
   setDefaults({ spec, status }) {
@@ -42,10 +43,6 @@ export const horizontalPodAutoscalerKind: KindDefinition<HorizontalPodAutoscaler
     }
     for (const metric of spec.metrics) canonicalizeTarget(metric);
     if (spec.behavior) setBehaviorDefaults(spec);
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { desiredReplicas: 0 } as HorizontalPodAutoscaler['status'];
   },
 
   validate: ({ spec }) => validateHpaSpec(spec),

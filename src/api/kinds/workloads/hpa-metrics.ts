@@ -7,6 +7,7 @@ import { quantityMilli, quantityNano, quantityProblem } from '../../../machinery
 import type { FieldError } from '../../../machinery/status.ts';
 import {
   checkName,
+  checkNotNegative,
   checkOneOf,
   checkOptional,
   invalidValue,
@@ -46,10 +47,7 @@ const periodSecondsMax = 1800;
 
 export function validateHpaSpec(spec: HpaSpec | undefined): FieldError[] {
   const { minReplicas = 0, maxReplicas = 0, metrics = [], behavior } = spec ?? ({} as Partial<HpaSpec>);
-  const errors: FieldError[] = [];
-  if (minReplicas < 0) {
-    errors.push(invalidValue('spec.minReplicas', minReplicas, 'must be greater than or equal to 0'));
-  }
+  const errors = checkNotNegative('spec.minReplicas', minReplicas);
   if (maxReplicas < 1) errors.push(invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than 0'));
   if (maxReplicas < minReplicas) {
     errors.push(invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than or equal to `minReplicas`'));

@@ -164,11 +164,8 @@ export function toV1(object: KubeObject): KubeObject {
     const { metrics, behavior, ...rest } = spec;
     const all = list(metrics);
     const cpu = all.find((metric) => isCpu(metric) && utilizationOf(metric, 'target') !== undefined);
-    put(
-      autoscaler,
-      annotations.metrics,
-      all.filter((metric) => metric !== cpu).map((metric) => toFlat(metric, false)),
-    );
+    const others = all.filter((metric) => metric !== cpu).map((metric) => toFlat(metric, false));
+    put(autoscaler, annotations.metrics, others);
     put(autoscaler, annotations.behavior, behavior);
     autoscaler.spec = cpu ? { ...rest, targetCPUUtilizationPercentage: utilizationOf(cpu, 'target') } : rest;
   }
@@ -176,11 +173,8 @@ export function toV1(object: KubeObject): KubeObject {
     const { currentMetrics, conditions, ...rest } = status;
     const all = list(currentMetrics);
     const cpu = all.find((metric) => isCpu(metric) && utilizationOf(metric, 'current') !== undefined);
-    put(
-      autoscaler,
-      annotations.currentMetrics,
-      all.map((metric) => toFlat(metric, true)),
-    );
+    const measured = all.map((metric) => toFlat(metric, true));
+    put(autoscaler, annotations.currentMetrics, measured);
     put(autoscaler, annotations.conditions, conditions);
     autoscaler.status = cpu ? { ...rest, currentCPUUtilizationPercentage: utilizationOf(cpu, 'current') } : rest;
   }

@@ -6,7 +6,14 @@
 import type { Job } from '../../../machinery/kind-types.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import { type FieldError, omitted } from '../../../machinery/status.ts';
-import { checkNotNegative, duplicate, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
+import {
+  checkNotNegative,
+  duplicate,
+  duplicateDetector,
+  externalOnly,
+  invalidValue,
+  required,
+} from '../../objects/field-errors.ts';
 import { countIndexes, firstShared } from './job-indexes.ts';
 
 type Status = NonNullable<Job['status']>;
@@ -50,14 +57,12 @@ export function validateJobStatus(next: Job, previous: Job): FieldError[] {
 }
 
 function validateUncounted(pods: Status['uncountedTerminatedPods']): FieldError[] {
-  const seen = new Set<string>();
+  const isRepeated = duplicateDetector<string>();
   return (['succeeded', 'failed'] as const).flatMap((list) =>
     (pods?.[list] ?? []).flatMap((uid, index) => {
       const path = `status.uncountedTerminatedPods.${list}[${index}]`;
       if (uid === '') return [invalidValue(path, uid, 'must not be empty')];
-      if (seen.has(uid)) return [duplicate(path, uid)];
-      seen.add(uid);
-      return [];
+      return isRepeated(uid) ? [duplicate(path, uid)] : [];
     }),
   );
 }

@@ -5,10 +5,10 @@ import { humanDuration } from '../../../machinery/duration.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { Job, JobSpec } from '../../../machinery/kind-types.ts';
 import { isDns1123Label } from '../../../machinery/names.ts';
-import { formatLabelSelector, labelSelectorMatches } from '../../../machinery/selectors.ts';
+import { labelSelectorMatches } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Container, PodTemplateSpec } from '../../../machinery/types.ts';
-import { ageColumn, column, containerImages, containerNames, nameColumn, wideColumn } from '../../objects/columns.ts';
+import { ageColumn, column, nameColumn, selectorColumn, templateColumns } from '../../objects/columns.ts';
 import { checkImmutable, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
 import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { validateJobStatus } from './job-status.ts';
@@ -87,9 +87,8 @@ export const jobKind: KindDefinition<Job> = {
     column('Completions', completionsCell, 'Succeeded and desired completions.'),
     column('Duration', durationCell, 'Time from its start to its end, or until now.'),
     ageColumn,
-    wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
-    wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
+    ...templateColumns,
+    selectorColumn,
   ],
 
   selectableFields: { 'status.successful': ({ status }) => String(status?.succeeded ?? 0) },

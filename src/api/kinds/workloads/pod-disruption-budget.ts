@@ -38,14 +38,11 @@ export const podDisruptionBudgetKind: KindDefinition<PodDisruptionBudget> = {
     }),
   ],
   hasStatus: true,
+  initialStatus: none,
   needsVersion: true,
 
   setDefaults({ status }) {
     if (status) Object.assign(status, { ...none, ...status });
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { ...none };
   },
 
   validate: ({ spec }) => validateSpec(spec ?? {}),

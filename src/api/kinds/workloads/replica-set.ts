@@ -1,11 +1,12 @@
 /** ReplicaSet: keeps a number of identical pods running. */
 
-import type { KindDefinition } from '../../../machinery/kind.ts';
+import type { Column, KindDefinition } from '../../../machinery/kind.ts';
+import type { ReplicationController } from '../../../machinery/kind-types.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
-import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector, ReplicaSet } from '../../../machinery/types.ts';
-import { ageColumn, containerImages, containerNames, integerColumn, nameColumn, wideColumn } from '../../objects/columns.ts';
+import { selectsAll } from '../../objects/admission-rules.ts';
+import { ageColumn, integerColumn, nameColumn, selectorColumn, templateColumns } from '../../objects/columns.ts';
 import { checkImmutable, checkNotNegative, externalOnly, invalidValue, required } from '../../objects/field-errors.ts';
 import { validateLabelSelector } from '../../objects/metadata-validation.ts';
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
@@ -22,6 +23,16 @@ const counts = [
   'observedGeneration',
 ] as const;
 
+/** Shared with ReplicationControllers. */
+export const replicaColumns: Column<ReplicaSet | ReplicationController>[] = [
+  nameColumn,
+  integerColumn('Desired', ({ spec }) => spec?.replicas ?? 0, 'The desired number of replicas.'),
+  integerColumn('Current', ({ status }) => status?.replicas ?? 0, 'The current number of replicas.'),
+  integerColumn('Ready', ({ status }) => status?.readyReplicas ?? 0, 'The number of pods that are ready.'),
+  ageColumn,
+  ...templateColumns,
+];
+
 export const replicaSetKind: KindDefinition<ReplicaSet> = {
   group: 'apps',
   kind: 'ReplicaSet',
@@ -32,12 +43,10 @@ export const replicaSetKind: KindDefinition<ReplicaSet> = {
   versions: [
     { name: 'v1', schema: 'apps.v1.ReplicaSet' },
     oldVersion('apps/v1beta2 ReplicaSet', ['1.9', '1.16']),
-    oldVersion('extensions/v1beta1 ReplicaSet', ['1.8', '1.16'], {
-      use: 'apps/v1 ReplicaSet',
-      toStorage: (object) => fromFirstWorkload(object),
-    }),
+    oldVersion('extensions/v1beta1 ReplicaSet', ['1.8', '1.16'], { use: 'apps/v1 ReplicaSet', toStorage: fromFirstWorkload }),
   ],
   hasStatus: true,
+  initialStatus: { replicas: 0 },
   scale: replicasScale,
 
   setDefaults(replicaSet) {
@@ -46,10 +55,6 @@ export const replicaSetKind: KindDefinition<ReplicaSet> = {
     spec.replicas ??= 1;
     if (spec.template?.spec) setPodSpecDefaults(spec.template.spec);
     if (replicaSet.status) replicaSet.status.replicas ??= 0;
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { replicas: 0 };
   },
 
   validate({ spec }) {
@@ -64,38 +69,28 @@ export const replicaSetKind: KindDefinition<ReplicaSet> = {
 
   validateUpdate: (next, previous) => checkImmutable('spec.selector', next.spec?.selector, previous.spec?.selector),
 
-  validateStatusUpdate({ status }) {
-    const errors = counts.flatMap((name) => checkNotNegative(`status.${name}`, status?.[name]));
-    return [
-      ...errors,
-      ...notMoreThan(status, ['fullyLabeledReplicas', 'readyReplicas', 'availableReplicas'], 'replicas'),
-      ...notMoreThan(status, ['availableReplicas'], 'readyReplicas', 'readyReplicas'),
-    ];
-  },
+  validateStatusUpdate: ({ status }) => validateReplicaCounts(status, counts),
 
   warnings: (next, previous) => workloadWarnings(next, previous, next.spec?.template),
 
-  columns: [
-    nameColumn,
-    integerColumn('Desired', ({ spec }) => spec?.replicas ?? 0, 'The desired number of replicas.'),
-    integerColumn('Current', ({ status }) => status?.replicas ?? 0, 'The current number of replicas.'),
-    integerColumn('Ready', ({ status }) => status?.readyReplicas ?? 0, 'The number of pods that are ready.'),
-    ageColumn,
-    wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
-    wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatLabelSelector(spec?.selector), 'The pod selector.'),
-  ],
+  columns: [...replicaColumns, selectorColumn],
 
   selectableFields: { 'status.replicas': ({ status }) => String(status?.replicas ?? 0) },
 };
+
+export function validateReplicaCounts(status: ReplicaSet['status'], names: readonly (typeof counts)[number][]): FieldError[] {
+  return [
+    ...names.flatMap((name) => checkNotNegative(`status.${name}`, status?.[name])),
+    ...notMoreThan(status, ['fullyLabeledReplicas', 'readyReplicas', 'availableReplicas'], 'replicas'),
+    ...notMoreThan(status, ['availableReplicas'], 'readyReplicas', 'readyReplicas'),
+  ];
+}
 
 /** A workload must select its own pods, so an empty selector is invalid. */
 export function validateWorkloadSelector(selector: LabelSelector | undefined, workload = 'deployment'): FieldError[] {
   if (!selector) return [required('spec.selector')];
   const errors = validateLabelSelector(selector, 'spec.selector');
-  if (Object.keys(selector.matchLabels ?? {}).length + (selector.matchExpressions?.length ?? 0) === 0) {
-    errors.push(invalidValue('spec.selector', selector, `empty selector is invalid for ${workload}`));
-  }
+  if (selectsAll(selector)) errors.push(invalidValue('spec.selector', selector, `empty selector is invalid for ${workload}`));
   return errors;
 }
 

@@ -2,21 +2,12 @@
 import type { KindDefinition, ScaleMapping } from '../../../machinery/kind.ts';
 import type { ReplicationController } from '../../../machinery/kind-types.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
-import type { FieldError } from '../../../machinery/status.ts';
-import {
-  ageColumn,
-  containerImages,
-  containerNames,
-  formatMap,
-  integerColumn,
-  nameColumn,
-  wideColumn,
-} from '../../objects/columns.ts';
+import { formatMap, wideColumn } from '../../objects/columns.ts';
 import { checkNotNegative, required } from '../../objects/field-errors.ts';
 import { validateLabels } from '../../objects/metadata-validation.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
 import { workloadWarnings } from '../pods/pod-warnings.ts';
-import { notMoreThan } from './replica-set.ts';
+import { replicaColumns, validateReplicaCounts } from './replica-set.ts';
 import { replicasScale } from './scale.ts';
 
 const counts = ['replicas', 'fullyLabeledReplicas', 'readyReplicas', 'availableReplicas', 'observedGeneration'] as const;
@@ -40,6 +31,7 @@ export const replicationControllerKind: KindDefinition<ReplicationController> = 
   namespaced: true,
   versions: [{ name: 'v1', schema: 'core.v1.ReplicationController' }],
   hasStatus: true,
+  initialStatus: { replicas: 0 },
   scale: mapScale,
   defaultPropagation: 'Orphan',
 
@@ -53,16 +45,10 @@ export const replicationControllerKind: KindDefinition<ReplicationController> = 
     if (spec.template?.spec) setPodSpecDefaults(spec.template.spec);
   },
 
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { replicas: 0 };
-  },
-
   validate({ spec }) {
     const { selector = {}, template } = spec ?? {};
-    const errors: FieldError[] = [];
-    if (Object.keys(selector).length === 0) errors.push(required('spec.selector'));
     return [
-      ...errors,
+      ...(Object.keys(selector).length === 0 ? [required('spec.selector')] : []),
       ...validateLabels(selector, 'spec.selector'),
       ...checkNotNegative('spec.minReadySeconds', spec?.minReadySeconds),
       ...checkNotNegative('spec.replicas', spec?.replicas),
@@ -70,24 +56,11 @@ export const replicationControllerKind: KindDefinition<ReplicationController> = 
     ];
   },
 
-  validateStatusUpdate: ({ status }) => [
-    ...counts.flatMap((name) => checkNotNegative(`status.${name}`, status?.[name])),
-    ...notMoreThan(status, ['fullyLabeledReplicas', 'readyReplicas', 'availableReplicas'], 'replicas'),
-    ...notMoreThan(status, ['availableReplicas'], 'readyReplicas', 'readyReplicas'),
-  ],
+  validateStatusUpdate: ({ status }) => validateReplicaCounts(status, counts),
 
   warnings: (next, previous) => workloadWarnings(next, previous, next.spec?.template),
 
-  columns: [
-    nameColumn,
-    integerColumn('Desired', ({ spec }) => spec?.replicas ?? 0, 'The desired number of replicas.'),
-    integerColumn('Current', ({ status }) => status?.replicas ?? 0, 'The current number of replicas.'),
-    integerColumn('Ready', ({ status }) => status?.readyReplicas ?? 0, 'The number of pods that are ready.'),
-    ageColumn,
-    wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
-    wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
-    wideColumn('Selector', ({ spec }) => formatMap(spec?.selector), 'The pod selector.'),
-  ],
+  columns: [...replicaColumns, wideColumn('Selector', ({ spec }) => formatMap(spec?.selector), 'The pod selector.')],
 
   selectableFields: { 'status.replicas': ({ status }) => String(status?.replicas ?? 0) },
 };

@@ -8,7 +8,7 @@ import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
 import { type ClaimSpec, setClaimSpecDefaults, validateClaimSpec } from '../../objects/claim-spec.ts';
-import { ageColumn, column, containerImages, containerNames, nameColumn, wideColumn } from '../../objects/columns.ts';
+import { ageColumn, column, nameColumn, templateColumns } from '../../objects/columns.ts';
 import { checkNotNegative, checkOneOf, invalidValue, invalidWhen, notPermitted, required } from '../../objects/field-errors.ts';
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
@@ -47,6 +47,7 @@ export const statefulSetKind: KindDefinition<StatefulSet> = {
     }),
   ],
   hasStatus: true,
+  initialStatus: { replicas: 0, availableReplicas: 0 },
   scale: replicasScale,
 
   setDefaults({ spec, status }) {
@@ -73,10 +74,6 @@ export const statefulSetKind: KindDefinition<StatefulSet> = {
       claim.status ??= {};
       claim.status.phase ||= 'Pending';
     }
-  },
-
-  prepare(next, _previous, { creating }) {
-    if (creating) next.status = { replicas: 0, availableReplicas: 0 };
   },
 
   validate: ({ spec }) => (spec ? validateSpec(spec) : [required('spec.selector'), required('spec.template')]),
@@ -120,8 +117,7 @@ export const statefulSetKind: KindDefinition<StatefulSet> = {
     nameColumn,
     column('Ready', ({ spec, status }) => `${status?.readyReplicas ?? 0}/${spec?.replicas ?? 0}`, 'Ready and desired replicas.'),
     ageColumn,
-    wideColumn('Containers', ({ spec }) => containerNames(spec?.template), 'Names of the containers in the template.'),
-    wideColumn('Images', ({ spec }) => containerImages(spec?.template), 'Images of the containers in the template.'),
+    ...templateColumns,
   ],
 };
 

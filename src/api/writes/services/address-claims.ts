@@ -15,13 +15,13 @@ import { type FieldError, failure, internalError } from '../../../machinery/stat
 import type { KubeObject, Service } from '../../../machinery/types.ts';
 import type { Condition, Operation, StoreReader } from '../../../store/types.ts';
 import { ipAddressKind, serviceCidrKind } from '../../kinds/network/service-cidr.ts';
-import { needsHealthPort } from '../../kinds/network/service-validation.ts';
+import { needsHealthPort, type ServiceSpec } from '../../kinds/network/service-validation.ts';
+import { invalidValue } from '../../objects/field-errors.ts';
 import { newUid, stampNew } from '../../objects/object-metadata.ts';
 import { encodeObject, keyOf, objectOf, prefixOf } from '../../objects/stored-objects.ts';
 import { settleFamilies } from './address-families.ts';
 import { ServiceRange } from './service-range.ts';
 
-type ServiceSpec = NonNullable<Service['spec']>;
 type ServicePort = NonNullable<ServiceSpec['ports']>[number];
 
 const addressKind = ipAddressKind as unknown as KindDefinition;
@@ -84,14 +84,8 @@ export class ServiceClaims {
       const old = (previous as Service | undefined)?.spec;
       inherit(service.spec, old, (port) => !before.has(portKey(port)) && this.#store.get(portKey(port)) !== undefined);
       if (service.spec.clusterIP && !service.spec.clusterIPs?.length) service.spec.clusterIPs = [service.spec.clusterIP];
-      const errors =
-        service.spec.type === 'ExternalName'
-          ? []
-          : settleFamilies(
-              service.spec,
-              old,
-              this.#ranges.map(({ family }) => family),
-            );
+      const families = this.#ranges.map(({ family }) => family);
+      const errors = service.spec.type === 'ExternalName' ? [] : settleFamilies(service.spec, old, families);
       if (errors.length === 0) {
         this.#claimAddresses(service, before, errors);
         this.#claimPorts(service.spec, before, errors, old === undefined);
@@ -141,12 +135,7 @@ export class ServiceClaims {
   #checkAddress(address: string, before: ReadonlySet<string>, errors: FieldError[]): void {
     const key = addressKey(address);
     if (before.has(key)) return;
-    const error = (why: string): FieldError => ({
-      type: 'Invalid',
-      field: 'spec.clusterIPs',
-      value: [address],
-      detail: `failed to allocate IP ${address}: ${why}`,
-    });
+    const error = (why: string) => invalidValue('spec.clusterIPs', [address], `failed to allocate IP ${address}: ${why}`);
     const range = this.#ranges.find(({ family }) => family === familyOf(address)) ?? this.#ranges[0]!;
     const isIn = range.holds(address) || this.#added(range.family).some((one) => one.holds(address));
     if (!isIn) errors.push(error(`the provided IP is not in the valid range ${range.cidr}`));

@@ -2,10 +2,8 @@
 import { isIP } from 'node:net';
 import { type Family, familyOf } from '../../../lib/addresses.ts';
 import type { FieldError } from '../../../machinery/status.ts';
-import type { Service } from '../../../machinery/types.ts';
+import type { ServiceSpec } from '../../kinds/network/service-validation.ts';
 import { duplicate, invalidValue, unsupported } from '../../objects/field-errors.ts';
-
-type ServiceSpec = NonNullable<Service['spec']>;
 
 const policyField = 'spec.ipFamilyPolicy';
 

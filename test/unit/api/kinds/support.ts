@@ -30,6 +30,7 @@ export function created(kind: string, fields: Record<string, unknown> = {}): Kub
   const next = object(kind, fields);
   const of = kindOf(kind);
   of.setDefaults?.(next);
+  if (of.initialStatus) Object.assign(next, { status: structuredClone(of.initialStatus) });
   of.prepare?.(next, undefined, { nowMs, creating: true });
   return plain(next);
 }
