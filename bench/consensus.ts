@@ -5,9 +5,9 @@
  */
 import { parseArgs } from 'node:util';
 import { ConsensusCluster } from './consensus-cluster.ts';
-import { type Contestant, failover, loaded, median, ready, syncsPerWrite } from './contestant.ts';
+import { type Contestant, failover, loaded, ready, syncsPerWrite } from './contestant.ts';
 import { EtcdCluster } from './etcd.ts';
-import type { Summary } from './measure.ts';
+import { median, type Summary } from './measure.ts';
 
 const { values } = parseArgs({
   options: {

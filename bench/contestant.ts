@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { delay, systemClock } from '../src/lib/clock.ts';
 import { KvClient } from './kv-client.ts';
-import { closedLoop, percentile, type Summary } from './measure.ts';
+import { closedLoop, type Summary } from './measure.ts';
 
 export interface Contestant {
   readonly name: string;
@@ -181,9 +181,3 @@ async function caughtUp(contestant: Contestant): Promise<void> {
 }
 
 export const ready = caughtUp;
-
-export const median = (samples: readonly number[]): number =>
-  percentile(
-    [...samples].sort((a, b) => a - b),
-    0.5,
-  );

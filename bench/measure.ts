@@ -11,6 +11,13 @@ export function percentile(sorted: readonly number[], fraction: number): number 
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))] ?? Number.NaN;
 }
 
+export function median(samples: readonly number[]): number {
+  return percentile(
+    samples.toSorted((a, b) => a - b),
+    0.5,
+  );
+}
+
 /** Runs `clients` loops that call `operation` with unique numbers until `durationMs` is over. Returns milliseconds. */
 export async function closedLoop(
   clients: number,

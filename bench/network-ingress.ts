@@ -12,7 +12,7 @@ import { haproxyState, mapText, wholeText } from '../src/agent/ingress/haproxy-c
 import type { Ingress } from '../src/machinery/kind-types.ts';
 import { routingOf } from '../src/routing/ingress/routing.ts';
 import { run } from '../test/system/network/test-hosts.ts';
-import { percentile } from './measure.ts';
+import { median } from './measure.ts';
 import { measureIngressStart } from './network-ingress-start.ts';
 
 interface IngressBench {
@@ -98,11 +98,6 @@ async function compare(netnsFile: string, row: Row, bench: IngressBench): Promis
           one.slowest.push(single.p99);
         }
       }
-      const median = (all: number[]) =>
-        percentile(
-          all.toSorted((a, b) => a - b),
-          0.5,
-        );
       const us = (figures: number[]) => `${median(figures).toFixed(1)} µs`;
       for (const { name, rates, architecture, latencies, slowest } of contestants) {
         // Ratios use adjacent measurements, since the host may have other load.

@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { pidOf } from '../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../src/lib/clock.ts';
 import { execute, Lab } from '../test/support/lab.ts';
-import { percentile } from './measure.ts';
+import { median } from './measure.ts';
 import { ageMs, familyMs } from './process-usage.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5' } } });
@@ -53,11 +53,6 @@ for (let round = 0; round <= Number(values.rounds); round++) {
     await lab.down();
   }
 }
-const median = (all: number[]) =>
-  percentile(
-    all.sort((a, b) => a - b),
-    0.5,
-  );
 console.log('| until a cluster of one node | time |\n|---|---|');
 console.log(`| is Ready, by \`kontiki dev up\` | ${(median(waits) / 1_000).toFixed(1)} s |`);
 console.log(`| answers, by \`kind create cluster\` | ${kindSeconds} s |`);

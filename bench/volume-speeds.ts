@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { commandOf } from '../src/cli/lab-state/state.ts';
 import type { Lab } from '../test/support/lab.ts';
-import { percentile } from './measure.ts';
+import { median } from './measure.ts';
 
 const rounds = 5;
 const mebibytes = 128;
@@ -62,11 +62,6 @@ export async function measureSpeeds(lab: Lab): Promise<void> {
     }
   }
   await lab.ok(['delete', 'pod/speeds', 'pvc/speeds']);
-  const median = (all: number[]) =>
-    percentile(
-      all.toSorted((a, b) => a - b),
-      0.5,
-    )!;
   console.log(`\n| through | write ${mebibytes} MiB | read them | write 8 KiB durably |\n|---|---|---|---|`);
   for (const [name, [write, read, commit]] of seconds) {
     const speed = (all: number[]) => `${Math.round(mebibytes / median(all))} MiB/s`;

@@ -1,0 +1,32 @@
+import { resolve } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { peerRows } from '../../src/cli/dev/dev-commands.ts';
+import { LabNetwork } from '../../src/cli/lab/network.ts';
+import { startPeer, statusWhenReady } from '../../src/cli/lab/peers.ts';
+import { peerApiPort, pidOf, readLab } from '../../src/cli/lab-state/state.ts';
+import { credentialsOf } from '../credentials.ts';
+import type { ControlPlane } from './types.ts';
+
+/** A running local cluster, seen from its own network. Its daemons also run the controllers and the scheduler. */
+export function kontikiIn(dir: string): ControlPlane {
+  const lab = readLab(dir);
+  const network = new LabNetwork(lab.id);
+  const pids = () => lab.peers.map((peer) => pidOf(peer)!);
+  return {
+    urls: lab.peers.map(({ number }) => `https://${network.peer(number).address}:${peerApiPort}`),
+    credentials: credentialsOf(dir),
+    pids,
+    async leader() {
+      for (; ; await wait(100)) {
+        const node = (await peerRows(lab)).findIndex(({ role }) => role === 'leader');
+        if (node >= 0) return node;
+      }
+    },
+    kill: (node) => void process.kill(pids()[node]!, 'SIGKILL'),
+    async restart(node) {
+      startPeer(lab, lab.peers[node]!, {}, [resolve('kontiki')]);
+      await statusWhenReady(lab.peers[node]!);
+    },
+    close: () => undefined,
+  };
+}
