@@ -7,7 +7,6 @@
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
 import { LabNetwork } from '../src/cli/lab/network.ts';
 import { pidOf } from '../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../src/lib/clock.ts';
@@ -17,7 +16,8 @@ import { Lab } from '../test/support/lab.ts';
 import { credentialsOf } from './credentials.ts';
 import { EtcdCluster } from './etcd.ts';
 import { KvClient } from './kv-client.ts';
-import { closedLoop, percentile, type Summary } from './measure.ts';
+import { closedLoop, median, percentile, type Summary } from './measure.ts';
+import { importBusybox, podStartTimes } from './pod-starts.ts';
 import { cpuNs, treeOf } from './process-usage.ts';
 
 const lab = new Lab();
@@ -66,38 +66,8 @@ function clientOf(peer: number): ReturnType<typeof createHttpClient> {
 }
 
 async function measurePods(): Promise<void> {
-  const client = lab.client();
-  const samples: number[] = [];
-  for (let number = 0; number < 20; number++) {
-    const name = `start-${number}`;
-    const startedMs = performance.now();
-    const created = await client.create(
-      pods,
-      {
-        metadata: { name },
-        spec: { terminationGracePeriodSeconds: 0, containers: [{ name: 'a', image: 'busybox:1', command: ['sleep', '1000'] }] },
-      },
-      { namespace: 'default' },
-    );
-    const signal = AbortSignal.timeout(60_000);
-    const options = {
-      namespace: 'default',
-      fieldSelector: `metadata.name=${name}`,
-      resourceVersion: created.metadata.resourceVersion,
-      signal,
-    };
-    for await (const event of client.watch(pods, options)) {
-      if (event.type !== 'BOOKMARK' && event.object.status?.phase === 'Running') break;
-    }
-    samples.push(performance.now() - startedMs);
-    await client.delete(pods, name, { namespace: 'default', gracePeriodSeconds: 0 });
-  }
-  client.close();
-  samples.sort((a, b) => a - b);
-  row(
-    'pod, create to Running, 20 one after the other',
-    `p50 ${ms(percentile(samples, 0.5))}, most ${ms(samples.at(-1) ?? Number.NaN)}`,
-  );
+  const samples = await podStartTimes(lab, 20);
+  row('pod, create to Running, 20 one after the other', `p50 ${ms(median(samples))}, max ${ms(Math.max(...samples))}`);
 }
 
 async function measureWrites(): Promise<void> {
@@ -162,7 +132,7 @@ const allRounds = ['1000/100', '10000/100', '10000/100/waiting', '1000/1000', '1
 async function measurePlacing(): Promise<void> {
   await lab.up(1);
   try {
-    await importImage();
+    await importBusybox(lab);
     await measureDeployment();
     const inBridge = [`--net=${new LabNetwork(lab.state.id).bridgeFile}`, process.execPath, ...process.execArgv];
     const load = [new URL('placing.ts', import.meta.url).pathname, lab.dir, ...(rounds.length > 0 ? rounds : allRounds)];
@@ -193,12 +163,6 @@ async function measureDeployment(): Promise<void> {
   client.close();
 }
 
-async function importImage(): Promise<void> {
-  const file = `${lab.dir}/image.tar`;
-  writeImageArchive(file, busyboxImage('busybox:1'));
-  await lab.kontiki('dev', 'image', 'import', file);
-}
-
 async function measurePeers(): Promise<void> {
   const startedMs = performance.now();
   await lab.up();
@@ -209,7 +173,7 @@ async function measurePeers(): Promise<void> {
   await delay(systemClock, 10_000);
   reportMemory();
   await reportIdleCpu();
-  await importImage();
+  await importBusybox(lab);
   await measurePods();
   await measureWrites();
   await measureFailover();

@@ -1,7 +1,7 @@
 /**
- * `bash scripts/bench.sh release [--rounds N]`: compares the current build with each release, alternately, on clusters of one and
- * three nodes: writes, idle CPU time, and the memory of daemon and agent when idle and with 50,000 objects of 1 KiB. Prints
- * Markdown rows.
+ * `npm run bench -- release [--rounds N] [--release NAME]`: compares the current build with each release, alternately, on
+ * clusters of one and three nodes: start-up, pod starts, writes, and the memory of daemon and agent when idle and with 50,000
+ * objects of 1 KiB. Prints Markdown rows.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -10,12 +10,15 @@ import { delay, systemClock } from '../src/lib/clock.ts';
 import { Lab } from '../test/support/lab.ts';
 import { releases } from '../test/support/programs.ts';
 import { measureCreates } from './creates.ts';
-import { cpuNs, memoryMb, treeOf } from './process-usage.ts';
+import { median } from './measure.ts';
+import { importBusybox, podStartTimes } from './pod-starts.ts';
+import { ageMs, familyMs, memoryMb, treeOf } from './process-usage.ts';
 import { startProgram } from './release-program.ts';
 
-const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
-const settleMs = 15_000;
-const idleMs = 30_000;
+const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' }, release: { type: 'string' } } });
+/** The code cache is written by then: see src/lib/run-program.ts. */
+const settleMs = 8_000;
+const restarts = 3;
 const objects = 50_000;
 
 /** The memory of a node's daemon and agent, in MB. */
@@ -24,29 +27,44 @@ function memoryOf(daemon: number): string {
   return [daemon, agent as number].map((pid) => memoryMb(pid).toFixed(0)).join(' + ');
 }
 
+/** The CPU time and wall time of a daemon's restart, until it responds. */
+async function startUp(lab: Lab, program: string): Promise<string> {
+  const [cpu, wall]: [number[], number[]] = [[], []];
+  for (let count = 0; count < restarts; count++) {
+    await lab.kontiki('dev', 'stop', '1');
+    await lab.startPeer('1', {}, [program]);
+    const daemon = pidOf(lab.state.peers[0]!)!;
+    cpu.push(familyMs(daemon));
+    wall.push(ageMs(daemon));
+    await lab.ok(['wait', '--for=condition=Ready', 'node', '--all']);
+  }
+  return `${median(cpu).toFixed(0)}, ${median(wall).toFixed(0)} ms`;
+}
+
 async function measure(name: string, peers: number): Promise<void> {
   const lab = new Lab();
   try {
-    await startProgram(lab, name, peers);
+    const program = await startProgram(lab, name, peers);
+    await importBusybox(lab);
+    await delay(systemClock, settleMs);
+    const started = await startUp(lab, program);
     await delay(systemClock, settleMs);
     const daemons = lab.state.peers.map((peer) => pidOf(peer) as number);
-    const usedNs = () => daemons.map((pid) => treeOf(pid).reduce((sum, each) => sum + cpuNs(each), 0));
-    const before = usedNs();
-    await delay(systemClock, idleMs);
-    const idle = usedNs().map((ns, index) => `${((ns - before[index]!) / idleMs / 1e4).toFixed(1)} %`);
     const idleMemory = daemons.map(memoryOf);
+    const podStart = `${median(await podStartTimes(lab, 20)).toFixed(0)} ms`;
     const { p50, p99, ratePerSecond, cpuUs } = measureCreates(lab, '--fill', String(objects));
     const creates = [`${p50.toFixed(2)}, ${p99.toFixed(1)} ms`, `${ratePerSecond.toFixed(0)} per s`, `${cpuUs.toFixed(0)} µs`];
-    const nodes = [idle, idleMemory, daemons.map(memoryOf)].map((each) => each.join(', '));
-    console.log(`| ${[name, peers, ...creates, ...nodes].join(' | ')} |`);
+    const nodes = [idleMemory, daemons.map(memoryOf)].map((each) => each.join(', '));
+    console.log(`| ${[name, peers, started, podStart, ...creates, ...nodes].join(' | ')} |`);
   } finally {
     await lab.down();
   }
 }
 
-const columns = ['program', 'nodes', 'create, one client: p50, p99', '32 clients', 'CPU time of a create, all nodes'];
-columns.push('of a core, idle', 'MB idle', `MB with ${objects} objects`);
+const columns = ['build', 'nodes', 'start-up: CPU, wall time', 'pod start, p50', 'create, one client: p50, p99', '32 clients'];
+columns.push('CPU time of a create, all nodes', 'MB idle', `MB with ${objects} objects`);
 console.log(`| ${columns.join(' | ')} |\n|${columns.map(() => '---|').join('')}`);
+const names = [...(values.release ? [values.release] : releases), 'today'];
 for (let round = 0; round < Number(values.rounds); round++) {
-  for (const peers of [1, 3]) for (const name of [...releases, 'today']) await measure(name, peers);
+  for (const peers of [1, 3]) for (const name of names) await measure(name, peers);
 }
