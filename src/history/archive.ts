@@ -151,7 +151,7 @@ export class Archive {
     );
   }
 
-  /** A damaged file is dropped, since other nodes may have it intact. Throws StoreError 'PastFileGone' then. */
+  /** A damaged file is dropped, since other nodes may have it intact. Throws StoreError 'HistoryFileGone' then. */
   async #checked<T>(file: HistoryFile, read: () => Promise<T>): Promise<T> {
     try {
       return await read();
@@ -161,7 +161,7 @@ export class Archive {
       // Concurrent readers of the damaged file wait too.
       if (!isGone) this.#repairing ??= this.#repair(file, errorCode(error) === 'EIO');
       await this.#repairing;
-      throw new StoreError('PastFileGone', 'a history file on this node is missing', { file: file.name }, error);
+      throw new StoreError('HistoryFileGone', 'a history file on this node is missing', { file: file.name }, error);
     }
   }
 

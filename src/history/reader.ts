@@ -149,7 +149,7 @@ export class HistoryReader {
         yield* found(changes);
         if (file.from < reached) [reached, reachedMs] = [file.from, file.fromMs];
       } catch (error) {
-        if (errorCode(error) !== 'PastFileGone') throw error;
+        if (errorCode(error) !== 'HistoryFileGone') throw error;
         gone++;
       }
     }
@@ -209,7 +209,7 @@ async function again<T>(read: () => Promise<T>): Promise<T> {
     try {
       return await read();
     } catch (error) {
-      if (errorCode(error) !== 'PastFileGone' || gone === goneMax) throw error;
+      if (errorCode(error) !== 'HistoryFileGone' || gone === goneMax) throw error;
     }
   }
 }

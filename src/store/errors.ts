@@ -13,7 +13,7 @@ export type StoreErrorCode =
   /** The snapshot is truncated, damaged, of an unknown format, or not the announced one. */
   | 'SnapshotInvalid'
   /** A history file was corrupt or expired, and is gone. Other files may have its content: read again. Details: file. */
-  | 'PastFileGone'
+  | 'HistoryFileGone'
   /** The directory has a format that this version does not know. */
   | 'StorageFormat'
   /** A disk write failed. The store accepts no more entries; the process must exit. */

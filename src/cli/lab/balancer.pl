@@ -13,8 +13,8 @@ use IO::Handle;
 use POSIX ();
 use Socket qw(:DEFAULT IPPROTO_TCP TCP_NODELAY);
 
-my $fresh = 0.25;      # Seconds that an answer of the peers holds.
-my $patience = 0.7;    # How long a peer may take to answer.
+my $fresh = 0.25;      # Seconds for which the peers' responses are cached.
+my $timeout = 0.7;     # How long a peer may take to answer.
 my $grace = 0.02;      # How long the others are waited for when the first has answered, so that connections spread over all.
 my $reach = 0.4;       # How long a peer may take to accept a connection while others are left.
 my $piece = 65536;
@@ -156,7 +156,7 @@ sub take_answer {
 # Seconds until the waiting clients are served; 0 if they can be served now.
 sub left_to_wait {
   return 0 if !%check;
-  my $until = defined $round->{first} ? $round->{first} + $grace : $round->{began} + $patience;
+  my $until = defined $round->{first} ? $round->{first} + $grace : $round->{began} + $timeout;
   my $left = $until - now();
   return $left > 0 ? $left : 0;
 }

@@ -54,7 +54,7 @@ async function startPeer(number: number): Promise<Peer> {
       leaseSocket: `${directory}-lease`,
       imagesSocket: `${directory}-images`,
       aloneFile: `${directory}-alone`,
-      rpcSocket: `${directory}-door`,
+      rpcSocket: `${directory}-rpc`,
       durable: store.durable(),
       logLevel: 'error',
     },

@@ -281,7 +281,7 @@ test('a file that the disk cannot read now is not deleted', async () => {
   const archive = await Archive.open(dir);
   const file = await archive.add('changes-1-2-0-0', [Buffer.from('content')]);
   dir.read = () => Promise.reject(Object.assign(new Error('i/o error'), { code: 'EIO' }));
-  assert.is(await archive.changesIn(file).catch(({ code }) => code), 'PastFileGone');
+  assert.is(await archive.changesIn(file).catch(({ code }) => code), 'HistoryFileGone');
   assert.equal([archive.files, [...dir.files.keys()]], [[], [file.name]]);
 });
 

@@ -85,7 +85,7 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
       imagesSocket: join(dir, 'images'),
       aloneFile: join(dir, 'alone'),
     },
-    rpcSocket: join(dir, 'door'),
+    rpcSocket: join(dir, 'rpc'),
     logLevel: 'error' as const,
   };
   const events = { onChanged: () => {}, onHealth: () => {}, onFatal: ended.resolve } as unknown as PeerThreadEvents;

@@ -15,7 +15,7 @@ const user = { name: 'system:node:far', groups: ['system:nodes', 'system:authent
 for (const whose of ['its own', 'a client’s']) {
   test(`a watch ends when the node that has brought it is lost: ${whose}`, async () => {
     const it = await listeningApi();
-    const dir = mkdtempSync(join(tmpdir(), 'door-'));
+    const dir = mkdtempSync(join(tmpdir(), 'rpc-'));
     const listener = createServer({ allowHalfOpen: true }).listen(join(dir, 'socket'));
     const far = connect(join(dir, 'socket'));
     const [near] = (await once(listener, 'connection')) as [Socket];

@@ -20,9 +20,9 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
   const { store, put } = await storeOfOne();
   const member = { id: 'b', nodeName: 'node-b', addresses: [], apiAddress: '10.0.0.1', apiPort: 6443, ...record };
   await put(memberKey('b'), encodeRecord(member));
-  const dir = mkdtempSync(join(tmpdir(), 'kontiki-door-'));
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-rpc-'));
   const given = Promise.withResolvers<CallingNode>();
-  const rpcListener = await listenForPeers(join(dir, 'door'), {
+  const rpcListener = await listenForPeers(join(dir, 'rpc'), {
     host: linuxHost(),
     store,
     api: {} as never,
@@ -35,7 +35,7 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
     logger: silentLogger,
   });
   try {
-    const socket = connect(join(dir, 'door'));
+    const socket = connect(join(dir, 'rpc'));
     socket.on('error', () => undefined);
     socket.write('door-control b\n');
     const caller = await given.promise;

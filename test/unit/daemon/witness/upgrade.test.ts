@@ -75,7 +75,7 @@ async function other() {
     logger,
   );
   const controlServer = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, witness));
-  const path = join(mkdtempSync(join(dir, 'door-')), 'socket');
+  const path = join(mkdtempSync(join(dir, 'rpc-')), 'socket');
   await new Promise<void>((resolve) => controlServer.listen(path, resolve));
   closing.push(async () => {
     controlServer.close();
