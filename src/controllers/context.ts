@@ -106,6 +106,13 @@ export interface StartControllersOptions {
   readonly caches?: SharedInformerCaches;
 }
 
+/** An event that a plan asks to record. */
+export interface PlannedEvent {
+  type: 'Normal' | 'Warning';
+  reason: string;
+  message: string;
+}
+
 /** A controller registers with informers on creation; `run` starts once they have synced. */
 export interface Controller {
   readonly name: string;

@@ -56,4 +56,4 @@ export class OwnWrites<T extends KubeObject> {
   }
 }
 
-const versionOf = ({ metadata }: KubeObject): number => Number(metadata.resourceVersion);
+export const versionOf = ({ metadata }: KubeObject): number => Number(metadata.resourceVersion);

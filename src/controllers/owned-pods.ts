@@ -15,8 +15,16 @@ import type { ControllerContext } from './context.ts';
 import { EarlyFailureBackoff } from './early-failure-backoff.ts';
 import { ControllerError } from './errors.ts';
 import { Expectations } from './expectations.ts';
-import { addControllerIndex, applyClaims, claimCandidates, controllerOf, controllerReference, planClaims } from './ownership.ts';
-import { writeAll } from './queue-controller.ts';
+import {
+  addControllerIndex,
+  apiGroupOf,
+  applyClaims,
+  claimCandidates,
+  controllerOf,
+  controllerReference,
+  planClaims,
+} from './ownership.ts';
+import { deleteObject, writeAll } from './queue-controller.ts';
 
 export interface WriteFailure {
   reason: 'FailedCreate' | 'FailedDelete';
@@ -146,10 +154,8 @@ export class OwnedPods<Owner extends KubeObject> {
   async delete(owner: Owner, pods: readonly Pod[], signal: AbortSignal): Promise<WriteFailure[]> {
     const { recorder, words = usualWords } = this.#options;
     const key = keyOf(owner);
-    this.#expectations.expectDeletions(
-      key,
-      pods.map(({ metadata }) => metadata.uid ?? ''),
-    );
+    const uids = pods.map(({ metadata }) => metadata.uid ?? '');
+    this.#expectations.expectDeletions(key, uids);
     const errors = await writeAll(pods, async ({ metadata: { name, namespace = '', uid = '' } }) => {
       try {
         await this.#context.client.delete(r.pods, name, { namespace, preconditions: { uid }, signal });
@@ -165,18 +171,18 @@ export class OwnedPods<Owner extends KubeObject> {
   }
 
   /** Admission may change labels. If the owner then did not recognize its pod, it would create new ones forever. */
-  async #checkLabels(owner: Owner, { metadata }: Pod, signal: AbortSignal): Promise<void> {
-    if (labelSelectorMatches(this.#options.selectorOf(owner), metadata.labels)) return;
+  async #checkLabels(owner: Owner, pod: Pod, signal: AbortSignal): Promise<void> {
+    const { name, labels } = pod.metadata;
+    if (labelSelectorMatches(this.#options.selectorOf(owner), labels)) return;
     this.#earlyEnds.count(keyOf(owner));
-    const { name, namespace = '', uid = '' } = metadata;
-    await this.#context.client.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, preconditions: { uid }, signal });
+    await deleteObject(this.#context.client, r.pods, pod, { gracePeriodSeconds: 0, signal });
     throw new ControllerError('ForeignLabels', `admission gave pod ${name} labels that the selector does not match`, { name });
   }
 
   #ownerKey(pod: Pod): string | undefined {
     const { kind, group } = this.#options.resource;
     const reference = controllerOf(pod);
-    if (reference?.kind !== kind || groupOf(reference.apiVersion) !== group) return undefined;
+    if (reference?.kind !== kind || apiGroupOf(reference.apiVersion) !== group) return undefined;
     return `${pod.metadata.namespace}/${reference.name}`;
   }
 }
@@ -200,5 +206,3 @@ export function podFromTemplate<Owner extends KubeObject>(
     ...(template?.spec ? { spec: copyJson(template.spec) } : {}),
   };
 }
-
-const groupOf = (apiVersion: string): string => (apiVersion.includes('/') ? (apiVersion.split('/')[0] as string) : '');

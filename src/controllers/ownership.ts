@@ -15,6 +15,8 @@ export function controllerOf(object: KubeObject): OwnerReference | undefined {
   return object.metadata.ownerReferences?.find((reference) => reference.controller === true);
 }
 
+export const apiGroupOf = (apiVersion: string): string => apiVersion.slice(0, Math.max(0, apiVersion.indexOf('/')));
+
 export function controllerReference(owner: KubeObject, resource: Resource): OwnerReference {
   return {
     apiVersion: apiVersionOf(resource),
@@ -73,15 +75,8 @@ export async function applyClaims<T extends KubeObject>(
   const namespace = owner.metadata.namespace ?? '';
   const write = async (object: T, ownerReferences: OwnerReference[], more: Partial<ObjectMeta> = {}): Promise<T | undefined> => {
     const { name, uid, resourceVersion } = object.metadata;
-    return ifFound(
-      client.patch(
-        resource,
-        name,
-        'merge',
-        { metadata: { uid, resourceVersion, ownerReferences, ...more } },
-        { namespace, signal },
-      ),
-    );
+    const metadata = { uid, resourceVersion, ownerReferences, ...more };
+    return ifFound(client.patch(resource, name, 'merge', { metadata }, { namespace, signal }));
   };
   for (const object of claims.release) {
     const rest = (object.metadata.ownerReferences ?? []).filter(({ uid }) => uid !== owner.metadata.uid);

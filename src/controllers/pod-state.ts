@@ -2,7 +2,7 @@
 
 import { periodLeftMs } from '../lib/stored-time.ts';
 import { conditionOf } from '../machinery/conditions.ts';
-import type { Pod } from '../machinery/types.ts';
+import type { KubeObject, Pod } from '../machinery/types.ts';
 
 /** True for a pod that is neither finished nor being deleted: it counts towards the number of replicas. */
 export function isActive(pod: Pod): boolean {
@@ -48,4 +48,9 @@ export function timeMs(timestamp: string | null | undefined): number | undefined
   if (!timestamp) return undefined;
   const ms = Date.parse(timestamp);
   return Number.isNaN(ms) ? undefined : ms;
+}
+
+/** Ties are broken by name. */
+export function oldestFirst({ metadata: a }: KubeObject, { metadata: b }: KubeObject): number {
+  return (timeMs(a.creationTimestamp) ?? 0) - (timeMs(b.creationTimestamp) ?? 0) || (a.name < b.name ? -1 : 1);
 }

@@ -1,9 +1,12 @@
 /** The common structure of controllers: a queue of keys, and `reconcile` for one key at a time. */
+import type { Client, DeleteOptions } from '../machinery/client/client.ts';
 import { splitKey } from '../machinery/client/informer.ts';
+import { keyOf } from '../machinery/client/informer-cache.ts';
 import type { ObjectLocator } from '../machinery/client/loop-progress.ts';
 import { WorkQueue } from '../machinery/client/work-queue.ts';
 import type { Resource } from '../machinery/resources.ts';
 import { isNamespaceTerminating, isReason } from '../machinery/status.ts';
+import type { KubeObject } from '../machinery/types.ts';
 import type { Controller, ControllerContext } from './context.ts';
 import { ControllerError } from './errors.ts';
 
@@ -18,8 +21,8 @@ export interface QueueControllerOptions {
   readonly keysOf?: Resource | ((key: string) => ObjectLocator | undefined);
   /** Brings the cluster to the state that the key's object describes. Called again after an error, with back-off. */
   readonly reconcile: (key: string, signal: AbortSignal) => Promise<void>;
-  /** Runs beside the queue, before the first key. Returns the function that stops it. */
-  readonly start?: (signal: AbortSignal) => () => void;
+  /** Runs beside the queue, before the first key. May return the function that stops it. */
+  readonly start?: (signal: AbortSignal) => (() => void) | undefined;
 }
 
 export function queueController(context: ControllerContext, options: QueueControllerOptions): QueueController {
@@ -54,13 +57,42 @@ export function queueController(context: ControllerContext, options: QueueContro
   };
 }
 
-/** A value for the `start` option: `listener` runs whenever the cluster's credentials change. */
-export const onCredentials =
-  ({ options }: ControllerContext, listener: () => void) =>
-  (): (() => void) =>
-    options.onCredentials?.(listener) ?? (() => undefined);
+export interface ObjectControllerOptions<T> extends Omit<QueueControllerOptions, 'keysOf' | 'reconcile'> {
+  /** Enqueues an added or changed object if it passes. Omitted: the caller enqueues. */
+  readonly wants?: (object: T) => unknown;
+  readonly reconcile: (object: T, signal: AbortSignal, key: string) => Promise<void>;
+}
 
-function objectRefOf(resource: Resource, key: string): ObjectLocator {
+/** A controller for the cached objects of one resource. It has nothing to do for an object that is gone. */
+export function objectController<T extends KubeObject>(
+  context: ControllerContext,
+  resource: Resource<T>,
+  { wants, reconcile, ...options }: ObjectControllerOptions<T>,
+): QueueController {
+  const informer = context.informer(resource);
+  const controller = queueController(context, { ...options, keysOf: resource, reconcile: reconcileKey });
+  if (wants) informer.onChange(({ type, object }) => type !== 'deleted' && wants(object) && controller.queue.add(keyOf(object)));
+  function reconcileKey(key: string, signal: AbortSignal): Promise<void> {
+    const { namespace, name } = splitKey(key);
+    const object = informer.get(namespace, name);
+    return object ? reconcile(object, signal, key) : Promise.resolve();
+  }
+  return controller;
+}
+
+/** Deletes this object, but not a later one of the same name. */
+export function deleteObject(client: Client, resource: Resource, { metadata }: KubeObject, options: DeleteOptions) {
+  const { name, namespace, uid = '' } = metadata;
+  return client.delete(resource, name, { namespace, preconditions: { uid }, ...options });
+}
+
+/** Deletes the object only if it has not changed since it was read. */
+export function deleteUnchanged(client: Client, resource: Resource, object: KubeObject, options: DeleteOptions) {
+  const { uid = '', resourceVersion = '' } = object.metadata;
+  return deleteObject(client, resource, object, { preconditions: { uid, resourceVersion }, ...options });
+}
+
+export function objectRefOf(resource: Resource, key: string): ObjectLocator {
   const { namespace, name } = splitKey(key);
   return { resource, name, ...(namespace ? { namespace } : {}) };
 }

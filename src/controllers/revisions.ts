@@ -7,18 +7,18 @@ import { jsonInteger } from '../machinery/bodies/exact-json.ts';
 import type { Client, NewObject } from '../machinery/client/client.ts';
 import type { Informer } from '../machinery/client/informer.ts';
 import type { ControllerRevision } from '../machinery/kind-types.ts';
+import { lastAppliedAnnotation } from '../machinery/patches/apply/last-applied.ts';
 import * as r from '../machinery/resources.ts';
 import { sameJson, sortedJson } from '../machinery/same-json.ts';
 import { ifFound, isReason } from '../machinery/status.ts';
 import type { KubeObject, LabelSelector, PodTemplateSpec } from '../machinery/types.ts';
 import { templateHash } from './deployment/template.ts';
 import { applyClaims, claimCandidates, controllerReference, planClaims } from './ownership.ts';
+import { deleteObject } from './queue-controller.ts';
 
 /** The label that names a pod's revision. */
 export const revisionLabel = 'controller-revision-hash';
 const hashLabel = 'controller.kubernetes.io/hash';
-/** This annotation is as large as the owner itself, and useless in a revision. */
-const lastApplied = 'kubectl.kubernetes.io/last-applied-configuration';
 
 export interface RevisedOwner extends KubeObject {
   spec?: { template: PodTemplateSpec; selector: LabelSelector; revisionHistoryLimit?: number };
@@ -90,12 +90,13 @@ function revisionOf<Owner extends RevisedOwner>(
 ): NewObject<ControllerRevision> {
   const template = owner.spec?.template ?? {};
   const hash = templateHash(template, collisions);
+  const { [lastAppliedAnnotation]: _, ...annotations } = owner.metadata.annotations ?? {};
   return {
     metadata: {
       name: `${owner.metadata.name}-${hash}`,
       labels: { ...template.metadata?.labels, [hashLabel]: hash, [revisionLabel]: hash },
-      // Includes the change-cause, which `kubectl rollout history` shows.
-      annotations: Object.fromEntries(Object.entries(owner.metadata.annotations ?? {}).filter(([name]) => name !== lastApplied)),
+      // Includes the change-cause, which `kubectl rollout history` shows. The last applied configuration would only add size.
+      annotations,
       ownerReferences: [controllerReference(owner, resource)],
     },
     revision,
@@ -120,8 +121,7 @@ export async function trimHistory(
   { client, signal }: { client: Client; signal: AbortSignal },
 ): Promise<void> {
   const unused = all.filter((revision) => !isUsed(revision));
-  for (const { metadata } of unused.slice(0, Math.max(0, unused.length - (spec?.revisionHistoryLimit ?? 10)))) {
-    const { name, namespace = '', uid = '' } = metadata;
-    await ifFound(client.delete(r.controllerRevisions, name, { namespace, preconditions: { uid }, signal }));
+  for (const revision of unused.slice(0, Math.max(0, unused.length - (spec?.revisionHistoryLimit ?? 10)))) {
+    await ifFound(deleteObject(client, r.controllerRevisions, revision, { signal }));
   }
 }

@@ -93,16 +93,16 @@ export function podReference(pod: Pod) {
 }
 
 /** Enqueues a service whenever it changes, or one of its pods does in a relevant way. */
-export function watchServiceBackends(context: ControllerContext, queue: () => WorkQueue): void {
+export function watchServiceBackends(context: ControllerContext, queue: WorkQueue): void {
   const { services, pods } = context;
   const servicesOf = selectorsIn(services, selectorOf);
-  services.onChange(({ object }) => queue().add(keyOf(object)));
+  services.onChange(({ object }) => queue.add(keyOf(object)));
   pods.onChange(({ type, object, previous }) => {
     if (type === 'updated' && previous && sameJson(relevant(object), relevant(previous))) return;
     for (const pod of previous ? [object, previous] : [object]) {
       for (const service of servicesOf(pod)) {
         const selector = selectorOf(service);
-        if (selector && matches(selector, pod.metadata.labels)) queue().add(keyOf(service));
+        if (selector && matches(selector, pod.metadata.labels)) queue.add(keyOf(service));
       }
     }
   });

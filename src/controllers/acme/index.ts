@@ -51,18 +51,14 @@ export function acmeController(context: ControllerContext): Controller {
     const one = wanted.get(key);
     if (!one) return;
     const { namespace, name } = splitKey(key);
-    const secret = await read(r.secrets, namespace, name, signal);
+    const secret = await readSecret(namespace, name, signal);
     const inMs = dueInMs(secret, one.hosts, directoryOf(one.ownerClass), clock.wallMs());
     if (inMs !== 0) return queue.addAfter(key, Math.min(inMs ?? secretPollIntervalMs, secretPollIntervalMs));
     try {
       await order(one, secret, signal);
       failures.delete(key);
-      recorder.record(
-        one.owner,
-        'Normal',
-        'CertificateIssued',
-        `Stored a new certificate for ${one.hosts.join(', ')} in Secret ${name}`,
-      );
+      const message = `Stored a new certificate for ${one.hosts.join(', ')} in Secret ${name}`;
+      recorder.record(one.owner, 'Normal', 'CertificateIssued', message);
       queue.addAfter(key, secretPollIntervalMs);
     } catch (error) {
       if (signal.aborted) throw error;
@@ -91,13 +87,8 @@ export function acmeController(context: ControllerContext): Controller {
     const { annotations, name } = ownerClass.metadata;
     if (annotations?.[thumbprintAnnotation] === thumbprint) return;
     const resource = (ownerClass.spec && 'controllerName' in ownerClass.spec ? gatewayClasses : r.ingressClasses) as r.Resource;
-    await client.patch(
-      resource,
-      name,
-      'merge',
-      { metadata: { annotations: { [thumbprintAnnotation]: thumbprint } } },
-      { signal },
-    );
+    const metadata = { annotations: { [thumbprintAnnotation]: thumbprint } };
+    await client.patch(resource, name, 'merge', { metadata }, { signal });
   }
 
   async function order(
@@ -131,8 +122,7 @@ export function acmeController(context: ControllerContext): Controller {
       },
       clock,
       ...(contact ? { contact } : {}),
-      binding: async (signal) =>
-        secret ? bindingIn(secret, await read(r.secrets, accountNamespace, secret, signal)) : undefined,
+      binding: async (signal) => (secret ? bindingIn(secret, await readSecret(accountNamespace, secret, signal)) : undefined),
     });
     clients.set(id, made);
     return made;
@@ -141,7 +131,7 @@ export function acmeController(context: ControllerContext): Controller {
   /** One account per CA, created on first use. */
   async function accountOf(directory: string, signal: AbortSignal): Promise<{ key: KeyObject; account?: string | undefined }> {
     const name = accountName(directory);
-    const held = await read(r.secrets, accountNamespace, name, signal);
+    const held = await readSecret(accountNamespace, name, signal);
     if (held?.data?.key) {
       const key = createPrivateKey(Buffer.from(held.data.key, 'base64'));
       return { key, account: held.metadata.annotations?.[accountAnnotation] };
@@ -153,8 +143,8 @@ export function acmeController(context: ControllerContext): Controller {
     return { key: privateKey };
   }
 
-  async function read(resource: r.Resource<Secret>, namespace: string | undefined, name: string, signal: AbortSignal) {
-    return ifFound(client.get(resource, name, { namespace: namespace ?? '', signal }));
+  async function readSecret(namespace: string | undefined, name: string, signal: AbortSignal) {
+    return ifFound(client.get(r.secrets, name, { namespace: namespace ?? '', signal }));
   }
 
   /** Empty if the CRD is not installed. */

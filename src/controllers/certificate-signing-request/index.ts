@@ -2,36 +2,34 @@
  * Processes CertificateSigningRequests: approves authorized node requests, signs approved ones for the built-in signers with the
  * cluster CA, and deletes old ones.
  */
+
 import type { CertificateSigningRequest } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { CertificateSigner, Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteObject, objectController } from '../queue-controller.ts';
 import { approvalNeeds, clientSigner, nodeClientSigner, nodeServingSigner, refusalOf, restMs } from './plan.ts';
 
 const signers = [clientSigner, nodeClientSigner, nodeServingSigner];
-const concurrency = 2;
 
 type Condition = NonNullable<NonNullable<CertificateSigningRequest['status']>['conditions']>[number];
 
 export function certificateSigningRequestController(context: ControllerContext): Controller {
   const { client, clock, options } = context;
   const requests = context.informer(r.certificateSigningRequests);
-  const controller = queueController(context, {
+  const controller = objectController(context, r.certificateSigningRequests, {
     name: 'certificate-signing-request',
-    keysOf: r.certificateSigningRequests,
-    concurrency,
+    concurrency: 2,
     reconcile,
   });
   requests.onChange(({ object }) => controller.queue.add(object.metadata.name));
 
-  async function reconcile(name: string, signal: AbortSignal): Promise<void> {
-    const request = requests.get(undefined, name);
-    if (!request || request.metadata.deletionTimestamp) return;
+  async function reconcile(request: CertificateSigningRequest, signal: AbortSignal): Promise<void> {
+    if (request.metadata.deletionTimestamp) return;
     const leftMs = restMs(request, clock.wallMs());
     try {
-      if (leftMs === 0) return await remove(request, signal);
-      controller.queue.addAfter(name, leftMs);
+      if (leftMs === 0) return await deleteObject(client, r.certificateSigningRequests, request, { signal });
+      controller.queue.addAfter(request.metadata.name, leftMs);
       const { certificates } = options;
       if (certificates && signers.includes(request.spec.signerName)) await decide(request, certificates, signal);
     } catch (error) {
@@ -52,10 +50,7 @@ export function certificateSigningRequestController(context: ControllerContext):
       return;
     }
     const refusal = asked ? refusalOf(spec, asked, certificates.reservedNames) : 'the certificate request cannot be parsed';
-    if (refusal !== undefined || !asked) {
-      await update(request, 'status', [failed(refusal ?? '')], {}, signal);
-      return;
-    }
+    if (refusal !== undefined) return update(request, 'status', [failed(refusal)], {}, signal);
     const { usages = [], expirationSeconds } = spec;
     const certificate = await certificates.sign(pem, { usages, ...(expirationSeconds != null && { expirationSeconds }) });
     await update(request, 'status', [], { certificate: Buffer.from(certificate).toString('base64') }, signal);
@@ -93,10 +88,6 @@ export function certificateSigningRequestController(context: ControllerContext):
     const conditions = [...(request.status?.conditions ?? []), ...more];
     const next = { ...request, status: { ...request.status, ...status, conditions } };
     await client.update(r.certificateSigningRequests, next, { subresource, signal });
-  }
-
-  async function remove({ metadata: { name, uid = '' } }: CertificateSigningRequest, signal: AbortSignal): Promise<void> {
-    await client.delete(r.certificateSigningRequests, name, { preconditions: { uid }, signal });
   }
 
   return controller;

@@ -17,8 +17,6 @@ const hourMs = 3_600_000;
 /** Retention of undecided or unsigned requests, and of decided ones. */
 export const keptMs = { pending: 24 * hourMs, decided: hourMs };
 
-/** The content of a request (PKCS #10). */
-
 /** Why a built-in signer must not sign the request, if at all. `reserved` are common names that are never issued. */
 export function refusalOf(
   { signerName, usages = [] }: CertificateSigningRequest['spec'],
@@ -58,13 +56,9 @@ function usagesAre(given: readonly string[], needed: readonly string[], allowed:
 }
 
 /** The permission that auto-approves a node's own request; undefined for other requests. */
-export function approvalNeeds(
-  { signerName, username, usages = [] }: CertificateSigningRequest['spec'],
-  asked: RequestedCertificate,
-): 'selfnodeclient' | 'nodeclient' | undefined {
-  const spec = { signerName, usages, username } as CertificateSigningRequest['spec'];
-  if (signerName !== nodeClientSigner || refusalOf(spec, asked, []) !== undefined) return undefined;
-  return username === asked.commonName ? 'selfnodeclient' : 'nodeclient';
+export function approvalNeeds(spec: CertificateSigningRequest['spec'], asked: RequestedCertificate) {
+  if (spec.signerName !== nodeClientSigner || refusalOf(spec, asked, []) !== undefined) return undefined;
+  return spec.username === asked.commonName ? 'selfnodeclient' : 'nodeclient';
 }
 
 /** Milliseconds until the request is deleted; 0: now. */

@@ -2,7 +2,7 @@
 
 import { errorMessage } from '../../lib/errors.ts';
 import type { NewObject } from '../../machinery/client/client.ts';
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import type { CronJob, Job } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
@@ -11,12 +11,11 @@ import { timestamp } from '../../machinery/timestamps.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { addControllerIndex, controllerIndex, controllerOf, controllerReference } from '../ownership.ts';
 import { timeMs } from '../pod-state.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteObject, objectController } from '../queue-controller.ts';
 import { writeStatus } from '../same.ts';
 import { type CronJobEvent, type CronJobPlan, lastScheduledMs, planCronJob, referenceTo, timeAnnotation } from './plan.ts';
 import { parseSchedule } from './schedule.ts';
 
-const concurrency = 4;
 /** The clock may jump forward, for example after a host without a hardware clock boots. */
 const recheckIntervalMs = 60_000;
 
@@ -32,7 +31,7 @@ export function cronJobController(context: ControllerContext): Controller {
   /** Each CronJob's latest status, by uid. The cache may lag, or the write may have failed. */
   const latest = new Map<string, Status>();
   addControllerIndex(jobs);
-  const controller = queueController(context, { name: 'cronjob', keysOf: r.cronJobs, concurrency, reconcile });
+  const controller = objectController(context, r.cronJobs, { name: 'cronjob', concurrency: 4, reconcile });
   const { queue } = controller;
   cronJobs.onChange(({ type, object }) => {
     if (type === 'deleted') for (const known of [reported, latest]) known.delete(object.metadata.uid ?? '');
@@ -43,10 +42,7 @@ export function cronJobController(context: ControllerContext): Controller {
     if (reference?.kind === 'CronJob') queue.add(`${object.metadata.namespace}/${reference.name}`);
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const found = cronJobs.get(namespace, name);
-    if (!found) return;
+  async function reconcile(found: CronJob, signal: AbortSignal, key: string): Promise<void> {
     const cronJob = upToDate(found);
     const schedule = parseSchedule(cronJob.spec?.schedule ?? '', cronJob.spec?.timeZone, lastScheduledMs(cronJob));
     const own = await withActive(cronJob, jobs.byIndex(controllerIndex, cronJob.metadata.uid ?? ''), signal);
@@ -121,11 +117,10 @@ export function cronJobController(context: ControllerContext): Controller {
     }
   }
 
-  async function remove(cronJob: CronJob, { metadata }: Job, signal: AbortSignal): Promise<void> {
-    const { name, namespace = '', uid = '' } = metadata;
+  async function remove(cronJob: CronJob, job: Job, signal: AbortSignal): Promise<void> {
     try {
-      await client.delete(r.jobs, name, { namespace, propagationPolicy: 'Background', preconditions: { uid }, signal });
-      recorder.record(cronJob, 'Normal', 'SuccessfulDelete', `Deleted job ${name}`);
+      await deleteObject(client, r.jobs, job, { propagationPolicy: 'Background', signal });
+      recorder.record(cronJob, 'Normal', 'SuccessfulDelete', `Deleted job ${job.metadata.name}`);
     } catch (error) {
       if (isReason(error, 'NotFound')) return;
       if (!signal.aborted) recorder.record(cronJob, 'Warning', 'FailedDelete', `Deleted job: ${errorMessage(error)}`);

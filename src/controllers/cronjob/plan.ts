@@ -7,6 +7,7 @@ import { isInFuture, skewMsMax } from '../../lib/stored-time.ts';
 import type { CronJob, Job } from '../../machinery/kind-types.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { ObjectReference } from '../../machinery/types.ts';
+import type { PlannedEvent } from '../context.ts';
 import { timeMs } from '../pod-state.ts';
 import { dueBetween, missedMax, type Schedule } from './schedule.ts';
 
@@ -20,10 +21,7 @@ export interface CronJobInput {
   nowMs: number;
 }
 
-export interface CronJobEvent {
-  type: 'Normal' | 'Warning';
-  reason: string;
-  message: string;
+export interface CronJobEvent extends PlannedEvent {
   /** A persistent state: not recorded again while consecutive plans contain it. */
   lasting?: boolean;
 }

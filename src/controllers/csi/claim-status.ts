@@ -29,11 +29,6 @@ export async function updateClaimStatus(
   const conditions = (claim.status?.conditions ?? []).filter(({ type }) => !types.includes(type));
   if (condition) conditions.push({ ...condition, status: 'True', lastTransitionTime: timestamp(clock.wallMs()) } as never);
   const status = { ...claim.status, ...fields, conditions: conditions.length > 0 ? conditions : undefined };
-  await ifFound(
-    client.update(r.persistentVolumeClaims, { ...claim, status } as PersistentVolumeClaim, {
-      namespace,
-      subresource: 'status',
-      signal,
-    }),
-  );
+  const next = { ...claim, status } as PersistentVolumeClaim;
+  await ifFound(client.update(r.persistentVolumeClaims, next, { namespace, subresource: 'status', signal }));
 }

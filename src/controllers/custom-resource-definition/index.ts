@@ -14,11 +14,11 @@ import {
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
-import type { KubeObject } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
-import { timeMs } from '../pod-state.ts';
-import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
+import { recheckMs } from '../namespace/plan.ts';
+import { deleteObject, queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
+import { withoutFinalizer } from '../storage-protection/plan.ts';
 
 /** One worker, because names are assigned one after another. */
 const concurrency = 1;
@@ -80,7 +80,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
   }
 
   async function remove(definition: CustomResourceDefinition, signal: AbortSignal): Promise<void> {
-    const { name, finalizers = [], deletionTimestamp } = definition.metadata;
+    const { name, finalizers = [] } = definition.metadata;
     if (!finalizers.includes(cleanupFinalizer)) return;
     if (!isEstablished(definition)) return release(definition, 'NeverEstablished', signal);
     const reportProgress = (of: CustomResourceDefinition) =>
@@ -99,8 +99,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
       throw error;
     }
     await reportProgress(started);
-    const sinceMs = clock.wallMs() - (timeMs(deletionTimestamp) ?? clock.wallMs());
-    controller.queue.addAfter(name, Math.min(5_000, Math.max(100, sinceMs / 4)));
+    controller.queue.addAfter(name, recheckMs(definition, clock.wallMs()));
   }
 
   /** Returns how many objects wait for their finalizers. */
@@ -108,29 +107,16 @@ export function customResourceDefinitionController(context: ControllerContext): 
     const resource = r.definedResource(definition);
     const { items } = await client.list(resource, { signal });
     const waiting = items.filter(({ metadata }) => !metadata.deletionTimestamp);
-    const reason = { type: 'object-deleted', kind: 'CustomResourceDefinition', name: definition.metadata.name } as const;
+    const { name } = definition.metadata;
+    const reason = { type: 'object-deleted', kind: 'CustomResourceDefinition', name } as const;
     for (let start = 0; start < waiting.length; start += deletionsMax) {
       const batch = waiting.slice(start, start + deletionsMax);
       const errors = await destroy(`${batch.length} ${resource.resource}`, { reason, logger: context.logger }, () =>
-        writeAll(batch, (object) => drop(resource, object, signal)),
+        writeAll(batch, (object) => ifFound(deleteObject(client, resource, object, { propagationPolicy: 'Background', signal }))),
       );
-      throwIfFailed(errors, `failed to delete the custom resources of ${definition.metadata.name}`, {
-        name: definition.metadata.name,
-      });
+      throwIfFailed(errors, `failed to delete the custom resources of ${name}`, { name });
     }
     return items.length === 0 ? 0 : (await client.list(resource, { signal })).items.length;
-  }
-
-  async function drop(resource: r.Resource, { metadata }: KubeObject, signal: AbortSignal): Promise<void> {
-    const { name, namespace, uid = '' } = metadata;
-    await ifFound(
-      client.delete(resource, name, {
-        ...(namespace ? { namespace } : {}),
-        propagationPolicy: 'Background',
-        preconditions: { uid },
-        signal,
-      }),
-    );
   }
 
   async function release(
@@ -138,8 +124,7 @@ export function customResourceDefinitionController(context: ControllerContext): 
     reason: 'InstanceDeletionCompleted' | 'NeverEstablished',
     signal: AbortSignal,
   ): Promise<void> {
-    const finalizers = (definition.metadata.finalizers ?? []).filter((each) => each !== cleanupFinalizer);
-    const next = { ...definition, metadata: { ...definition.metadata, finalizers } };
+    const next = withoutFinalizer(definition, cleanupFinalizer);
     await writeStatus(next, terminatingStatus(definition, reason, clock.wallMs()), signal);
   }
 

@@ -1,5 +1,6 @@
 /** Keeps a pod of every DaemonSet on each matching node. plan.ts and nodes.ts decide; this file reads and writes the cluster. */
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+
+import { keyOf } from '../../machinery/client/informer.ts';
 import type { DaemonSet } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -7,14 +8,13 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
 import { OwnedPods } from '../owned-pods.ts';
 import { addControllerIndex } from '../ownership.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { keepHistory, revisionLabel, trimHistory } from '../revisions.ts';
 import { writeStatus } from '../same.ts';
 import { nodeOf, podFor, verdictOn } from './nodes.ts';
 import { planPods, planStatus } from './plan.ts';
 import { ReplacementDelays } from './replacement-delays.ts';
 
-const concurrency = 2;
 /** The most pods created or deleted at once. */
 const burstMax = 250;
 
@@ -32,7 +32,7 @@ export function daemonSetController(context: ControllerContext): Controller {
   });
   addControllerIndex(revisions);
 
-  const controller = queueController(context, { name: 'daemonset', keysOf: r.daemonSets, concurrency, reconcile });
+  const controller = objectController(context, r.daemonSets, { name: 'daemonset', concurrency: 2, reconcile });
   const { queue } = controller;
   owned.follow(queue);
   daemonSets.onChange(({ type, object }) => {
@@ -45,16 +45,11 @@ export function daemonSetController(context: ControllerContext): Controller {
     }
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const daemonSet = daemonSets.get(namespace, name);
+  async function reconcile(daemonSet: DaemonSet, signal: AbortSignal, key: string): Promise<void> {
     // The garbage collector may have released a terminating DaemonSet's revisions. Do not create new ones.
-    if (!daemonSet || daemonSet.metadata.deletionTimestamp) return;
+    if (daemonSet.metadata.deletionTimestamp) return;
     const staleMs = owned.staleMs(key);
-    if (staleMs > 0) {
-      queue.addAfter(key, staleMs);
-      return;
-    }
+    if (staleMs > 0) return queue.addAfter(key, staleMs);
     const pods = await owned.claim(daemonSet, signal);
     const history = await keepHistory(daemonSet, { client, resource: r.daemonSets, revisions, signal });
     const hash = history.current.metadata.labels?.[revisionLabel] ?? '';
@@ -86,14 +81,9 @@ export function daemonSetController(context: ControllerContext): Controller {
       return true;
     }
     const waitMs = delays.waitMs(uid, node);
+    const message = `Found failed daemon pod ${keyOf(pod)} on node ${node}, will try to kill it`;
     if (waitMs > 0) queue.addAfter(keyOf(daemonSet), waitMs);
-    else
-      recorder.record(
-        daemonSet,
-        'Warning',
-        'FailedDaemonPod',
-        `Found failed daemon pod ${keyOf(pod)} on node ${node}, will try to kill it`,
-      );
+    else recorder.record(daemonSet, 'Warning', 'FailedDaemonPod', message);
     return waitMs === 0;
   }
 

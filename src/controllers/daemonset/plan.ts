@@ -1,9 +1,10 @@
 /** Plans the next step for a DaemonSet: nodes that need a pod, pods to delete, and the status's counts. Pure. */
+
 import { isReady } from '../../machinery/conditions.ts';
 import type { DaemonSet } from '../../machinery/kind-types.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { amountOf } from '../amounts.ts';
-import { isAvailable, isFinished, nextAvailabilityMs, timeMs } from '../pod-state.ts';
+import { isAvailable, isFinished, nextAvailabilityMs, oldestFirst } from '../pod-state.ts';
 import { revisionLabel } from '../revisions.ts';
 import { nodeOf, type Verdict, verdictOn } from './nodes.ts';
 
@@ -60,9 +61,7 @@ export function planPods(input: DaemonSetInput): DaemonSetPlan {
     // During a surge there can be one pod of each template.
     plan.delete.push(...finished, ...old.slice(1), ...updated.slice(1));
     if (verdict === 'keep') continue;
-    if (old.length + updated.length === 0) {
-      if (!leaving && finished.length === 0) plan.create.push(node);
-    }
+    if (old.length + updated.length + finished.length === 0 && !leaving) plan.create.push(node);
     settled.push(entry);
   }
   if (daemonSet.spec?.updateStrategy?.type !== 'OnDelete') planUpdate(input, settled, plan);
@@ -114,11 +113,7 @@ export function planStatus(input: DaemonSetInput): Status {
 }
 
 function podsByNode({ daemonSet, nodes, pods, hash }: DaemonSetInput): NodePods[] {
-  const byNode = new Map<string, Pod[]>();
-  for (const pod of pods) {
-    const node = nodeOf(pod);
-    if (node !== undefined) byNode.set(node, [...(byNode.get(node) ?? []), pod]);
-  }
+  const byNode = Map.groupBy(pods, nodeOf);
   return nodes.map((node) => {
     const here = byNode.get(node.metadata.name) ?? [];
     const staying = here.filter(({ metadata }) => !metadata.deletionTimestamp);
@@ -134,8 +129,6 @@ function podsByNode({ daemonSet, nodes, pods, hash }: DaemonSetInput): NodePods[
   });
 }
 
-const createdMs = ({ metadata }: Pod) => timeMs(metadata.creationTimestamp) ?? 0;
-const bestFirst = (a: Pod, b: Pod) =>
-  Number(isReady(b)) - Number(isReady(a)) || createdMs(a) - createdMs(b) || (a.metadata.name < b.metadata.name ? -1 : 1);
+const bestFirst = (a: Pod, b: Pod) => Number(isReady(b)) - Number(isReady(a)) || oldestFirst(a, b);
 const minReadySeconds = ({ spec }: DaemonSet) => spec?.minReadySeconds ?? 0;
 const isAvailableFor = ({ daemonSet, nowMs }: DaemonSetInput, pod: Pod) => isAvailable(pod, minReadySeconds(daemonSet), nowMs);

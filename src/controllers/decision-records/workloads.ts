@@ -1,4 +1,5 @@
 /** Derives decisions from changes to workloads, autoscalers and nodes. Pure. */
+import { conditionOf } from '../../machinery/conditions.ts';
 import type { Decision } from '../../machinery/decisions.ts';
 import type { DaemonSet, HorizontalPodAutoscaler, Job, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Deployment, Node, ReplicaSet } from '../../machinery/types.ts';
@@ -16,17 +17,15 @@ export function rolloutStep(deployment: Deployment, now: ReplicaSet, before: Rep
   const [from, to] = [sizeOf(before), sizeOf(now)];
   if (from === to) return [];
   const { replicas, surge, unavailable } = limitsOf(deployment);
-  return [
-    { type: 'rollout-step', set: now.metadata.name, from, to, wanted: replicas, maxSurge: surge, maxUnavailable: unavailable },
-  ];
+  const set = now.metadata.name;
+  return [{ type: 'rollout-step', set, from, to, wanted: replicas, maxSurge: surge, maxUnavailable: unavailable }];
 }
 
 export function deploymentRollout(now: Deployment, before: Deployment): Decision[] {
   const revision = String(revisionOf(now));
-  const progress = ({ status }: Deployment) => status?.conditions?.find(({ type }) => type === 'Progressing');
-  const { reason, message = '' } = progress(now) ?? {};
+  const { reason, message = '' } = conditionOf(now, 'Progressing') ?? {};
   if (revision !== String(revisionOf(before))) return [{ type: 'rollout', is: 'begun', revision }];
-  if (reason === progress(before)?.reason) return [];
+  if (reason === conditionOf(before, 'Progressing')?.reason) return [];
   if (reason === 'NewReplicaSetAvailable') return [{ type: 'rollout', is: 'done', revision }];
   if (reason === 'ProgressDeadlineExceeded') return [{ type: 'rollout', is: 'stuck', revision, message }];
   return [];
@@ -95,15 +94,14 @@ export function readMetric(metric: Measure | undefined, field: 'current' | 'targ
 
 export function nodeChanges(now: Node, before: Node): Decision[] {
   const decisions: Decision[] = [];
-  const condition = ({ status }: Node, type: string) => status?.conditions?.find((each) => each.type === type);
-  const ready = condition(now, 'Ready');
-  if (ready && ready.status !== condition(before, 'Ready')?.status) {
+  const ready = conditionOf(now, 'Ready');
+  if (ready && ready.status !== conditionOf(before, 'Ready')?.status) {
     const is = { True: 'ready', False: 'not ready', Unknown: 'lost' }[ready.status] ?? ready.status;
     decisions.push({ type: 'machine', is, ...(ready.status !== 'True' && ready.message && { message: ready.message }) });
   }
   for (const type of ['MemoryPressure', 'DiskPressure', 'PIDPressure']) {
-    const { status, message } = condition(now, type) ?? {};
-    if (status === 'True' && condition(before, type)?.status !== 'True') {
+    const { status, message } = conditionOf(now, type) ?? {};
+    if (status === 'True' && conditionOf(before, type)?.status !== 'True') {
       decisions.push({ type: 'machine', is: `under ${type}`, ...(message && { message }) });
     }
   }

@@ -4,7 +4,7 @@
  */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { withCondition } from '../../machinery/conditions.ts';
 import { copyJson } from '../../machinery/copy.ts';
 import * as r from '../../machinery/resources.ts';
@@ -23,15 +23,13 @@ import {
   planClaims,
 } from '../ownership.ts';
 import { isFinished } from '../pod-state.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteUnchanged, objectController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { sizeOf } from './limits.ts';
 import { type DeploymentAction, planDeployment } from './plan.ts';
 import { revisionAnnotation } from './revisions.ts';
 import { type DeploymentStatus, hasDeadline } from './status.ts';
 import { hashLabel, sameTemplate } from './template.ts';
-
-const concurrency = 4;
 
 export function deploymentController(context: ControllerContext): Controller {
   const { client, clock, pods, replicaSets, deployments } = context;
@@ -40,7 +38,7 @@ export function deploymentController(context: ControllerContext): Controller {
   addControllerIndex(pods);
   const writes = new OwnWrites(clock, replicaSets);
 
-  const controller = queueController(context, { name: 'deployment', keysOf: r.deployments, concurrency, reconcile });
+  const controller = objectController(context, r.deployments, { name: 'deployment', concurrency: 4, reconcile });
   const { queue } = controller;
 
   deployments.onChange(({ type, object }) => {
@@ -72,10 +70,7 @@ export function deploymentController(context: ControllerContext): Controller {
     if (deployment?.spec?.strategy?.type === 'Recreate') queue.add(keyOf(deployment));
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const deployment = deployments.get(namespace, name);
-    if (!deployment) return;
+  async function reconcile(deployment: Deployment, signal: AbortSignal, key: string): Promise<void> {
     const { selector } = deployment.spec ?? {};
     if (!selector?.matchExpressions?.length && Object.keys(selector?.matchLabels ?? {}).length === 0) {
       const message = 'This deployment is selecting all pods. A non-empty selector is required.';
@@ -83,10 +78,7 @@ export function deploymentController(context: ControllerContext): Controller {
       return;
     }
     const staleMs = writes.staleMs(key);
-    if (staleMs > 0) {
-      queue.addAfter(key, staleMs);
-      return;
-    }
+    if (staleMs > 0) return queue.addAfter(key, staleMs);
     const owned = await applyClaims(planClaims(deployment, selector, claimCandidates(replicaSets, deployment, selector)), {
       client,
       owner: deployment,
@@ -104,7 +96,9 @@ export function deploymentController(context: ControllerContext): Controller {
     let failure: unknown;
     for (const action of plan.actions) {
       try {
-        status = (await act(deployment, action, status, signal)) ?? status;
+        if (action.type === 'create') status = (await createReplicaSet(deployment, action, status, signal)) ?? status;
+        else if (action.type === 'update') await updateReplicaSet(deployment, action, signal);
+        else await ifFound(deleteUnchanged(client, r.replicaSets, action.replicaSet, { signal }));
       } catch (error) {
         if (signal.aborted) throw error;
         failure = error;
@@ -117,28 +111,7 @@ export function deploymentController(context: ControllerContext): Controller {
     if (plan.againMs !== undefined) queue.addAfter(key, plan.againMs);
   }
 
-  /** Returns a changed status if a write requires it. */
-  async function act(
-    deployment: Deployment,
-    action: DeploymentAction,
-    status: DeploymentStatus,
-    signal: AbortSignal,
-  ): Promise<DeploymentStatus | undefined> {
-    const namespace = deployment.metadata.namespace ?? '';
-    switch (action.type) {
-      case 'create':
-        return createReplicaSet(deployment, action, status, signal);
-      case 'update':
-        return updateReplicaSet(deployment, action, signal);
-      case 'delete': {
-        const { name, uid, resourceVersion } = action.replicaSet.metadata;
-        const preconditions = { uid: uid ?? '', resourceVersion: resourceVersion ?? '' };
-        await ifFound(client.delete(r.replicaSets, name, { namespace, preconditions, signal }));
-        return undefined;
-      }
-    }
-  }
-
+  /** Returns a changed status after a hash collision. */
   async function createReplicaSet(
     deployment: Deployment,
     { name, hash, replicas, annotations }: DeploymentAction & { type: 'create' },
@@ -148,21 +121,15 @@ export function deploymentController(context: ControllerContext): Controller {
     const namespace = deployment.metadata.namespace ?? '';
     const { template, selector, minReadySeconds = 0 } = deployment.spec ?? {};
     const labels = { ...template?.metadata?.labels, [hashLabel]: hash };
+    const metadata = { name, labels, annotations, ownerReferences: [controllerReference(deployment, r.deployments)] };
+    const spec = {
+      replicas,
+      minReadySeconds,
+      selector: { ...selector, matchLabels: { ...selector?.matchLabels, [hashLabel]: hash } },
+      template: copyJson({ ...template, metadata: { ...template?.metadata, labels } }),
+    };
     try {
-      const created = await client.create(
-        r.replicaSets,
-        {
-          metadata: { name, labels, annotations, ownerReferences: [controllerReference(deployment, r.deployments)] },
-          spec: {
-            replicas,
-            minReadySeconds,
-            selector: { ...selector, matchLabels: { ...selector?.matchLabels, [hashLabel]: hash } },
-            template: copyJson({ ...template, metadata: { ...template?.metadata, labels } }),
-          },
-        },
-        { namespace, signal },
-      );
-      writes.note(keyOf(deployment), created);
+      writes.note(keyOf(deployment), await client.create(r.replicaSets, { metadata, spec }, { namespace, signal }));
     } catch (error) {
       if (!isReason(error, 'AlreadyExists')) throw error;
       const live = await client.get(r.replicaSets, name, { namespace, signal });
@@ -181,7 +148,7 @@ export function deploymentController(context: ControllerContext): Controller {
     deployment: Deployment,
     { replicaSet, replicas, annotations, minReadySeconds }: DeploymentAction & { type: 'update' },
     signal: AbortSignal,
-  ): Promise<undefined> {
+  ): Promise<void> {
     const next = {
       ...replicaSet,
       metadata: { ...replicaSet.metadata, annotations },
@@ -200,10 +167,8 @@ export function deploymentController(context: ControllerContext): Controller {
     recorder.record(deployment, 'Warning', 'ReplicaSetCreateError', message);
     if (!hasDeadline(deployment)) return status;
     const progress = { type: 'Progressing', status: 'False', reason: 'ReplicaSetCreateError', message };
-    return {
-      ...status,
-      conditions: withCondition(deployment.status?.conditions, progress, clock.wallMs(), { updateTime: true }),
-    };
+    const conditions = withCondition(deployment.status?.conditions, progress, clock.wallMs(), { updateTime: true });
+    return { ...status, conditions };
   }
 
   /**

@@ -2,12 +2,13 @@
  * Plans one step of a Deployment: the writes that bring it closer to the desired state. Pure; called again after every change until nothing
  * is left to do. No step causes fewer than replicas − maxUnavailable available pods, or more than replicas + maxSurge pods.
  */
+import { conditionOf } from '../../machinery/conditions.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { Deployment, Pod, ReplicaSet } from '../../machinery/types.ts';
-import { isFinished } from '../pod-state.ts';
+import { isFinished, oldestFirst } from '../pod-state.ts';
 import { isRecreate, limitsOf, podsOf, sizeOf } from './limits.ts';
 import { currentAnnotations, nextRevision, revisionAnnotation, revisionOf, sizeAnnotations } from './revisions.ts';
-import { byAge, isScaling, newSize, type Resize, rescale, shrinkOlds } from './scaling.ts';
+import { isScaling, newSize, type Resize, rescale, shrinkOlds } from './scaling.ts';
 import {
   countStatus,
   type DeploymentStatus,
@@ -49,8 +50,9 @@ interface World extends DeploymentInput {
 export function planDeployment(input: DeploymentInput): DeploymentPlan {
   const { deployment, nowMs } = input;
   const limits = limitsOf(deployment);
-  const current = byAge(input.replicaSets).find(({ spec }) => sameTemplate(spec?.template, deployment.spec?.template));
-  const olds = byAge(input.replicaSets.filter((replicaSet) => replicaSet !== current));
+  const all = input.replicaSets.toSorted(oldestFirst);
+  const current = all.find(({ spec }) => sameTemplate(spec?.template, deployment.spec?.template));
+  const olds = all.filter((replicaSet) => replicaSet !== current);
   const world: World = { ...input, current, olds };
   if (deployment.metadata.deletionTimestamp) return { actions: [], status: countStatus(world) };
 
@@ -98,10 +100,7 @@ function createPlan(world: World, replicas: number): DeploymentPlan {
     ...currentAnnotations(deployment, revision, undefined),
     ...sizeAnnotations(limitsOf(deployment)),
   };
-  const status = rolloutStatus({
-    ...world,
-    progress: { status: 'True', reason: 'NewReplicaSetCreated', message: `Created new replica set "${name}"` },
-  });
+  const status = rolloutStatus(world, { reason: 'NewReplicaSetCreated', message: `Created new replica set "${name}"` });
   const actions: DeploymentAction[] = [{ type: 'create', name, hash, replicas, annotations }];
   return finish(world, actions, status, revision);
 }
@@ -110,16 +109,12 @@ function rolloutPlan(world: World, resizes: Resize[]): DeploymentPlan {
   const { deployment, current } = world;
   const counted = countStatus(world);
   const complete = isComplete(deployment, counted);
-  const first = !deployment.status?.conditions?.some(({ type }) => type === 'Progressing');
+  const first = !conditionOf(deployment, 'Progressing');
   const found = current && first && !complete && hasDeadline(deployment);
-  const status = rolloutStatus(
-    found
-      ? {
-          ...world,
-          progress: { status: 'True', reason: 'FoundNewReplicaSet', message: `Found new replica set "${current.metadata.name}"` },
-        }
-      : world,
-  );
+  const progress = found
+    ? { reason: 'FoundNewReplicaSet', message: `Found new replica set "${current.metadata.name}"` }
+    : undefined;
+  const status = rolloutStatus(world, progress);
   return finish(world, [...updates(world, resizes), ...(complete ? cleanUp(world) : [])], status);
 }
 

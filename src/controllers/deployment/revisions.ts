@@ -29,13 +29,8 @@ export function revisionOf(object: { metadata: { annotations?: Record<string, st
   return BigInt.asIntN(64, revision) === revision ? revision : 0n;
 }
 
-export function desiredReplicasOf(replicaSet: ReplicaSet): number | undefined {
-  return annotationNumber(replicaSet, desiredAnnotation);
-}
-
-export function maxReplicasOf(replicaSet: ReplicaSet): number | undefined {
-  return annotationNumber(replicaSet, maxAnnotation);
-}
+export const desiredReplicasOf = (replicaSet: ReplicaSet) => annotationNumber(replicaSet, desiredAnnotation);
+export const maxReplicasOf = (replicaSet: ReplicaSet) => annotationNumber(replicaSet, maxAnnotation);
 
 function annotationNumber(replicaSet: ReplicaSet, name: string): number | undefined {
   const text = replicaSet.metadata.annotations?.[name];

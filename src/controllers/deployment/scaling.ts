@@ -1,18 +1,13 @@
 /** Computes new sizes for a Deployment's ReplicaSets, for a step of a rolling update or a changed number of replicas. Pure. */
+
 import type { Deployment, ReplicaSet } from '../../machinery/types.ts';
-import { timeMs } from '../pod-state.ts';
+import { oldestFirst } from '../pod-state.ts';
 import { availableOf, isRecreate, type Limits, podsOf, sizeOf, sum } from './limits.ts';
 import { desiredReplicasOf, maxReplicasOf } from './revisions.ts';
 
 export interface Resize {
   replicaSet: ReplicaSet;
   replicas: number;
-}
-
-/** Oldest first. */
-export function byAge(replicaSets: readonly ReplicaSet[]): ReplicaSet[] {
-  const age = ({ metadata }: ReplicaSet) => timeMs(metadata.creationTimestamp) ?? 0;
-  return [...replicaSets].sort((a, b) => age(a) - age(b) || (a.metadata.name < b.metadata.name ? -1 : 1));
 }
 
 /** The largest allowed size of the new ReplicaSet beside the old ones. */
@@ -30,7 +25,7 @@ export function shrinkOlds(limits: Limits, current: ReplicaSet, olds: readonly R
   const missing = sizeOf(current) - availableOf(current);
   let allowed = all - minimum - missing;
   if (allowed <= 0) return [];
-  const ordered = byAge(olds);
+  const ordered = olds.toSorted(oldestFirst);
   const sizes = new Map(ordered.map((replicaSet) => [replicaSet, sizeOf(replicaSet)]));
   for (const replicaSet of ordered) {
     const unhealthy = sizeOf(replicaSet) - availableOf(replicaSet);
@@ -69,7 +64,7 @@ export function rescale(
 ): Resize[] {
   const all = current ? [current, ...olds] : [...olds];
   const active = all.filter((replicaSet) => sizeOf(replicaSet) > 0);
-  const only = active.length === 1 ? active[0] : active.length === 0 ? (current ?? byAge(olds).at(-1)) : undefined;
+  const only = active.length === 1 ? active[0] : active.length === 0 ? (current ?? olds.toSorted(oldestFirst).at(-1)) : undefined;
   if (only) {
     // Pods that other ReplicaSets have yet to delete count too.
     const replicas = only === current ? newSize(limits, isRecreate(deployment.spec), current, olds) : limits.replicas;
@@ -83,17 +78,14 @@ export function rescale(
 }
 
 function isSaturated(current: ReplicaSet, replicas: number): boolean {
-  return (
-    sizeOf(current) === replicas &&
-    desiredReplicasOf(current) === replicas &&
-    (current.status?.availableReplicas ?? 0) === replicas
-  );
+  const available = current.status?.availableReplicas ?? 0;
+  return sizeOf(current) === replicas && desiredReplicasOf(current) === replicas && available === replicas;
 }
 
 function share(deployment: Deployment, limits: Limits, active: readonly ReplicaSet[]): Resize[] {
   const allowed = limits.replicas > 0 ? limits.replicas + limits.surge : 0;
   const toAdd = allowed - sum(active, sizeOf);
-  const aged = byAge(active);
+  const aged = active.toSorted(oldestFirst);
   // If two ReplicaSets are equal, the newer one grows first and the older one shrinks first.
   const ordered = (toAdd > 0 ? aged.reverse() : aged).sort((a, b) => sizeOf(b) - sizeOf(a));
   let added = 0;

@@ -1,6 +1,7 @@
 /** Computes a Deployment's status: counters, and the conditions that `kubectl rollout status` and `wait` read. Pure. */
+
 import { isInFuture } from '../../lib/stored-time.ts';
-import { withCondition, withoutCondition } from '../../machinery/conditions.ts';
+import { conditionOf, withCondition, withoutCondition } from '../../machinery/conditions.ts';
 import type { Deployment, ReplicaSet } from '../../machinery/types.ts';
 import { timeMs } from '../pod-state.ts';
 import { limitsOf, sizeOf, sum } from './limits.ts';
@@ -15,9 +16,6 @@ export interface StatusInput {
   current: ReplicaSet | undefined;
   olds: readonly ReplicaSet[];
   nowMs: number;
-  /** A condition from the step itself, for example after creating a ReplicaSet. */
-  progress?: { status: 'True' | 'False'; reason: string; message: string };
-  collisionCount?: number;
 }
 
 export function hasDeadline({ spec }: Deployment): boolean {
@@ -26,24 +24,16 @@ export function hasDeadline({ spec }: Deployment): boolean {
 }
 
 /** Counters and the condition Available; Progressing stays. */
-export function countStatus({ deployment, current, olds, nowMs, collisionCount }: StatusInput): DeploymentStatus {
+export function countStatus({ deployment, current, olds, nowMs }: StatusInput): DeploymentStatus {
   const all = current ? [current, ...olds] : olds;
   const limits = limitsOf(deployment);
   const replicas = sum(all, ({ status }) => status?.replicas ?? 0);
   const available = sum(all, ({ status }) => status?.availableReplicas ?? 0);
   const enough = available >= limits.replicas - limits.unavailable;
-  const collisions = collisionCount ?? deployment.status?.collisionCount;
-  const conditions = withCondition(
-    deployment.status?.conditions,
-    {
-      type: 'Available',
-      status: enough ? 'True' : 'False',
-      reason: enough ? 'MinimumReplicasAvailable' : 'MinimumReplicasUnavailable',
-      message: `Deployment ${enough ? 'has' : 'does not have'} minimum availability.`,
-    },
-    nowMs,
-    { updateTime: true },
-  );
+  const collisions = deployment.status?.collisionCount;
+  const availability = enough
+    ? { status: 'True', reason: 'MinimumReplicasAvailable', message: 'Deployment has minimum availability.' }
+    : { status: 'False', reason: 'MinimumReplicasUnavailable', message: 'Deployment does not have minimum availability.' };
   return {
     observedGeneration: deployment.metadata.generation ?? 0,
     replicas,
@@ -54,7 +44,7 @@ export function countStatus({ deployment, current, olds, nowMs, collisionCount }
     unavailableReplicas: Math.max(0, sum(all, sizeOf) - available),
     terminatingReplicas: sum(all, ({ status }) => status?.terminatingReplicas ?? 0),
     ...(collisions === undefined || collisions === null ? {} : { collisionCount: collisions }),
-    conditions,
+    conditions: withCondition(deployment.status?.conditions, { type: 'Available', ...availability }, nowMs, { updateTime: true }),
   };
 }
 
@@ -69,12 +59,14 @@ export function isComplete(deployment: Deployment, status: DeploymentStatus): bo
   );
 }
 
-export function rolloutStatus(input: StatusInput): DeploymentStatus {
-  const { deployment, current, olds, nowMs, progress } = input;
+/** `progress`: from the step itself, for example after creating a ReplicaSet. */
+export function rolloutStatus(input: StatusInput, progress?: { reason: string; message: string }): DeploymentStatus {
+  const { deployment, current, olds, nowMs } = input;
   const status = countStatus(input);
   let conditions = status.conditions ?? [];
   if (!hasDeadline(deployment)) conditions = withoutCondition(conditions, 'Progressing');
-  else if (progress) conditions = withCondition(conditions, { type: 'Progressing', ...progress }, nowMs, { updateTime: true });
+  else if (progress)
+    conditions = withCondition(conditions, { type: 'Progressing', status: 'True', ...progress }, nowMs, { updateTime: true });
   else {
     const next = nextProgress(deployment, status, current, nowMs);
     if (next) {
@@ -91,7 +83,7 @@ export function rolloutStatus(input: StatusInput): DeploymentStatus {
 }
 
 function nextProgress(deployment: Deployment, status: DeploymentStatus, current: ReplicaSet | undefined, nowMs: number) {
-  const condition = deployment.status?.conditions?.find(({ type }) => type === 'Progressing');
+  const condition = conditionOf(deployment, 'Progressing');
   // A completed rollout stays complete when only the number of replicas changes.
   if (status.replicas === status.updatedReplicas && condition?.reason === 'NewReplicaSetAvailable') return undefined;
   const what = current ? `ReplicaSet "${current.metadata.name}"` : `Deployment "${deployment.metadata.name}"`;
@@ -128,7 +120,7 @@ function hasMoved(before: DeploymentStatus | undefined, after: DeploymentStatus)
 /** Milliseconds until the rollout exceeds its deadline; undefined when it is not in progress or has none. */
 export function deadlineLeftMs(deployment: Deployment, nowMs: number): number | undefined {
   if (!hasDeadline(deployment) || deployment.spec?.paused) return undefined;
-  const condition = deployment.status?.conditions?.find(({ type }) => type === 'Progressing');
+  const condition = conditionOf(deployment, 'Progressing');
   if (!condition || condition.reason === 'NewReplicaSetAvailable' || condition.reason === 'ProgressDeadlineExceeded') {
     return undefined;
   }
@@ -138,7 +130,7 @@ export function deadlineLeftMs(deployment: Deployment, nowMs: number): number | 
 
 function failureOf(current: ReplicaSet | undefined, olds: readonly ReplicaSet[]) {
   for (const replicaSet of current ? [current, ...olds] : olds) {
-    const condition = replicaSet.status?.conditions?.find(({ type }) => type === 'ReplicaFailure');
+    const condition = conditionOf(replicaSet, 'ReplicaFailure');
     if (condition) return { status: condition.status, reason: condition.reason ?? '', message: condition.message ?? '' };
   }
   return undefined;

@@ -15,7 +15,6 @@ import { addPodCondition } from '../pod-condition.ts';
 import { queueController } from '../queue-controller.ts';
 import { evictionCondition, taintEvictionOf } from './plan.ts';
 
-const concurrency = 4;
 /** Prefix of rule keys; claim keys have a namespace. */
 const rulePrefix = 'rule:';
 
@@ -26,7 +25,7 @@ export function deviceTaintEvictionController(context: ControllerContext): Contr
   const rules = context.informer(r.deviceTaintRules);
   const recorder = context.recorder('device-taint-eviction');
   let offered: Map<string, OfferedDevice> | undefined;
-  const controller = queueController(context, { name: 'device-taint-eviction', concurrency, reconcile });
+  const controller = queueController(context, { name: 'device-taint-eviction', concurrency: 4, reconcile });
   const enqueueAll = () => {
     offered = undefined;
     for (const claim of claims.list()) if (claim.status?.allocation) controller.queue.add(keyOf(claim));

@@ -3,7 +3,7 @@
  * (src/api/subresources/pod-eviction.ts); status writes are conditional on the version read, so neither loses the other's count.
  */
 
-import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { type Informer, keyOf } from '../../machinery/client/informer.ts';
 import { candidatesByLabels, selectorsIn } from '../../machinery/client/label-index.ts';
 import { goSelector } from '../../machinery/go-format.ts';
 import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
@@ -12,8 +12,8 @@ import { labelSelectorMatches } from '../../machinery/selectors.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { KubeObject, LabelSelector, OwnerReference, Pod, Scale } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { addControllerIndex, controllerIndex, controllerOf } from '../ownership.ts';
-import { queueController } from '../queue-controller.ts';
+import { addControllerIndex, apiGroupOf, controllerIndex, controllerOf } from '../ownership.ts';
+import { objectController } from '../queue-controller.ts';
 import { writeStatus } from '../same.ts';
 import { failedStatus, needsScale, planDisruptions } from './plan.ts';
 
@@ -25,9 +25,11 @@ export function disruptionController(context: ControllerContext): Controller {
   const { client, clock, options, pods } = context;
   const budgets = context.informer(r.podDisruptionBudgets);
   const recorder = context.recorder('controllermanager');
-  const controller = queueController(context, { name: 'disruption', keysOf: r.podDisruptionBudgets, concurrency, reconcile });
-  budgets.onChange(({ type, object }) => {
-    if (type !== 'deleted') controller.queue.add(keyOf(object));
+  const controller = objectController(context, r.podDisruptionBudgets, {
+    name: 'disruption',
+    wants: () => true,
+    concurrency,
+    reconcile,
   });
   const budgetsOf = selectorsIn(budgets, ({ spec }) => spec?.selector?.matchLabels ?? {});
   const recount = (pod: Pod) => {
@@ -52,10 +54,8 @@ export function disruptionController(context: ControllerContext): Controller {
     });
   }
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const budget = budgets.get(namespace, name);
-    if (!budget) return;
+  async function reconcile(budget: PodDisruptionBudget, signal: AbortSignal, key: string): Promise<void> {
+    const { namespace = '' } = budget.metadata;
     const { selector } = budget.spec ?? {};
     const candidates = candidatesByLabels(pods, namespace, selector?.matchLabels);
     const chosen = candidates.filter(({ metadata }) => labelSelectorMatches(selector, metadata.labels));
@@ -107,7 +107,7 @@ export function disruptionController(context: ControllerContext): Controller {
    */
   async function sizeOf(owner: OwnerReference, namespace: string, signal: AbortSignal): Promise<Size | string | undefined> {
     const { apiVersion, kind, name, uid } = owner;
-    const [group = ''] = apiVersion.includes('/') ? apiVersion.split('/') : [''];
+    const group = apiGroupOf(apiVersion);
     const all = [...options.ownableResources, ...options.namespacedResources];
     const resource = all.find((each) => each.group === group && each.kind === kind);
     if (!resource) return `no matches for kind ${JSON.stringify(kind)} in version ${JSON.stringify(apiVersion)}`;

@@ -4,7 +4,6 @@
  */
 
 import { periodLeftMs } from '../../lib/stored-time.ts';
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { conditionOf } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
@@ -12,32 +11,24 @@ import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { isFinished, timeMs } from '../pod-state.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { evictionMs } from './plan.ts';
 
-const concurrency = 2;
 /** The reason for a node's own eviction: it deletes the pod itself, however long that takes. */
 const byNode = 'TerminationByKubelet';
 
 export function staleDisruptionController(context: ControllerContext): Controller {
-  const { client, clock, pods } = context;
-  const controller = queueController(context, { name: 'stale-disruption', keysOf: r.pods, concurrency, reconcile });
-  pods.onChange(({ type, object }) => {
-    if (type !== 'deleted' && targetSinceMs(object) !== undefined) controller.queue.add(keyOf(object));
-  });
+  const { client, clock } = context;
+  const wants = (pod: Pod) => targetSinceMs(pod) !== undefined;
+  const controller = objectController(context, r.pods, { name: 'stale-disruption', wants, concurrency: 2, reconcile });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const pod = pods.get(namespace, name);
-    const sinceMs = pod && targetSinceMs(pod);
-    if (!pod || sinceMs === undefined) return;
+  async function reconcile(pod: Pod, signal: AbortSignal, key: string): Promise<void> {
+    const sinceMs = targetSinceMs(pod);
+    if (sinceMs === undefined) return;
     const nowMs = clock.wallMs();
     const leftMs = periodLeftMs(sinceMs, evictionMs, nowMs);
-    if (leftMs > 0) {
-      controller.queue.addAfter(key, leftMs);
-      return;
-    }
-    const { uid, resourceVersion } = pod.metadata;
+    if (leftMs > 0) return controller.queue.addAfter(key, leftMs);
+    const { name, namespace, uid, resourceVersion } = pod.metadata;
     const type = 'DisruptionTarget';
     const conditions = pod.status?.conditions?.map((condition) =>
       condition.type === type ? { type, status: 'False', lastTransitionTime: timestamp(nowMs) } : condition,

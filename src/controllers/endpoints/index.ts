@@ -4,19 +4,17 @@ import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { candidatesByLabels } from '../../machinery/client/label-index.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
-import { ifFound, isReason } from '../../machinery/status.ts';
+import { ifFound, unless } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { selectorOf, watchServiceBackends } from '../service-backends.ts';
 import { planEndpoints } from './plan.ts';
 
-const concurrency = 4;
-
 export function endpointsController(context: ControllerContext): Controller {
   const { client, services, pods } = context;
   const stored = context.informer(r.endpoints);
-  const controller = queueController(context, { name: 'endpoints', keysOf: r.services, concurrency, reconcile });
-  watchServiceBackends(context, () => controller.queue);
+  const controller = queueController(context, { name: 'endpoints', keysOf: r.services, concurrency: 4, reconcile });
+  watchServiceBackends(context, controller.queue);
   stored.onChange(({ object, type }) => {
     // The Endpoints were changed or deleted, or their Service is gone.
     if (type !== 'added' || !services.get(object.metadata.namespace, object.metadata.name)) controller.queue.add(keyOf(object));
@@ -36,7 +34,9 @@ export function endpointsController(context: ControllerContext): Controller {
     const { subsets, labels, annotations } = planEndpoints(service, candidatesByLabels(pods, namespace, selectorOf(service)));
     const metadata = { name, namespace, labels, annotations };
     if (!existing) {
-      if (await exists(client.create(r.endpoints, { metadata, subsets }, { namespace, signal }))) controller.queue.retry(key);
+      const created = await unless('AlreadyExists', client.create(r.endpoints, { metadata, subsets }, { namespace, signal }));
+      // The cache is stale.
+      if (!created) controller.queue.retry(key);
       return;
     }
     const unchanged =
@@ -48,15 +48,4 @@ export function endpointsController(context: ControllerContext): Controller {
   }
 
   return controller;
-}
-
-/** True if the object already existed, which means that the cache is stale. */
-async function exists(creation: Promise<unknown>): Promise<boolean> {
-  try {
-    await creation;
-    return false;
-  } catch (error) {
-    if (isReason(error, 'AlreadyExists')) return true;
-    throw error;
-  }
 }

@@ -13,7 +13,7 @@ import {
 } from '../service-backends.ts';
 
 export type Subset = NonNullable<Endpoints['subsets']>[number];
-type Address = NonNullable<Subset['addresses']>[number];
+export type Address = NonNullable<Subset['addresses']>[number];
 
 /** The most addresses in an Endpoints object; others are only in EndpointSlices. */
 const addressesMax = 1_000;

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { managedByLabel, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import type { EndpointSlice, Endpoints, Service } from '../../machinery/types.ts';
+import type { Address } from '../endpoints/plan.ts';
 import { canonical } from '../same.ts';
 import { selectorOf } from '../service-backends.ts';
 
@@ -19,9 +20,6 @@ const endpointsMax = 1_000;
 export type Mirror = Pick<EndpointSlice, 'addressType' | 'ports' | 'endpoints'> & {
   metadata: { name: string; labels: Record<string, string> };
 };
-
-type Subset = NonNullable<Endpoints['subsets']>[number];
-type Address = NonNullable<Subset['addresses']>[number];
 
 export function planMirrors(service: Service | undefined, endpoints: Endpoints | undefined): Mirror[] {
   if (!service || !endpoints || service.spec?.type === 'ExternalName' || selectorOf(service)) return [];

@@ -15,7 +15,6 @@ import { selectorOf, watchServiceBackends } from '../service-backends.ts';
 import { planSlices } from './plan.ts';
 import { wantsZoneHints, weightOf, zoneLabel, zoneShares } from './zone-hints.ts';
 
-const concurrency = 4;
 const byService = 'service';
 
 export function endpointSliceController(context: ControllerContext): Controller {
@@ -25,12 +24,9 @@ export function endpointSliceController(context: ControllerContext): Controller 
   const recorder = context.recorder('endpoint-slice-controller');
   /** Zone hint states already reported in events, by Service. */
   const reported = new Map<string, Record<string, string>>();
-  slices.addIndex(byService, (slice) => {
-    const key = serviceKey(slice);
-    return key ? [key] : [];
-  });
-  const controller = queueController(context, { name: 'endpointslice', keysOf: r.services, concurrency, reconcile });
-  watchServiceBackends(context, () => controller.queue);
+  slices.addIndex(byService, (slice) => [serviceKey(slice) ?? []].flat());
+  const controller = queueController(context, { name: 'endpointslice', keysOf: r.services, concurrency: 4, reconcile });
+  watchServiceBackends(context, controller.queue);
   nodes.onChange(({ type, object, previous }) => {
     // The initial list enqueues all Services.
     if (!nodes.isSynced) return;
@@ -58,10 +54,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
       return;
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
-    if (!expectations.met(key)) {
-      controller.queue.addAfter(key, expectations.timeoutMs);
-      return;
-    }
+    if (!expectations.met(key)) return controller.queue.addAfter(key, expectations.timeoutMs);
     const plan = planSlices(service, candidatesByLabels(pods, namespace, selectorOf(service)), existing, {
       of: (nodeName) => zoneOf(nodes.get(undefined, nodeName)),
       shares: () => zoneShares(nodes.list()),
@@ -69,12 +62,8 @@ export function endpointSliceController(context: ControllerContext): Controller 
     reportHints(service, plan.zoneHints);
     // Create and extend slices first, since an address can move between slices.
     for (const { addressType, ports, endpoints, labels } of plan.create) {
-      const metadata = {
-        generateName: `${name}-`,
-        namespace,
-        labels,
-        ownerReferences: [controllerReference(service, r.services)],
-      };
+      const ownerReferences = [controllerReference(service, r.services)];
+      const metadata = { generateName: `${name}-`, namespace, labels, ownerReferences };
       expectations.expectCreations(key, 1);
       try {
         await client.create(r.endpointSlices, { metadata, addressType, ports, endpoints }, { namespace, signal });
@@ -105,13 +94,8 @@ export function endpointSliceController(context: ControllerContext): Controller 
     const before = reported.get(key) ?? {};
     for (const [family, why] of Object.entries(hints)) {
       if (before[family] === why) continue;
-      if (why)
-        recorder.record(
-          service,
-          'Warning',
-          'TopologyAwareHintsDisabled',
-          `Topology aware hints are disabled: ${why} (${family})`,
-        );
+      const disabled = `Topology aware hints are disabled: ${why} (${family})`;
+      if (why) recorder.record(service, 'Warning', 'TopologyAwareHintsDisabled', disabled);
       else recorder.record(service, 'Normal', 'TopologyAwareHintsEnabled', `Topology aware hints are enabled (${family})`);
     }
     if (Object.keys(hints).length > 0) reported.set(key, hints);

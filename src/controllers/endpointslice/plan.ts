@@ -182,10 +182,8 @@ interface Hints {
 
 function hintsByZones(backends: readonly Backend[], zones: Zones): Hints {
   const ready = backends.filter((backend) => backend.ready);
-  const given = assignToZones(
-    ready.map(({ pod }) => zones.of(pod.spec?.nodeName ?? '')),
-    zones.shares(),
-  );
+  const own = ready.map(({ pod }) => zones.of(pod.spec?.nodeName ?? ''));
+  const given = assignToZones(own, zones.shares());
   if (typeof given === 'string') return { of: new Map(), why: given };
   return { of: new Map(ready.map((backend, index) => [backend, { forZones: [{ name: given[index]! }] }])), why: '' };
 }

@@ -2,35 +2,35 @@
  * Creates a pod-owned PVC for each ephemeral volume, so that it is deleted with the pod. Source: Kubernetes documentation,
  * "Ephemeral Volumes".
  */
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
-import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+
 import * as r from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { claimNameOf, ephemeralOwnershipProblem } from '../../machinery/volumes/pod-claims.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
 import { controllerReference } from '../ownership.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 
-const concurrency = 2;
+const hasEphemeral = ({ spec }: Pod) => spec?.volumes?.some(({ ephemeral }) => ephemeral);
 
 export function ephemeralVolumeController(context: ControllerContext): Controller {
-  const { client, pods } = context;
+  const { client } = context;
   const claims = context.informer(r.persistentVolumeClaims);
   const recorder = context.recorder('ephemeral_volume');
-  const controller = queueController(context, { name: 'ephemeral-volume', keysOf: r.pods, concurrency, reconcile });
-  pods.onChange(({ type, object }) => {
-    if (type !== 'deleted' && object.spec?.volumes?.some(({ ephemeral }) => ephemeral)) controller.queue.add(keyOf(object));
+  const controller = objectController(context, r.pods, {
+    name: 'ephemeral-volume',
+    wants: hasEphemeral,
+    concurrency: 2,
+    reconcile,
   });
   claims.onChange(({ type, object }) => {
     const owner = object.metadata.ownerReferences?.find(({ kind, controller }) => kind === 'Pod' && controller);
     if (type === 'deleted' && owner) controller.queue.add(`${object.metadata.namespace}/${owner.name}`);
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const pod = pods.get(namespace, name);
-    if (!pod || pod.metadata.deletionTimestamp) return;
+  async function reconcile(pod: Pod, signal: AbortSignal): Promise<void> {
+    const { namespace = '', deletionTimestamp } = pod.metadata;
+    if (deletionTimestamp) return;
     for (const volume of pod.spec?.volumes ?? []) {
       if (!volume.ephemeral) continue;
       const claimName = claimNameOf(pod, volume) as string;
@@ -43,10 +43,7 @@ export function ephemeralVolumeController(context: ControllerContext): Controlle
       const ownerReferences = [controllerReference(pod, r.pods)];
       const claim = { metadata: { name: claimName, labels, annotations, ownerReferences }, spec };
       try {
-        await client.create<PersistentVolumeClaim>(r.persistentVolumeClaims, claim as PersistentVolumeClaim, {
-          namespace,
-          signal,
-        });
+        await client.create(r.persistentVolumeClaims, claim, { namespace, signal });
       } catch (error) {
         signal.throwIfAborted();
         throw refused(pod, `ephemeral volume ${volume.name}: create PVC ${claimName}: ${(error as Error).message}`, error);

@@ -8,7 +8,7 @@ import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteObject, queueController } from '../queue-controller.ts';
 import { defaultStep, schemaConditions } from './plan.ts';
 
 /** All levels at once, then the schemas: concurrent writes share a log entry. */
@@ -49,15 +49,11 @@ export function flowControlController(context: ControllerContext): Controller {
     signal: AbortSignal,
   ): Promise<boolean> {
     const object = informer.get(undefined, name);
-    const next = defaultStep<S, T>(
-      defaults.find((each) => each.name === name),
-      object,
-    );
+    const wanted = defaults.find((each) => each.name === name);
+    const next = defaultStep<S, T>(wanted, object);
     if (next?.step === 'create') await client.create(resource, next.object as NewObject<T>, { signal });
     if (next?.step === 'update') await client.update(resource, next.object, { signal });
-    if (next?.step === 'delete') {
-      await client.delete(resource, name, { preconditions: { uid: object?.metadata.uid ?? '' }, signal });
-    }
+    if (next?.step === 'delete') await deleteObject(client, resource, object!, { signal });
     return !next;
   }
 
@@ -65,11 +61,8 @@ export function flowControlController(context: ControllerContext): Controller {
     if (!schema) return;
     const conditions = schemaConditions(schema, levels.get(undefined, levelOf(schema)) !== undefined, clock.wallMs());
     if (sameJson(conditions, schema.status?.conditions)) return;
-    await client.update(
-      r.flowSchemas,
-      { ...schema, status: { ...schema.status, conditions } },
-      { subresource: 'status', signal },
-    );
+    const status = { ...schema.status, conditions };
+    await client.update(r.flowSchemas, { ...schema, status }, { subresource: 'status', signal });
   }
 
   return controller;

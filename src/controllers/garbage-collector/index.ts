@@ -11,7 +11,7 @@ import { ifFound, isReason } from '../../machinery/status.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { type Source, watchCustomKinds } from '../custom-kinds.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteUnchanged, queueController } from '../queue-controller.ts';
 import { type Found, Owners, ownerNamespace } from './owners.ts';
 import {
   blockingReferences,
@@ -24,7 +24,6 @@ import {
   planDependent,
 } from './plan.ts';
 
-const concurrency = 8;
 /** Short-lived and too numerous to cache. Their deletions wait for nothing (see the kind). */
 const neverOwned = new Set(['events']);
 /** Controllers create and delete these all the time. */
@@ -37,6 +36,8 @@ const syncPollIntervalMs = 200;
 export function garbageCollector(context: ControllerContext): Controller {
   const { client, clock } = context;
   const recorder = context.recorder('garbage-collector-controller');
+  const owners = new Owners();
+  const forget = (source: Source, gone: boolean) => owners.forget(source, gone);
   const controller = queueController(context, {
     name: 'garbage-collector',
     keysOf: (key) => {
@@ -44,16 +45,10 @@ export function garbageCollector(context: ControllerContext): Controller {
       const { name, namespace } = found?.object.metadata ?? {};
       return found && name ? { resource: found.source.resource, name, ...(namespace ? { namespace } : {}) } : undefined;
     },
-    concurrency,
+    concurrency: 8,
     reconcile,
-    start: (signal) =>
-      watchCustomKinds(
-        context,
-        { follow: watchSource, reconsider, forget: (source, gone) => owners.forget(source, gone) },
-        signal,
-      ),
+    start: (signal) => watchCustomKinds(context, { follow: watchSource, reconsider, forget }, signal),
   });
-  const owners = new Owners();
   for (const resource of context.options.ownableResources) {
     if (!neverOwned.has(resource.resource)) watchSource({ resource, informer: context.ownership(resource) });
   }
@@ -97,17 +92,11 @@ export function garbageCollector(context: ControllerContext): Controller {
     const found = owners.find(key);
     if (!found) return;
     // An owner can be deleted only once all its dependents are known. Unlistable kinds delay this for a limited time.
-    if ((isWaiting(found.object) || isOrphaning(found.object)) && owners.anyUnsyncedSince(clock.monotonicMs() - syncMsMax)) {
-      controller.queue.addAfter(key, syncPollIntervalMs);
-      return;
-    }
-    try {
-      if (isWaiting(found.object)) await advanceForeground(found, signal);
-      else if (isOrphaning(found.object)) await releaseDependents(found, signal);
-      else await judge(found, signal);
-    } catch (error) {
-      if (!isReason(error, 'NotFound')) throw error;
-    }
+    if ((isWaiting(found.object) || isOrphaning(found.object)) && owners.anyUnsyncedSince(clock.monotonicMs() - syncMsMax))
+      return controller.queue.addAfter(key, syncPollIntervalMs);
+    if (isWaiting(found.object)) await ifFound(advanceForeground(found, signal));
+    else if (isOrphaning(found.object)) await ifFound(releaseDependents(found, signal));
+    else await ifFound(judge(found, signal));
   }
 
   async function judge({ source, object }: Found, signal: AbortSignal): Promise<void> {
@@ -117,18 +106,12 @@ export function garbageCollector(context: ControllerContext): Controller {
     }
     const hasDependents = () => owners.dependentsOf(object).length > 0;
     const action = planDependent(object, (reference) => states.get(reference) ?? 'unknown', hasDependents);
-    const { name, namespace, uid, resourceVersion } = object.metadata;
     if (action.type === 'delete') {
       const [owner] = states.keys();
       const reason = { type: 'object-deleted', kind: owner?.kind ?? '', name: owner?.name ?? '' } as const;
       const logger = derived.has(source.resource.resource) ? routinely(context.logger) : context.logger;
       await destroy(`${source.resource.kind} ${keyOf(object)}`, { reason, logger }, () =>
-        client.delete(source.resource, name, {
-          ...(namespace ? { namespace } : {}),
-          propagationPolicy: action.policy,
-          preconditions: { uid: uid ?? '', resourceVersion: resourceVersion ?? '' },
-          signal,
-        }),
+        deleteUnchanged(client, source.resource, object, { propagationPolicy: action.policy, signal }),
       );
     } else if (action.type === 'dropReferences') {
       await patchMetadata({ source, object }, { ownerReferences: action.ownerReferences }, signal);
@@ -217,7 +200,7 @@ export function garbageCollector(context: ControllerContext): Controller {
   async function patchMetadata({ source, object }: Found, change: object, signal: AbortSignal): Promise<void> {
     const { name, namespace, uid, resourceVersion } = object.metadata;
     const patch = { metadata: { uid, resourceVersion, ...change } };
-    await client.patch(source.resource, name, 'merge', patch, { ...(namespace ? { namespace } : {}), signal });
+    await client.patch(source.resource, name, 'merge', patch, { namespace, signal });
   }
 
   return controller;

@@ -1,8 +1,9 @@
 /** The ownership graph of all watched kinds. */
-import { keyOf } from '../../machinery/client/informer.ts';
+import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
 import type { Source } from '../custom-kinds.ts';
+import { apiGroupOf } from '../ownership.ts';
 import { blockingReferences, isWaiting } from './plan.ts';
 
 const ownersIndex = 'owners';
@@ -69,9 +70,8 @@ export class Owners {
   find(key: string): Found | undefined {
     const bar = key.indexOf('|');
     const source = this.#sources.get(key.slice(0, bar));
-    const path = key.slice(bar + 1);
-    const slash = path.indexOf('/');
-    const object = source?.informer.get(slash < 0 ? undefined : path.slice(0, slash), path.slice(slash + 1));
+    const { namespace, name } = splitKey(key.slice(bar + 1));
+    const object = source?.informer.get(namespace, name);
     return source && object && { source, object };
   }
 
@@ -116,11 +116,7 @@ export class Owners {
   /** The server has confirmed that the owner is gone. */
   remember(resource: Resource, owner: Named): void {
     this.#absent.add(identityOf(resource, owner));
-    if (this.#absent.size <= absentMax) return;
-    for (const oldest of this.#absent) {
-      this.#absent.delete(oldest);
-      return;
-    }
+    if (this.#absent.size > absentMax) this.#absent.delete(this.#absent.values().next().value!);
   }
 
   isAbsent(resource: Resource, owner: Named): boolean {
@@ -128,11 +124,7 @@ export class Owners {
   }
 }
 
-const kindOf = ({ apiVersion, kind }: OwnerReference) => `${groupOf(apiVersion)}/${kind}`;
-
-function groupOf(apiVersion: string): string {
-  return apiVersion.includes('/') ? apiVersion.slice(0, apiVersion.indexOf('/')) : '';
-}
+const kindOf = ({ apiVersion, kind }: OwnerReference) => `${apiGroupOf(apiVersion)}/${kind}`;
 
 /** An owner in a namespace is in the same one as its dependents. */
 export function ownerNamespace(owner: Resource, { metadata }: KubeObject): string | undefined {

@@ -3,8 +3,8 @@
 import type { Resource } from '../../machinery/resources.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { KubeObject } from '../../machinery/types.ts';
-import type { Verdict } from '../../routing/gateway/listeners.ts';
 import type { GatewayCondition } from '../../routing/gateway/types.ts';
+import type { Verdict } from '../../routing/gateway/view.ts';
 
 export interface StatusUpdate {
   resource: Resource;

@@ -32,10 +32,7 @@ export function gatewayController(context: ControllerContext): Controller {
     name: 'gateway',
     concurrency: 1,
     reconcile,
-    start: (signal) => {
-      void objects.start(signal);
-      return () => undefined;
-    },
+    start: (signal) => void objects.start(signal),
   });
   const { queue } = controller;
   const held = new HeldPorts(pods, clock, (afterMs) => {

@@ -2,10 +2,11 @@
 import type { Resource } from '../../machinery/resources.ts';
 import { identityOf } from '../../routing/gateway/certificates.ts';
 import { clientCheckAt, isInsecure } from '../../routing/gateway/clients.ts';
-import { type HeldListener, setsOf, type Verdict, works } from '../../routing/gateway/listeners.ts';
+import { type HeldListener, setsOf, works } from '../../routing/gateway/listeners.ts';
 import * as g from '../../routing/gateway/resources.ts';
 import { type GatewayRouting, gatewayRouting } from '../../routing/gateway/routing.ts';
 import type { Gateway, GatewayClass, ListenerSet, ListenerStatus } from '../../routing/gateway/types.ts';
+import type { Verdict } from '../../routing/gateway/view.ts';
 import { type GatewayView, gatewayController, ownGateways } from '../../routing/gateway/view.ts';
 import { holds, type Judged, type StatusUpdate, stamped } from './conditions.ts';
 import { supportedFeatures } from './features.ts';

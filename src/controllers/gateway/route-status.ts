@@ -3,10 +3,10 @@
 import type { Resource } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { Attachment, RouteOutcome } from '../../routing/gateway/attachment.ts';
-import type { Verdict } from '../../routing/gateway/listeners.ts';
 import { backendTlsPolicies, routeResources } from '../../routing/gateway/resources.ts';
 import type { GatewayRouting } from '../../routing/gateway/routing.ts';
 import type { GatewayRoute, ParentReference, ParentStatus } from '../../routing/gateway/types.ts';
+import type { Verdict } from '../../routing/gateway/view.ts';
 import { type GatewayView, gatewayController } from '../../routing/gateway/view.ts';
 import { holds, type Judged, type StatusUpdate, stamped } from './conditions.ts';
 

@@ -4,14 +4,16 @@
  */
 
 import { errorMessage } from '../../lib/errors.ts';
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { SelectorIndex } from '../../machinery/client/label-index.ts';
+import { isConditionTrue } from '../../machinery/conditions.ts';
+import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Scale } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { applyBehavior } from './behavior.ts';
 import { type AutoscalerState, type Evaluation, type EvaluationContext, type Status, setCondition } from './evaluation.ts';
@@ -31,8 +33,11 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
   const known = new Map<string, AutoscalerState>();
   const selectors = new SelectorIndex();
   const parts: EvaluationContext = { client, pods: context.pods, options: context.options, selectors, recorder, known };
-  const keysOf = r.horizontalPodAutoscalers;
-  const controller = queueController(context, { name: 'horizontal-pod-autoscaler', keysOf, concurrency, reconcile });
+  const controller = objectController(context, r.horizontalPodAutoscalers, {
+    name: 'horizontal-pod-autoscaler',
+    concurrency,
+    reconcile,
+  });
   const { queue } = controller;
   autoscalers.onChange(({ type, object, previous }) => {
     if (type === 'deleted') {
@@ -41,24 +46,14 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
     } else if (!previous || !sameJson(object.spec, previous.spec)) queue.add(keyOf(object));
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const autoscaler = autoscalers.get(namespace, name);
-    if (!autoscaler?.spec) return;
+  async function reconcile(autoscaler: HorizontalPodAutoscaler, signal: AbortSignal, key: string): Promise<void> {
+    const { spec } = autoscaler;
+    if (!spec) return;
     const status = { ...autoscaler.status } as Status;
     const nowMs = clock.monotonicMs();
     const seen = known.get(key) ?? { history: { recommendations: [], changes: [] } };
     known.set(key, seen);
-    const evaluation: Evaluation = {
-      key,
-      autoscaler,
-      spec: autoscaler.spec,
-      status,
-      known: seen,
-      nowMs,
-      wallMs: clock.wallMs(),
-      signal,
-    };
+    const evaluation: Evaluation = { key, autoscaler, spec, status, known: seen, nowMs, wallMs: clock.wallMs(), signal };
     const waitMs = (await autoscale(parts, evaluation)) ?? everyMs;
     await writeStatus(evaluation);
     queue.addAfter(key, waitMs);
@@ -90,22 +85,12 @@ async function autoscale(context: EvaluationContext, evaluation: Evaluation): Pr
     signal.throwIfAborted();
     const why = errorMessage(error);
     recorder.record(autoscaler, 'Warning', 'FailedGetScale', why);
-    setCondition(
-      evaluation,
-      'AbleToScale',
-      false,
-      'FailedGetScale',
-      `the HPA controller was unable to get the target's current scale: ${why}`,
-    );
+    const failed = `the HPA controller was unable to get the target's current scale: ${why}`;
+    setCondition(evaluation, 'AbleToScale', false, 'FailedGetScale', failed);
     return undefined;
   }
-  setCondition(
-    evaluation,
-    'AbleToScale',
-    true,
-    'SucceededGetScale',
-    "the HPA controller was able to get the target's current scale",
-  );
+  const succeeded = "the HPA controller was able to get the target's current scale";
+  setCondition(evaluation, 'AbleToScale', true, 'SucceededGetScale', succeeded);
   const current = scale.spec?.replicas ?? 0;
   const { minReplicas = 1, maxReplicas } = spec;
   const { recommendations } = known.history;
@@ -128,13 +113,8 @@ async function autoscale(context: EvaluationContext, evaluation: Evaluation): Pr
     replicas = minReplicas;
     why = 'Current number of replicas below Spec.MinReplicas';
   } else {
-    const source = new MetricsSource({
-      client,
-      extensionMetrics: options.extensionMetrics,
-      namespace,
-      signal,
-      selector: scale.status?.selector ?? '',
-    });
+    const selector = scale.status?.selector ?? '';
+    const source = new MetricsSource({ client, extensionMetrics: options.extensionMetrics, namespace, selector, signal });
     if (isFirst && spec.metrics?.some(({ resource, containerResource }) => resource ?? containerResource)) {
       await source.begin();
       return firstWindowMs;
@@ -143,13 +123,8 @@ async function autoscale(context: EvaluationContext, evaluation: Evaluation): Pr
     if (!recommended) return undefined;
     if (recommended.replicas !== current)
       why = recommended.replicas > current ? `${recommended.name} above target` : 'All metrics below target';
-    const { stabilized, limited, ...result } = applyBehavior({
-      spec,
-      history: known.history,
-      current,
-      recommended: recommended.replicas,
-      nowMs,
-    });
+    const input = { spec, history: known.history, current, recommended: recommended.replicas, nowMs };
+    const { stabilized, limited, ...result } = applyBehavior(input);
     setCondition(evaluation, 'AbleToScale', true, stabilized.reason, stabilized.message);
     const inRange = { reason: 'DesiredWithinRange', message: 'the desired count is within the acceptable range' };
     const { reason, message } = limited ?? inRange;
@@ -163,6 +138,6 @@ async function autoscale(context: EvaluationContext, evaluation: Evaluation): Pr
 
 /** Whether the autoscaler itself scaled the target to zero, and so may scale it up. Zero set by a user disables autoscaling. */
 function mayLeaveZero({ spec, status }: Evaluation): boolean {
-  const scaledToZero = status.conditions?.some(({ type, status }) => type === 'ScaledToZero' && status === 'True') ?? false;
+  const scaledToZero = isConditionTrue({ status }, 'ScaledToZero');
   return scaledToZero && (spec.minReplicas !== 0 || (spec.metrics?.some(({ object, external }) => object ?? external) ?? false));
 }

@@ -1,8 +1,10 @@
 /** The workload that an autoscaler scales, through its `scale` subresource. */
+
 import { errorMessage } from '../../lib/errors.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { ControllerOptions } from '../context.ts';
+import { apiGroupOf } from '../ownership.ts';
 import { type Evaluation, type EvaluationContext, setCondition } from './evaluation.ts';
 
 /** The version does not matter for scaling. */
@@ -10,7 +12,7 @@ export function resourceOf(
   options: ControllerOptions,
   { apiVersion = '', kind }: { apiVersion?: string; kind: string },
 ): Resource {
-  const group = apiVersion.includes('/') ? apiVersion.slice(0, apiVersion.indexOf('/')) : '';
+  const group = apiGroupOf(apiVersion);
   const all = [...options.namespacedResources, ...options.ownableResources];
   const found = all.find((each) => each.group === group && each.kind === kind);
   if (!found) throw new Error(`no matches for kind ${JSON.stringify(kind)} in group ${JSON.stringify(group)}`);
@@ -36,22 +38,12 @@ export async function rescale(
     signal.throwIfAborted();
     const message = errorMessage(error);
     recorder.record(autoscaler, 'Warning', 'FailedRescale', `New size: ${replicas}; reason: ${why}; error: ${message}`);
-    setCondition(
-      evaluation,
-      'AbleToScale',
-      false,
-      'FailedUpdateScale',
-      `the HPA controller was unable to update the target scale: ${message}`,
-    );
+    const failed = `the HPA controller was unable to update the target scale: ${message}`;
+    setCondition(evaluation, 'AbleToScale', false, 'FailedUpdateScale', failed);
     return false;
   }
-  setCondition(
-    evaluation,
-    'AbleToScale',
-    true,
-    'SucceededRescale',
-    `the HPA controller was able to update the target scale to ${replicas}`,
-  );
+  const succeeded = `the HPA controller was able to update the target scale to ${replicas}`;
+  setCondition(evaluation, 'AbleToScale', true, 'SucceededRescale', succeeded);
   if (replicas === 0)
     setCondition(evaluation, 'ScaledToZero', true, 'ScaledToZero', 'the HPA controller scaled the workload to zero');
   else

@@ -60,7 +60,6 @@ export function ingressController(context: ControllerContext): Controller {
     start: (signal) => {
       void traefik.start(signal);
       void kong.start(signal);
-      return () => undefined;
     },
   });
   const { queue } = controller;
@@ -145,10 +144,8 @@ export function ingressController(context: ControllerContext): Controller {
     const before = reported.get(uid) ?? [];
     for (const { reason, message } of problems)
       if (!before.includes(message)) recorder.record(object, 'Warning', reason, message);
-    reported.set(
-      uid,
-      problems.map(({ message }) => message),
-    );
+    const messages = problems.map(({ message }) => message);
+    reported.set(uid, messages);
   }
 
   async function reportRoutes(signal: AbortSignal): Promise<void> {
@@ -163,10 +160,8 @@ export function ingressController(context: ControllerContext): Controller {
     for (const uid of gone) reported.delete(uid);
     uidsOfRoutes = routes.map(({ metadata }) => metadata.uid ?? '');
     for (const route of routes) {
-      reportNew(
-        route,
-        problems.filter((one) => one.route === route),
-      );
+      const own = problems.filter((one) => one.route === route);
+      reportNew(route, own);
     }
     if (secrets.size > 0) queue.addAfter(routesKey, secretPollIntervalMs);
   }

@@ -56,11 +56,8 @@ export function entriesFor(
   const hosts = nodesFor(ingressClass, nodes);
   const at = (port: number): Entry => {
     const wanted = { port, protocol: 'TCP' };
-    const taken = takenAt(
-      wanted,
-      hosts!.filter((node) => !isServed(node, wanted)),
-      held(wanted),
-    );
+    const unserved = hosts!.filter((node) => !isServed(node, wanted));
+    const taken = takenAt(wanted, unserved, held(wanted));
     const free = hosts!.filter((node) => !taken?.nodes.includes(node));
     return { addresses: publicAddresses(free), ...(taken && { taken: taken.message }) };
   };

@@ -1,17 +1,18 @@
 /** Deletes finished Jobs and their pods after `ttlSecondsAfterFinished`. */
+
 import { isInFuture } from '../../lib/stored-time.ts';
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import type { Job } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { timeMs } from '../pod-state.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteUnchanged, objectController } from '../queue-controller.ts';
 
 export function jobExpiryController(context: ControllerContext): Controller {
   const { client, clock } = context;
   const jobs = context.informer(r.jobs);
-  const controller = queueController(context, { name: 'ttl-after-finished', keysOf: r.jobs, concurrency: 2, reconcile });
+  const controller = objectController(context, r.jobs, { name: 'ttl-after-finished', concurrency: 2, reconcile });
   /** When Jobs with a future finish time were first seen (monotonic), by uid. A clock is wrong, so the TTL counts from then. */
   const seenMs = new Map<string | undefined, number>();
   jobs.onChange(({ type, object }) => {
@@ -19,22 +20,16 @@ export function jobExpiryController(context: ControllerContext): Controller {
     else if (expiringSinceMs(object) !== undefined) controller.queue.add(keyOf(object));
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const job = jobs.get(namespace, name);
-    const endedMs = job && expiringSinceMs(job);
-    if (!job || endedMs === undefined) return;
-    const { uid = '', resourceVersion = '' } = job.metadata;
+  async function reconcile(job: Job, signal: AbortSignal, key: string): Promise<void> {
+    const endedMs = expiringSinceMs(job);
+    if (endedMs === undefined) return;
+    const { uid = '' } = job.metadata;
     if (isInFuture(endedMs, clock.wallMs()) && !seenMs.has(uid)) seenMs.set(uid, clock.monotonicMs());
     const sinceMs = seenMs.get(uid);
     const ageMs = sinceMs === undefined ? clock.wallMs() - endedMs : clock.monotonicMs() - sinceMs;
     const leftMs = (job.spec?.ttlSecondsAfterFinished ?? 0) * 1000 - ageMs;
-    if (leftMs > 0) {
-      controller.queue.addAfter(key, leftMs);
-      return;
-    }
-    const options = { namespace, propagationPolicy: 'Foreground' as const, preconditions: { uid, resourceVersion }, signal };
-    await ifFound(client.delete(r.jobs, name, options));
+    if (leftMs > 0) return controller.queue.addAfter(key, leftMs);
+    await ifFound(deleteUnchanged(client, r.jobs, job, { propagationPolicy: 'Foreground', signal }));
   }
 
   return controller;

@@ -1,5 +1,5 @@
 /** Runs the pods of Jobs until they have completed. plan.ts and tracking.ts decide; this file reads and writes the cluster. */
-import { splitKey } from '../../machinery/client/informer.ts';
+
 import type { Job } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { formatLabelSelector } from '../../machinery/selectors.ts';
@@ -9,14 +9,13 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
 import { OwnedPods } from '../owned-pods.ts';
 import { controllerOf } from '../ownership.ts';
-import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
+import { objectController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { planJob } from './plan.ts';
 import { isTracked, podOf, trackingFinalizer } from './pods.ts';
 import { release } from './release.ts';
 import { isEnded } from './tracking.ts';
 
-const concurrency = 4;
 const ourName = 'kubernetes.io/job-controller';
 
 export function jobController(context: ControllerContext): Controller {
@@ -31,24 +30,16 @@ export function jobController(context: ControllerContext): Controller {
     finalizer: trackingFinalizer,
   });
 
-  const controller = queueController(context, { name: 'job', keysOf: r.jobs, concurrency, reconcile });
+  const controller = objectController(context, r.jobs, { name: 'job', concurrency: 4, reconcile });
   const { queue } = controller;
   owned.follow(queue);
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const job = jobs.get(namespace, name);
-    if (!job || (job.spec?.managedBy && job.spec.managedBy !== ourName)) return;
+  async function reconcile(job: Job, signal: AbortSignal, key: string): Promise<void> {
+    if (job.spec?.managedBy && job.spec.managedBy !== ourName) return;
     const staleMs = owned.staleMs(key);
-    if (staleMs > 0 && !isEnded(job)) {
-      queue.addAfter(key, staleMs);
-      return;
-    }
+    if (staleMs > 0 && !isEnded(job)) return queue.addAfter(key, staleMs);
     const pods = await owned.claim(job, signal);
-    if (isEnded(job)) {
-      await releaseAll(pods.filter(isTracked), signal);
-      return;
-    }
+    if (isEnded(job)) return releaseAll(pods.filter(isTracked), signal);
     const plan = planJob({ job, pods: await completed(job, pods, signal), nowMs: clock.wallMs() });
     // Pods are deleted before the status is written, so that none of them runs when the job is reported as failed.
     const failures = await owned.delete(job, plan.delete, signal);

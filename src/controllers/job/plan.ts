@@ -5,14 +5,15 @@
 
 import { backoffMs } from '../../lib/backoff.ts';
 import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
-import { isReady, withCondition } from '../../machinery/conditions.ts';
+import { isConditionTrue, isReady, withCondition } from '../../machinery/conditions.ts';
 import type { Job } from '../../machinery/kind-types.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
+import type { PlannedEvent } from '../context.ts';
 import { isActive, isFinished, timeMs } from '../pod-state.ts';
 import { endedMs, hasFailed, indexOf, isIndexed, isTracked, type NextPod } from './pods.ts';
 import { earlySuccess } from './policies.ts';
-import { hasCondition, type Tally, tally } from './tracking.ts';
+import { type Tally, tally } from './tracking.ts';
 
 type Status = NonNullable<Job['status']>;
 
@@ -23,12 +24,6 @@ export interface JobInput {
   nowMs: number;
 }
 
-export interface JobEvent {
-  type: 'Normal' | 'Warning';
-  reason: string;
-  message: string;
-}
-
 export interface JobPlan {
   create: NextPod[];
   /** Deleted because the job has ended; they count as failed. */
@@ -37,7 +32,7 @@ export interface JobPlan {
   withdraw: Pod[];
   release: Pod[];
   status: Status;
-  events: JobEvent[];
+  events: PlannedEvent[];
   againMs?: number;
 }
 
@@ -89,11 +84,8 @@ function updateSuspension({ job: { spec, status: before }, nowMs }: JobInput, { 
   const is = spec?.suspend === true;
   if (was === is) return;
   const [reason, message] = is ? ['JobSuspended', 'Job suspended'] : ['JobResumed', 'Job resumed'];
-  status.conditions = withCondition(
-    status.conditions,
-    { type: 'Suspended', status: is ? 'True' : 'False', reason, message },
-    nowMs,
-  );
+  const condition = { type: 'Suspended', status: is ? 'True' : 'False', reason, message };
+  status.conditions = withCondition(status.conditions, condition, nowMs);
   // The deadline starts again when the job resumes.
   if (is) delete status.startTime;
   else status.startTime = timestamp(nowMs);
@@ -104,7 +96,7 @@ function failureOf({ job, pods, nowMs }: JobInput, counts: Tally, plan: JobPlan)
   const { spec, status } = job;
   const decided = status?.conditions?.find(({ type, status: is }) => type === 'FailureTarget' && is === 'True');
   if (decided) return { reason: decided.reason ?? '', message: decided.message ?? '' };
-  if (hasCondition(job, 'SuccessCriteriaMet')) return undefined;
+  if (isConditionTrue(job, 'SuccessCriteriaMet')) return undefined;
   if (counts.failJob) return { reason: 'PodFailurePolicy', message: counts.failJob };
   const backoffLimit = spec?.backoffLimit ?? 6;
   if (counts.failed > backoffLimit || restartsSpent(job, pods, backoffLimit)) {

@@ -16,11 +16,8 @@ export function judgeFailure({ spec }: Job, pod: Pod): FailureVerdict {
   if (pod.status?.phase !== 'Failed') return { action: 'Count' };
   for (const [index, rule] of (spec?.podFailurePolicy?.rules ?? []).entries()) {
     const match = matchOf(rule, pod);
-    if (match)
-      return {
-        action: rule.action as FailureVerdict['action'],
-        message: `${match} matching ${rule.action} rule at index ${index}`,
-      };
+    const action = rule.action as FailureVerdict['action'];
+    if (match) return { action, message: `${match} matching ${action} rule at index ${index}` };
   }
   return { action: 'Count' };
 }

@@ -3,6 +3,7 @@
  * is added to `uncountedTerminatedPods`. Once that is stored, the finalizer is removed; after that, one write removes the uid and increases
  * the count. For succeeded pods of indexed jobs the list of completed indexes takes the place of the uids. Pure.
  */
+import { isConditionTrue } from '../../machinery/conditions.ts';
 import type { Job } from '../../machinery/kind-types.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { formatIndexes, parseIndexes } from './indexes.ts';
@@ -15,12 +16,8 @@ type Status = NonNullable<Job['status']>;
 const uncountedMax = 500;
 
 /** The result is known, and the job only waits for its pods. */
-export const isEnding = (job: Job) => hasCondition(job, 'FailureTarget') || hasCondition(job, 'SuccessCriteriaMet');
-export const isEnded = (job: Job) => hasCondition(job, 'Complete') || hasCondition(job, 'Failed');
-
-export function hasCondition({ status }: Job, wanted: string): boolean {
-  return status?.conditions?.some(({ type, status: is }) => type === wanted && is === 'True') ?? false;
-}
+export const isEnding = (job: Job) => isConditionTrue(job, 'FailureTarget') || isConditionTrue(job, 'SuccessCriteriaMet');
+export const isEnded = (job: Job) => isConditionTrue(job, 'Complete') || isConditionTrue(job, 'Failed');
 
 export interface Tally {
   succeeded: number;

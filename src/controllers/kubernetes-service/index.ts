@@ -4,10 +4,12 @@
  */
 
 import { isIPv6 } from 'node:net';
+import type { NewObject } from '../../machinery/client/client.ts';
 import { managedByLabel, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { unless } from '../../machinery/status.ts';
+import type { KubeObject } from '../../machinery/types.ts';
 import type { ApiAddress, Controller, ControllerContext } from '../context.ts';
 import { skipMirrorLabel } from '../endpointslice-mirroring/plan.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
@@ -81,29 +83,23 @@ export function kubernetesServiceController(context: ControllerContext): Control
     // There is a slice already.
     const labels = { ...existing?.metadata.labels, [skipMirrorLabel]: 'true' };
     if (existing && sameJson(existing.subsets ?? [], subsets) && sameJson(existing.metadata.labels, labels)) return;
-    if (existing) {
+    if (existing)
       await client.update(r.endpoints, { ...existing, metadata: { ...existing.metadata, labels }, subsets }, { signal });
-    }
-    // Another writer may have created it meanwhile; the watch will deliver it.
-    else
-      await unless(
-        'AlreadyExists',
-        client.create(r.endpoints, { metadata: { name, namespace, labels }, subsets }, { namespace, signal }),
-      );
+    else await create(r.endpoints, { metadata: { name, namespace, labels }, subsets }, signal);
   }
 
   async function writeSlice(content: ReturnType<typeof planApiEndpoints>['slice'], signal: AbortSignal): Promise<void> {
     const existing = slices.get(namespace, name);
     const { addressType, ...rest } = content;
     if (existing && sameJson(existing.endpoints, rest.endpoints) && sameJson(existing.ports, rest.ports)) return;
+    const labels = { [serviceNameLabel]: name, [managedByLabel]: 'kontiki' };
     if (existing) await client.update(r.endpointSlices, { ...existing, ...rest }, { signal });
-    else {
-      const labels = { [serviceNameLabel]: name, [managedByLabel]: 'kontiki' };
-      await unless(
-        'AlreadyExists',
-        client.create(r.endpointSlices, { metadata: { name, namespace, labels }, addressType, ...rest }, { namespace, signal }),
-      );
-    }
+    else await create(r.endpointSlices, { metadata: { name, namespace, labels }, addressType, ...rest }, signal);
+  }
+
+  /** Another writer may have created it meanwhile; the watch will deliver it. */
+  function create<T extends KubeObject>(resource: r.Resource<T>, object: NewObject<T>, signal: AbortSignal) {
+    return unless('AlreadyExists', client.create(resource, object, { namespace, signal }));
   }
 
   return controller;

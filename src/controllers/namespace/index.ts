@@ -6,27 +6,23 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { destroy, routinely } from '../../lib/removal.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
+import { isConditionTrue } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, isReason, unless } from '../../machinery/status.ts';
 import type { KubeObject, Namespace } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController, writeAll } from '../queue-controller.ts';
+import { deleteObject, queueController, writeAll } from '../queue-controller.ts';
 import { finalizer, isFinalizing, planConditions, type Remaining, recheckMs } from './plan.ts';
 
 /** Clients read node leases here. It is the only system namespace that can be deleted, and it is created again. */
 const leaseNamespace = 'kube-node-lease';
-const concurrency = 4;
 /** Concurrent deletions of one resource. */
 const deletionsMax = 50;
 
-/** Deletions that are refused are repeated every few seconds. */
-const isRetry = ({ status }: Namespace): boolean =>
-  status?.conditions?.some(({ type, status: is }) => type === 'NamespaceDeletionContentFailure' && is === 'True') === true;
-
 export function namespaceController(context: ControllerContext): Controller {
   const { client, clock, namespaces, options } = context;
-  const controller = queueController(context, { name: 'namespace', keysOf: r.namespaces, concurrency, reconcile });
+  const controller = queueController(context, { name: 'namespace', keysOf: r.namespaces, concurrency: 4, reconcile });
   namespaces.onChange(({ type, object, previous }) => {
     // Ignore our own status writes: the message changes with every pod that stops.
     if (type === 'deleted' || (isFinalizing(object) && !(previous && isFinalizing(previous))))
@@ -75,7 +71,8 @@ export function namespaceController(context: ControllerContext): Controller {
       // The cache may be stale, and the listed objects those of a new namespace with the same name.
       if ((await ifFound(client.get(r.namespaces, namespace, { signal })))?.metadata.uid !== uid) return undefined;
       const reason = { type: 'object-deleted', kind: 'Namespace', name: namespace } as const;
-      const logger = isRetry(going) ? routinely(context.logger) : context.logger;
+      // Deletions that are refused are repeated every few seconds.
+      const logger = isConditionTrue(going, 'NamespaceDeletionContentFailure') ? routinely(context.logger) : context.logger;
       await destroy(`${waiting.length} ${shown}`, { reason, logger }, async () => {
         for (let start = 0; start < waiting.length; start += deletionsMax) {
           refused.push(
@@ -93,29 +90,16 @@ export function namespaceController(context: ControllerContext): Controller {
     };
   }
 
-  async function remove(resource: r.Resource, { metadata }: KubeObject, signal: AbortSignal): Promise<void> {
+  async function remove(resource: r.Resource, object: KubeObject, signal: AbortSignal): Promise<void> {
     // It is gone, or another object has its name; the next run finds out.
-    await unless(
-      ['NotFound', 'Conflict'],
-      client.delete(resource, metadata.name, {
-        namespace: metadata.namespace ?? '',
-        propagationPolicy: 'Background',
-        preconditions: { uid: metadata.uid ?? '' },
-        signal,
-      }),
-    );
+    await unless(['NotFound', 'Conflict'], deleteObject(client, resource, object, { propagationPolicy: 'Background', signal }));
   }
 
   async function report(namespace: Namespace, remaining: Remaining[], signal: AbortSignal): Promise<void> {
     const conditions = planConditions(namespace, remaining, clock.wallMs());
     if (sameJson(conditions, namespace.status?.conditions)) return;
-    await ifFound(
-      client.update(
-        r.namespaces,
-        { ...namespace, status: { ...namespace.status, conditions } },
-        { subresource: 'status', signal },
-      ),
-    );
+    const status = { ...namespace.status, conditions };
+    await ifFound(client.update(r.namespaces, { ...namespace, status }, { subresource: 'status', signal }));
   }
 
   return controller;

@@ -2,14 +2,14 @@
  * Assigns each node one pod CIDR per IP family, once. A single worker remembers its assignments until the cache shows them, so no
  * two nodes get the same CIDR.
  */
+
 import { familyOf } from '../../lib/addresses.ts';
-import { splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Node } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { nextPodCidr } from './plan.ts';
 
 export function nodeIpamController(context: ControllerContext): Controller {
@@ -19,7 +19,7 @@ export function nodeIpamController(context: ControllerContext): Controller {
   const given = new Map<string, readonly string[]>();
   const rangesOf = ({ spec }: Node) => spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
   const isComplete = (node: Node) => rangesOf(node).length >= clusterCidrs.length;
-  const controller = queueController(context, { name: 'node-ipam', keysOf: r.nodes, concurrency: 1, reconcile });
+  const controller = objectController(context, r.nodes, { name: 'node-ipam', concurrency: 1, reconcile });
   nodes.onChange(({ type, object }) => {
     const { name } = object.metadata;
     if (type === 'deleted' || isComplete(object)) given.delete(name);
@@ -29,10 +29,9 @@ export function nodeIpamController(context: ControllerContext): Controller {
     } else if (!isComplete(object)) controller.queue.add(name);
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { name } = splitKey(key);
-    const node = nodes.get(undefined, name);
-    if (!node || isComplete(node) || node.metadata.deletionTimestamp) return;
+  async function reconcile(node: Node, signal: AbortSignal): Promise<void> {
+    const { name, uid, resourceVersion } = node.metadata;
+    if (isComplete(node) || node.metadata.deletionTimestamp) return;
     // Only cluster members use the pod network; hundreds of virtual nodes would exhaust it.
     if (!(await context.isMember(name))) return;
     const used = new Set(nodes.list().flatMap(rangesOf));
@@ -46,16 +45,8 @@ export function nodeIpamController(context: ControllerContext): Controller {
     });
     // Recorded before the write, which may succeed even if its response is lost.
     given.set(name, podCIDRs);
-    const { uid, resourceVersion } = node.metadata;
-    await ifFound(
-      client.patch(
-        r.nodes,
-        name,
-        'merge',
-        { metadata: { uid, resourceVersion }, spec: { podCIDR: podCIDRs[0] as string, podCIDRs } },
-        { signal },
-      ),
-    );
+    const patch = { metadata: { uid, resourceVersion }, spec: { podCIDR: podCIDRs[0], podCIDRs } };
+    await ifFound(client.patch(r.nodes, name, 'merge', patch, { signal }));
   }
 
   return controller;

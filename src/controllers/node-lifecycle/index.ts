@@ -23,7 +23,6 @@ import {
   withoutStaleProbe,
 } from './plan.ts';
 
-const concurrency = 8;
 const agentSilenceMs = 10_000;
 const unheardNodeMs = 15_000;
 /** An agent that writes Ready while its node counts as dead can reach the API. It is overruled again only after this time. */
@@ -55,7 +54,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
   const controller = queueController(context, {
     name: 'node-lifecycle',
     keysOf: r.nodes,
-    concurrency,
+    concurrency: 8,
     reconcile,
     start: () => {
       for (const node of nodes.list()) controller.queue.add(node.metadata.name);
@@ -136,18 +135,13 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     const { recheckMs, conditions, isBack } = await judge(name, node);
     if (recheckMs !== undefined) controller.queue.addAfter(key, recheckMs);
     if (conditions && mayOverrule(name)) {
-      node = await client.update(r.nodes, { ...node, status: { ...node.status, conditions } }, { subresource: 'status', signal });
+      node = await writeConditions(node, conditions, signal);
       recorder.record(node, 'Normal', 'NodeNotReady', `Node ${name} status is now: NodeNotReady`);
     } else if (conditions) {
       controller.queue.addAfter(key, overruleMs);
     }
     const current = withoutStaleProbe(node);
-    if (current)
-      node = await client.update(
-        r.nodes,
-        { ...node, status: { ...node.status, conditions: current } },
-        { subresource: 'status', signal },
-      );
+    if (current) node = await writeConditions(node, current, signal);
     const unsteadyMs = flappingLeftMs(node, observe(name), clock.monotonicMs());
     if (unsteadyMs > 0) controller.queue.addAfter(key, unsteadyMs);
     let refused: unknown;
@@ -160,6 +154,10 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     // Even if the node cannot be changed, its pods can be marked.
     if (isLost(node)) await markPodsNotReady(name, signal);
     if (refused) throw refused;
+  }
+
+  function writeConditions(node: Node, conditions: NodeCondition[], signal: AbortSignal): Promise<Node> {
+    return client.update(r.nodes, { ...node, status: { ...node.status, conditions } }, { subresource: 'status', signal });
   }
 
   function mayOverrule(name: string): boolean {

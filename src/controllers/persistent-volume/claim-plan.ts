@@ -1,29 +1,25 @@
 /** Plans the next step for a PVC. Pure. Source: Kubernetes documentation, "Persistent Volumes"; its events and messages. */
+
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { defaultClassOf, namesNoClass, storageClassOf, waitsForPod } from '../../machinery/storage-classes.ts';
 import { fittingVolumes, isBound, isReservedForClaim, mismatch, selectedNode } from '../../machinery/volumes/binding.ts';
 import { isAwaitingBackup, isProvisioned, localProvisioner, localVolumeOf, wantedSize } from '../../machinery/volumes/local.ts';
 import { sourceVolume } from '../../machinery/volumes/snapshots.ts';
+import type { PlannedEvent } from '../context.ts';
 import { localVolumeFor, localVolumeName, whyNotLocal } from './local-volume.ts';
-
-export interface VolumeEvent {
-  type: 'Normal' | 'Warning';
-  reason: string;
-  message: string;
-}
 
 export type ClaimStep =
   | { step: 'none' }
-  | { step: 'phase'; phase: 'Pending' | 'Lost'; news?: VolumeEvent }
+  | { step: 'phase'; phase: 'Pending' | 'Lost'; news?: PlannedEvent }
   /** The PVC has no StorageClass, and a default one now exists. */
   | { step: 'class'; name: string }
   | { step: 'bind'; volume: PersistentVolume }
   | { step: 'make'; volume: ReturnType<typeof localVolumeFor> }
   /** Another provisioner creates the volume. */
-  | { step: 'leave'; provisioner: string; news: VolumeEvent }
+  | { step: 'leave'; provisioner: string; news: PlannedEvent }
   /** The node could not create the volume, so the scheduler must choose another. */
-  | { step: 'reschedule'; volume: PersistentVolume; news: VolumeEvent }
+  | { step: 'reschedule'; volume: PersistentVolume; news: PlannedEvent }
   | { step: 'grow'; volume: PersistentVolume; size: string }
   | { step: 'grown'; volume: PersistentVolume };
 
@@ -43,12 +39,9 @@ export function planClaim(claim: PersistentVolumeClaim, storage: Storage): Claim
   return named ? planNamed(claim, named, storage) : planFree(claim, storage);
 }
 
-const lost = (reason: string, message: string): ClaimStep => ({
-  step: 'phase',
-  phase: 'Lost',
-  news: { type: 'Warning', reason, message },
-});
-const pending = (type: VolumeEvent['type'], reason: string, message: string): ClaimStep => ({
+const lost = (reason: string, message: string): ClaimStep => ({ step: 'phase', phase: 'Lost', news: warning(reason, message) });
+const warning = (reason: string, message: string): PlannedEvent => ({ type: 'Warning', reason, message });
+const pending = (type: PlannedEvent['type'], reason: string, message: string): ClaimStep => ({
   step: 'phase',
   phase: 'Pending',
   news: { type, reason, message },
@@ -147,14 +140,13 @@ function planMaking(volume: PersistentVolume, className: string, hasNode: Storag
   const isGone = !hasNode(node);
   if (phase !== 'Failed' && !isGone) return { step: 'phase', phase: 'Pending' };
   const why = isGone ? `node "${node}" no longer exists` : message;
-  const event: VolumeEvent = { type: 'Warning', reason: 'ProvisioningFailed', message: failed(className, why) };
-  return { step: 'reschedule', volume, news: event };
+  return { step: 'reschedule', volume, news: warning('ProvisioningFailed', failed(className, why)) };
 }
 
 const failed = (className: string, why: string) => `failed to provision volume with StorageClass "${className}": ${why}`;
 
 /** The event when a PVC gets the volume provisioned for it. */
-export function provisionedEvent(claim: PersistentVolumeClaim, volume: PersistentVolume): VolumeEvent | undefined {
+export function provisionedEvent(claim: PersistentVolumeClaim, volume: PersistentVolume): PlannedEvent | undefined {
   if (claim.spec?.volumeName || !localVolumeOf(volume) || volume.metadata.name !== localVolumeName(claim)) return undefined;
   const message = `Successfully provisioned volume ${volume.metadata.name} using ${localProvisioner}`;
   return { type: 'Normal', reason: 'ProvisioningSucceeded', message };

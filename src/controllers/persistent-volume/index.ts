@@ -1,7 +1,7 @@
 /** Binds PVCs to volumes, triggers provisioning and expansion, and reclaims volumes whose PVC is gone. */
 
 import { destroy } from '../../lib/removal.ts';
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { withoutCondition } from '../../machinery/conditions.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
@@ -16,10 +16,10 @@ import { volumesFor, volumesNaming } from '../../machinery/volumes/by-claim.ts';
 import { localFinalizer, localSize, localVolumeOf, madeWith, wantedSize } from '../../machinery/volumes/local.ts';
 import { lossEvent, lossOf, volumeLost } from '../../machinery/volumes/lost.ts';
 import { dataSourceOf } from '../../machinery/volumes/snapshots.ts';
-import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import type { Controller, ControllerContext, PlannedEvent } from '../context.ts';
+import { deleteUnchanged, objectRefOf, queueController } from '../queue-controller.ts';
 import { withoutFinalizer } from '../storage-protection/plan.ts';
-import { type ClaimStep, planClaim, provisionedEvent, type VolumeEvent } from './claim-plan.ts';
+import { type ClaimStep, planClaim, provisionedEvent } from './claim-plan.ts';
 import { localVolumeName } from './local-volume.ts';
 import { claimWith, volumeWith, volumeWithout, withUsageStatus } from './partners.ts';
 import { retentionChange } from './trash-retention.ts';
@@ -40,12 +40,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
   const classes = context.informer(r.storageClasses);
   const recorder = context.recorder('persistentvolume-controller');
   // A single worker, so that two PVCs never choose the same volume.
-  const controller = queueController(context, {
-    name: 'persistent-volume-binder',
-    concurrency: 1,
-    keysOf: objectRefOf,
-    reconcile,
-  });
+  const controller = queueController(context, { name: 'persistent-volume-binder', concurrency: 1, keysOf, reconcile });
   const { queue } = controller;
   const hasNode = (name: string) => nodes.get(undefined, name) !== undefined;
   claims.addIndex(partnerIndex, ({ spec }) => [spec?.volumeName ?? '']);
@@ -79,7 +74,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = objectRefOf(key);
+    const { namespace, name } = keysOf(key);
     if (namespace === undefined) {
       const volume = volumes.get(undefined, name);
       if (volume) await reconcileVolume(volume, signal);
@@ -102,7 +97,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
 
   async function take(claim: Claim, next: ClaimStep, signal: AbortSignal): Promise<void> {
     const { namespace = '' } = claim.metadata;
-    const recordEvent = (event: VolumeEvent | undefined) =>
+    const recordEvent = (event: PlannedEvent | undefined) =>
       event && recorder.record(claim, event.type, event.reason, event.message);
     switch (next.step) {
       case 'none':
@@ -113,13 +108,11 @@ export function persistentVolumeController(context: ControllerContext): Controll
         recordEvent(next.news);
         return;
       }
-      case 'class':
-        await client.update(
-          r.persistentVolumeClaims,
-          { ...claim, spec: { ...claim.spec, storageClassName: next.name } },
-          { namespace, signal },
-        );
+      case 'class': {
+        const spec = { ...claim.spec, storageClassName: next.name };
+        await client.update(r.persistentVolumeClaims, { ...claim, spec }, { namespace, signal });
         return;
+      }
       case 'bind':
         return bind(claim, next.volume, signal);
       case 'make':
@@ -247,15 +240,12 @@ export function persistentVolumeController(context: ControllerContext): Controll
     return found?.metadata.uid === uid ? found : undefined;
   }
 
-  async function remove({ metadata }: Volume, signal: AbortSignal): Promise<void> {
-    const { name, uid = '', resourceVersion = '' } = metadata;
-    const preconditions = { uid, resourceVersion };
-    await ifFound(client.delete(r.persistentVolumes, name, { preconditions, signal }));
+  async function remove(volume: Volume, signal: AbortSignal): Promise<void> {
+    await ifFound(deleteUnchanged(client, r.persistentVolumes, volume, { signal }));
   }
 
   function writeStatus<T extends KubeObject>(resource: r.Resource<T>, object: T, signal: AbortSignal): Promise<T> {
-    const { namespace } = object.metadata;
-    return client.update(resource, object, { subresource: 'status', ...(namespace ? { namespace } : {}), signal });
+    return client.update(resource, object, { subresource: 'status', signal });
   }
 
   return controller;
@@ -269,9 +259,7 @@ function withCapacity(volume: Volume): Volume | undefined {
   return { ...volume, metadata, spec: { ...volume.spec, capacity: { storage: wanted } } };
 }
 
-function objectRefOf(key: string) {
+function keysOf(key: string) {
   const [of, ...rest] = key.split('/');
-  const { namespace, name } = splitKey(rest.join('/'));
-  const resource = of === 'claim' ? r.persistentVolumeClaims : r.persistentVolumes;
-  return { resource, ...(namespace === undefined ? {} : { namespace }), name };
+  return objectRefOf(of === 'claim' ? r.persistentVolumeClaims : r.persistentVolumes, rest.join('/'));
 }

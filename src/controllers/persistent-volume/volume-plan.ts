@@ -1,14 +1,15 @@
 /** Plans the next step for a volume and its PVC. Pure. Source: Kubernetes documentation, "Persistent Volumes". */
+
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
 import { isAwaitingBackup, isProvisioned, localFinalizer, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
 import { isTemporary } from '../../machinery/volumes/temporary-dirs.ts';
-import type { VolumeEvent } from './claim-plan.ts';
+import type { PlannedEvent } from '../context.ts';
 
 export type VolumeStep =
   | { step: 'none' }
-  | { step: 'phase'; phase: 'Available' | 'Bound' | 'Released' | 'Failed'; news?: VolumeEvent }
+  | { step: 'phase'; phase: 'Available' | 'Bound' | 'Released' | 'Failed'; news?: PlannedEvent }
   | { step: 'delete' }
   /** The volume's PVC is bound to another volume. */
   | { step: 'unbind' }

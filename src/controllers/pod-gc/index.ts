@@ -1,4 +1,5 @@
 /** Deletes pods that no agent will delete. Runs every 20 s, and at once when a node is deleted or fenced. */
+
 import { withCondition } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
@@ -7,7 +8,7 @@ import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { isFinished } from '../pod-state.ts';
-import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
+import { deleteObject, queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { StoppedNodes } from '../stopped-nodes.ts';
 import { planPodGc } from './plan.ts';
 
@@ -55,7 +56,7 @@ export function podGcController(context: ControllerContext): Controller {
       if (plan.orphaned.includes(pod)) await markFailed(pod, 'PodGC: node no longer exists', signal);
       if (plan.abandoned.includes(pod)) await markFailed(pod, 'PodGC: the node is out of service', signal);
       if (plan.unscheduled.includes(pod)) await markFailed(pod, 'PodGC: the pod was deleted before it had a node', signal);
-      await remove(pod, signal);
+      await ifFound(deleteObject(client, r.pods, pod, { gracePeriodSeconds: 0, signal }));
     });
     throwIfFailed(errors, 'failed to garbage collect pods', {});
     if (doomed.length > removalsMax) controller.queue.add(key);
@@ -77,13 +78,9 @@ export function podGcController(context: ControllerContext): Controller {
       const leftMs = hosts.missingInMs(name);
       if (leftMs === undefined) continue;
       if (leftMs > 0) controller.queue.addAfter(key, leftMs);
-      else if (await isGone(name, signal)) missing.add(name);
+      else if (!(await ifFound(client.get(r.nodes, name, { signal })))) missing.add(name);
     }
     return missing;
-  }
-
-  async function isGone(nodeName: string, signal: AbortSignal): Promise<boolean> {
-    return (await ifFound(client.get(r.nodes, nodeName, { signal }))) === undefined;
   }
 
   /** Reports to the pod's watchers that it ended, and why. */
@@ -95,10 +92,6 @@ export function podGcController(context: ControllerContext): Controller {
     const { name, namespace = '', uid } = pod.metadata;
     const patch = { metadata: { uid }, status: { phase: 'Failed', conditions } };
     await ifFound(client.patch(r.pods, name, 'merge', patch, { namespace, subresource: 'status', signal }));
-  }
-
-  async function remove({ metadata: { name, namespace = '', uid } }: Pod, signal: AbortSignal): Promise<void> {
-    await ifFound(client.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, preconditions: { uid: uid ?? '' }, signal }));
   }
 
   return controller;

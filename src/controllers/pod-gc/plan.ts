@@ -1,7 +1,8 @@
 /** Finds pods that no agent will clean up: on deleted nodes, deleted before scheduling, and excess finished ones. Pure. */
+
 import { needsLease } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { isFinished, timeMs } from '../pod-state.ts';
+import { isFinished, oldestFirst } from '../pod-state.ts';
 
 export interface PodGcPlan {
   /** Bound to a node that has been missing for long enough. */
@@ -42,8 +43,7 @@ export function planPodGc(pods: readonly Pod[], node: NodeStates, finishedMax: n
     else if (nodeName && pod.metadata.deletionTimestamp && node.isAbandoned(nodeName)) plan.abandoned.push(pod);
     else if (isFinished(pod) && !pod.metadata.deletionTimestamp) finished.push(pod);
   }
-  const age = ({ metadata }: Pod) => timeMs(metadata.creationTimestamp) ?? 0;
-  finished.sort((a, b) => age(a) - age(b) || (a.metadata.name < b.metadata.name ? -1 : 1));
+  finished.sort(oldestFirst);
   plan.finished = finished.slice(0, Math.max(0, finished.length - finishedMax));
   return plan;
 }

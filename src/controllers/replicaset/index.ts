@@ -2,7 +2,6 @@
  * Keeps the desired number of pods for every ReplicaSet and ReplicationController. plan.ts decides; this file reads and writes the cluster.
  */
 
-import { splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources.ts';
 import type { LabelSelector, Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
@@ -10,11 +9,9 @@ import { ControllerError } from '../errors.ts';
 import { OwnedPods, podFromTemplate, type WriteFailure } from '../owned-pods.ts';
 import { addControllerIndex, controllerIndex, controllerOf } from '../ownership.ts';
 import { isActive, isTerminating, nextAvailabilityMs } from '../pod-state.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { writeStatus } from '../same.ts';
 import { planReplicas, planStatus, type Replicated } from './plan.ts';
-
-const concurrency = 8;
 
 export function replicaSetController(context: ControllerContext): Controller {
   return replicasController(context, r.replicaSets, ({ spec }) => spec?.selector);
@@ -36,19 +33,13 @@ function replicasController<Owner extends Replicated>(
   const owned = new OwnedPods(context, { resource, owners, recorder, selectorOf, mayAdopt: (_, pod) => isActive(pod) });
   addControllerIndex(owners);
 
-  const controller = queueController(context, { name, keysOf: resource, concurrency, reconcile });
+  const controller = objectController(context, resource, { name, concurrency: 8, reconcile });
   const { queue } = controller;
   owned.follow(queue);
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const owner = owners.get(namespace, name);
-    if (!owner) return;
+  async function reconcile(owner: Owner, signal: AbortSignal, key: string): Promise<void> {
     const staleMs = owned.staleMs(key);
-    if (staleMs > 0) {
-      queue.addAfter(key, staleMs);
-      return;
-    }
+    if (staleMs > 0) return queue.addAfter(key, staleMs);
     const own = await owned.claim(owner, signal);
     const plan = planReplicas({ owner, pods: own, related: relatedPods(owner, own) });
     const pauseMs = plan.create > 0 ? owned.pauseMs(key) : 0;

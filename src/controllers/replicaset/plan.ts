@@ -31,14 +31,10 @@ export interface ReplicasInput {
 export function planReplicas({ owner, pods, related }: ReplicasInput): ReplicasPlan {
   if (owner.metadata.deletionTimestamp) return { create: 0, delete: [] };
   const active = pods.filter(isActive);
-  const surplus = active.length - wantedReplicas(owner);
+  const surplus = active.length - (owner.spec?.replicas ?? 1);
   if (surplus < 0) return { create: Math.min(-surplus, burstMax), delete: [] };
   if (surplus === 0) return { create: 0, delete: [] };
   return { create: 0, delete: rankForDeletion(active, related).slice(0, Math.min(surplus, burstMax)) };
-}
-
-export function wantedReplicas({ spec }: Replicated): number {
-  return spec?.replicas ?? 1;
 }
 
 export function rankForDeletion(pods: readonly Pod[], related: readonly Pod[]): Pod[] {

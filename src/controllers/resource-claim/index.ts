@@ -2,16 +2,18 @@
  * Creates ResourceClaims for pods from templates, and deallocates claims that no pod uses any more. Source: Kubernetes
  * documentation, "Dynamic Resource Allocation".
  */
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+
+import { keyOf } from '../../machinery/client/informer.ts';
 import type { ResourceClaim } from '../../machinery/device-types.ts';
 import { deviceClaimNamesOf, isReservedFor } from '../../machinery/devices/pod-claims.ts';
 import { deviceClaimProtection } from '../../machinery/finalizers.ts';
 import * as r from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { ifFound, isReason } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteUnchanged, objectController } from '../queue-controller.ts';
+import { withoutFinalizer } from '../storage-protection/plan.ts';
 import { claimFrom, isDone, isMadeFor, missingClaims, nextStep } from './plan.ts';
 
 const claimsIndex = 'device-claims';
@@ -19,19 +21,16 @@ const concurrency = 4;
 
 /** Creates the ResourceClaims of new pods. */
 export function podClaimsController(context: ControllerContext): Controller {
-  const { client, pods } = context;
+  const { client } = context;
   const templates = context.informer(r.resourceClaimTemplates);
   const recorder = context.recorder('resource_claim');
-  const controller = queueController(context, { name: 'resource-claim-templates', keysOf: r.pods, concurrency, reconcile });
-  pods.onChange(({ type, object }) => {
-    if (type !== 'deleted' && missingClaims(object).length > 0) controller.queue.add(keyOf(object));
-  });
+  const wants = (pod: Pod) => missingClaims(pod).length > 0;
+  const controller = objectController(context, r.pods, { name: 'resource-claim-templates', concurrency, wants, reconcile });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const pod = pods.get(namespace, name);
-    const missing = pod ? missingClaims(pod) : [];
-    if (!pod || missing.length === 0) return;
+  async function reconcile(pod: Pod, signal: AbortSignal, key: string): Promise<void> {
+    const { name, namespace = '', uid, resourceVersion } = pod.metadata;
+    const missing = missingClaims(pod);
+    if (missing.length === 0) return;
     // The cache could lack claims that the previous leader just created.
     const { items } = await client.list(r.resourceClaims, { namespace, signal });
     const made: { name: string; resourceClaimName: string }[] = [];
@@ -47,7 +46,6 @@ export function podClaimsController(context: ControllerContext): Controller {
         known ?? (await client.create(r.resourceClaims, claimFrom(template!, pod, entry) as never, { namespace, signal }));
       made.push({ name: entry, resourceClaimName: claim.metadata.name });
     }
-    const { uid, resourceVersion } = pod.metadata;
     const resourceClaimStatuses = [...(pod.status?.resourceClaimStatuses ?? []), ...made];
     const patch = { metadata: { uid, resourceVersion }, status: { resourceClaimStatuses } };
     await client.patch(r.pods, name, 'merge', patch, { namespace, subresource: 'status', signal });
@@ -59,34 +57,31 @@ export function podClaimsController(context: ControllerContext): Controller {
 /** Deallocates claims whose pods have ended, and deletes the claims generated for those pods. */
 export function claimReleaseController(context: ControllerContext): Controller {
   const { client, pods } = context;
-  const claims = context.informer(r.resourceClaims);
-  const controller = queueController(context, { name: 'resource-claims', keysOf: r.resourceClaims, concurrency, reconcile });
+  const controller = objectController(context, r.resourceClaims, {
+    name: 'resource-claims',
+    wants: () => true,
+    concurrency,
+    reconcile,
+  });
   const claimKeysOf = (pod: Pod) => deviceClaimNamesOf(pod).map((name) => `${pod.metadata.namespace}/${name}`);
   pods.addIndex(claimsIndex, claimKeysOf);
-  claims.onChange(({ type, object }) => {
-    if (type !== 'deleted') controller.queue.add(keyOf(object));
-  });
   pods.onChange(({ type, object, previous }) => {
     const assigned = object.spec?.nodeName && !previous?.spec?.nodeName;
     if (type !== 'deleted' && !isDone(object) && !assigned) return;
     for (const key of claimKeysOf(object)) controller.queue.add(key);
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const claim = claims.get(namespace, name);
-    if (!claim) return;
+  async function reconcile(claim: ResourceClaim, signal: AbortSignal): Promise<void> {
     const users = await usersOf(claim, signal);
     const next = nextStep(claim, users);
-    const { uid = '', resourceVersion = '', finalizers = [] } = claim.metadata;
+    const { namespace } = claim.metadata;
     try {
       if (next.step === 'release') {
         await client.update(r.resourceClaims, { ...claim, status: next.status }, { namespace, subresource: 'status', signal });
       } else if (next.step === 'let-go') {
-        const metadata = { ...claim.metadata, finalizers: finalizers.filter((each) => each !== deviceClaimProtection) };
-        await client.update(r.resourceClaims, { ...claim, metadata }, { namespace, signal });
+        await client.update(r.resourceClaims, withoutFinalizer(claim, deviceClaimProtection), { namespace, signal });
       } else if (next.step === 'delete') {
-        await client.delete(r.resourceClaims, name, { namespace, preconditions: { uid, resourceVersion }, signal });
+        await deleteUnchanged(client, r.resourceClaims, claim, { signal });
       } else {
         await reserveForAssigned(claim, signal);
       }
@@ -105,14 +100,7 @@ export function claimReleaseController(context: ControllerContext): Controller {
     const users = new Map<string, Pod>();
     for (const { name, uid } of named) {
       let pod = pods.get(namespace, name);
-      if (pod?.metadata.uid !== uid) {
-        try {
-          pod = await client.get(r.pods, name, { namespace, signal });
-        } catch (error) {
-          if (!isReason(error, 'NotFound')) throw error;
-          pod = undefined;
-        }
-      }
+      if (pod?.metadata.uid !== uid) pod = await ifFound(client.get(r.pods, name, { namespace, signal }));
       if (pod?.metadata.uid === uid) users.set(uid, pod);
     }
     return users;

@@ -5,7 +5,7 @@ import { deviceClaimsOf } from '../../machinery/devices/pod-claims.ts';
 import { deviceClaimProtection } from '../../machinery/finalizers.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { controllerReference } from '../ownership.ts';
+import { controllerOf, controllerReference } from '../ownership.ts';
 import { isFinished } from '../pod-state.ts';
 
 /** On a generated claim: the name of its entry in the pod spec. */
@@ -21,9 +21,8 @@ export function missingClaims(pod: Pod): { entry: string; template: string }[] {
 }
 
 /** Whether the claim was generated for this entry, even if the pod does not reference it yet. */
-export function isMadeFor({ metadata }: ResourceClaim, pod: Pod, entry: string): boolean {
-  const owner = metadata.ownerReferences?.find(({ controller }) => controller);
-  return owner?.uid === pod.metadata.uid && metadata.annotations?.[entryAnnotation] === entry;
+export function isMadeFor(claim: ResourceClaim, pod: Pod, entry: string): boolean {
+  return controllerOf(claim)?.uid === pod.metadata.uid && claim.metadata.annotations?.[entryAnnotation] === entry;
 }
 
 /** The claim for a pod's entry. The pod owns it, so it is deleted with the pod. */

@@ -16,7 +16,6 @@ import { queueController } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { counts, isUncounted, mayReduceUsage, planQuota } from './plan.ts';
 
-const concurrency = 2;
 /** Changes within this time are counted together. */
 const settleMs = 100;
 /** Estimated cost of reading one object. The queue does not see it, and would recount a large namespace without pause. */
@@ -30,7 +29,7 @@ export function resourceQuotaController(context: ControllerContext): Controller 
   const controller = queueController(context, {
     name: 'resource-quota',
     keysOf: r.resourceQuotas,
-    concurrency,
+    concurrency: 2,
     reconcile,
     start,
   });
@@ -84,10 +83,8 @@ export function resourceQuotaController(context: ControllerContext): Controller 
           unread ??= error;
         }
       }
-      controller.queue.took(
-        key,
-        [...found.values()].reduce((sum, { length }) => sum + length * readMsEach, 0),
-      );
+      const readMs = [...found.values()].reduce((sum, { length }) => sum + length * readMsEach, 0);
+      controller.queue.took(key, readMs);
       const plan = planQuota(quota, (of) => found.get(textOf(of)), clock.wallMs());
       controller.queue.addAfter(key, plan.recountInMs);
       if (!sameStatus(plan.status, quota.status)) {

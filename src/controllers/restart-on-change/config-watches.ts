@@ -66,12 +66,8 @@ export class ConfigWatches {
   #watch(key: string, kind: ConfigRef['kind'], namespace: string, name: string): Watch {
     const { signal, onChange, ...options } = this.#options;
     const resource = (kind === 'Secret' ? r.secrets : r.configMaps) as r.Resource;
-    const informer = new Informer({
-      ...options,
-      resource,
-      namespace,
-      ...(name !== all && { fieldSelector: `metadata.name=${name}` }),
-    });
+    const fieldSelector = name === all ? undefined : `metadata.name=${name}`;
+    const informer = new Informer({ ...options, resource, namespace, fieldSelector });
     const watch: Watch = { informer, end: new AbortController(), followers: new Set() };
     this.#watches.set(key, watch);
     const notify = () => {

@@ -45,7 +45,7 @@ export class Digests {
 
 /** Reads the cluster's key, creating it on first use. */
 export async function readDigests(client: Client, signal: AbortSignal): Promise<Digests> {
-  const held = await readKey(client, signal);
+  const held = await ifFound(client.get(r.secrets, keySecret, { namespace, signal }));
   const key = Buffer.from(held?.data?.key ?? '', 'base64');
   if (key.length >= keyBytes) return new Digests(key);
   const made = randomBytes(keyBytes);
@@ -54,8 +54,4 @@ export async function readDigests(client: Client, signal: AbortSignal): Promise<
   if (held) await client.update(r.secrets, { ...held, data }, { signal });
   else await client.create(r.secrets, { metadata: { name: keySecret }, type: 'Opaque', data }, { namespace, signal });
   return new Digests(made);
-}
-
-async function readKey(client: Client, signal: AbortSignal): Promise<Secret | undefined> {
-  return ifFound(client.get(r.secrets, keySecret, { namespace, signal }));
 }

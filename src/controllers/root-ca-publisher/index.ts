@@ -3,11 +3,11 @@
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { unless } from '../../machinery/status.ts';
+import type { Namespace } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { onCredentials, queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 
 const name = 'kube-root-ca.crt';
-const concurrency = 2;
 const annotations = {
   'kubernetes.io/description': 'The CA certificate for verifying the API server of this cluster. Managed automatically.',
 };
@@ -15,33 +15,26 @@ const annotations = {
 export function rootCaPublisher(context: ControllerContext): Controller {
   const { client, namespaces, options } = context;
   const published = context.informer(r.configMaps, { fieldSelector: `metadata.name=${name}` });
-  const start = onCredentials(context, () => {
+  const enqueueAll = () => {
     for (const { metadata } of namespaces.list()) controller.queue.add(metadata.name);
-  });
-  const controller = queueController(context, {
-    name: 'root-ca-publisher',
-    keysOf: r.namespaces,
-    concurrency,
-    reconcile,
-    start,
-  });
+  };
+  const start = () => options.onCredentials?.(enqueueAll);
+  const controller = objectController(context, r.namespaces, { name: 'root-ca-publisher', concurrency: 2, reconcile, start });
   namespaces.onChange(({ object }) => controller.queue.add(object.metadata.name));
   published.onChange(({ object }) => controller.queue.add(object.metadata.namespace ?? ''));
 
-  async function reconcile(namespace: string, signal: AbortSignal): Promise<void> {
+  async function reconcile(owner: Namespace, signal: AbortSignal): Promise<void> {
     const { rootCertificate } = options.credentials ?? {};
-    const owner = namespaces.get(undefined, namespace);
-    if (!rootCertificate || !owner || owner.metadata.deletionTimestamp || owner.status?.phase === 'Terminating') return;
+    const namespace = owner.metadata.name;
+    if (!rootCertificate || owner.metadata.deletionTimestamp || owner.status?.phase === 'Terminating') return;
     const data = { 'ca.crt': rootCertificate };
     const existing = published.get(namespace, name);
     if (existing) {
       if (!sameJson(existing.data, data)) await client.update(r.configMaps, { ...existing, data }, { signal });
       return;
     }
-    await unless(
-      'AlreadyExists',
-      client.create(r.configMaps, { metadata: { name, namespace, annotations }, data }, { namespace, signal }),
-    );
+    const metadata = { name, namespace, annotations };
+    await unless('AlreadyExists', client.create(r.configMaps, { metadata, data }, { namespace, signal }));
   }
 
   return controller;

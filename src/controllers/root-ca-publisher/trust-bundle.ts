@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { onCredentials, queueController } from '../queue-controller.ts';
+import { queueController } from '../queue-controller.ts';
 
 const signerName = 'kubernetes.io/kube-apiserver-serving';
 const onlyKey = 'api';
@@ -12,7 +12,7 @@ export function trustBundlePublisher(context: ControllerContext): Controller {
   const { client, options } = context;
   const bundles = context.informer(r.clusterTrustBundles, { fieldSelector: `spec.signerName=${signerName}` });
   const name = 'kube-apiserver-serving-clustertrustbundle-publisher';
-  const start = onCredentials(context, () => controller.queue.add(onlyKey));
+  const start = () => options.onCredentials?.(() => controller.queue.add(onlyKey));
   const controller = queueController(context, { name, concurrency: 1, reconcile, start });
   bundles.onChange(() => controller.queue.add(onlyKey));
   controller.queue.add(onlyKey);

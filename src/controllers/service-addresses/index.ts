@@ -7,10 +7,10 @@ import { familyOf } from '../../lib/addresses.ts';
 import type { IpAddress } from '../../machinery/kind-types.ts';
 import { addressesOf, ipAddressOf, isOfService } from '../../machinery/network/ip-addresses.ts';
 import * as r from '../../machinery/resources.ts';
-import { ifFound, isReason, unless } from '../../machinery/status.ts';
+import { ifFound, unless } from '../../machinery/status.ts';
 import type { Service } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteObject, queueController } from '../queue-controller.ts';
 
 const holdersIndex = 'addresses';
 
@@ -31,10 +31,7 @@ export function serviceAddressesController(context: ControllerContext): Controll
     const object = addresses.get(undefined, address);
     if (holder && !object) return repair(address, holder, signal);
     if (holder || !object || !isOfService(object) || (await isHeld(object, signal))) return;
-    await unless(
-      ['NotFound', 'Conflict'],
-      client.delete(r.ipAddresses, address, { preconditions: { uid: object.metadata.uid ?? '' }, signal }),
-    );
+    await unless(['NotFound', 'Conflict'], deleteObject(client, r.ipAddresses, object, { signal }));
   }
 
   /** Reads from the server, since the cache may not show the Service yet. */
@@ -46,13 +43,12 @@ export function serviceAddressesController(context: ControllerContext): Controll
   }
 
   async function repair(address: string, holder: Service, signal: AbortSignal): Promise<void> {
-    try {
-      await client.create(r.ipAddresses, ipAddressOf(address, holder.metadata), { signal });
-    } catch (error) {
-      // The Service is new, and its IPAddress is not cached yet.
-      if (isReason(error, 'AlreadyExists')) return;
-      throw error;
-    }
+    const created = await unless(
+      'AlreadyExists',
+      client.create(r.ipAddresses, ipAddressOf(address, holder.metadata), { signal }),
+    );
+    // The Service is new, and its IPAddress is not cached yet.
+    if (!created) return;
     const message = `Cluster IP [${familyOf(address)}]: ${address} is not allocated; repairing`;
     recorder.record(holder, 'Warning', 'ClusterIPNotAllocated', message);
   }

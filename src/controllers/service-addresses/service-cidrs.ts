@@ -1,9 +1,11 @@
 /** Marks ServiceCIDRs as Ready. The API server allocates from one as soon as it exists, but clients wait for the condition. */
+
 import { withCondition } from '../../machinery/conditions.ts';
+import type { ServiceCidr } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { unless } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 
 const ready = { type: 'Ready', status: 'True', reason: '', message: 'Kubernetes Service CIDR is ready' };
 const terminating = { type: 'Ready', status: 'False', reason: 'Terminating', message: 'The ServiceCIDR is being deleted' };
@@ -11,12 +13,10 @@ const terminating = { type: 'Ready', status: 'False', reason: 'Terminating', mes
 export function serviceCidrController(context: ControllerContext): Controller {
   const { client, clock } = context;
   const cidrs = context.informer(r.serviceCidrs);
-  const controller = queueController(context, { name: 'service-cidrs', keysOf: r.serviceCidrs, concurrency: 1, reconcile });
+  const controller = objectController(context, r.serviceCidrs, { name: 'service-cidrs', concurrency: 1, reconcile });
   cidrs.onChange(({ object }) => controller.queue.add(object.metadata.name));
 
-  async function reconcile(name: string, signal: AbortSignal): Promise<void> {
-    const cidr = cidrs.get(undefined, name);
-    if (!cidr) return;
+  async function reconcile(cidr: ServiceCidr, signal: AbortSignal): Promise<void> {
     const wanted = cidr.metadata.deletionTimestamp ? terminating : ready;
     if (cidr.status?.conditions?.some(({ type, status }) => type === wanted.type && status === wanted.status)) return;
     const status = { conditions: withCondition(cidr.status?.conditions, wanted, clock.wallMs()) };

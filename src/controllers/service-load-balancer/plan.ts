@@ -78,13 +78,8 @@ export function portsTaken(
     );
   return ports.flatMap((port) => {
     const others = held(port).filter((pod) => !selects(service, pod));
-    return (
-      takenAt(
-        port,
-        nodes.filter((node) => !routesTo(node, port)),
-        others,
-      ) ?? []
-    );
+    const unrouted = nodes.filter((node) => !routesTo(node, port));
+    return takenAt(port, unrouted, others) ?? [];
   });
 }
 

@@ -6,15 +6,14 @@
 import { requestAccountToken, signingKeyOf } from '../../machinery/client/account-tokens.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
-import { isReason } from '../../machinery/status.ts';
+import { ifFound } from '../../machinery/status.ts';
 import type { Secret, ServiceAccount } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { onCredentials, queueController } from '../queue-controller.ts';
+import { deleteObject, queueController } from '../queue-controller.ts';
 
 const type = 'kubernetes.io/service-account-token';
 const nameAnnotation = 'kubernetes.io/service-account.name';
 const uidAnnotation = 'kubernetes.io/service-account.uid';
-const concurrency = 2;
 /** The maximum token lifetime; deleting the Secret revokes the token. */
 const tokenSeconds = 2 ** 32;
 
@@ -22,11 +21,11 @@ export function serviceAccountTokenController(context: ControllerContext): Contr
   const { client, options } = context;
   const accounts = context.informer(r.serviceAccounts);
   const secrets = context.informer(r.secrets, { fieldSelector: `type=${type}` });
-  const start = onCredentials(context, () => secrets.list().forEach(add));
+  const start = () => options.onCredentials?.(() => secrets.list().forEach(add));
   const controller = queueController(context, {
     name: 'serviceaccount-token',
     keysOf: r.secrets,
-    concurrency,
+    concurrency: 2,
     reconcile,
     start,
   });
@@ -44,17 +43,9 @@ export function serviceAccountTokenController(context: ControllerContext): Contr
     if (!secret || secret.metadata.deletionTimestamp) return;
     const account = accounts.get(namespace, accountOf(secret));
     const uid = secret.metadata.annotations?.[uidAnnotation];
-    try {
-      // The account was deleted, or another one has its name.
-      if (uid && account?.metadata.uid !== uid) return await remove(secret, namespace, signal);
-      if (account) await fill(secret, account, namespace, signal);
-    } catch (error) {
-      if (!isReason(error, 'NotFound')) throw error;
-    }
-  }
-
-  async function remove({ metadata }: Secret, namespace: string, signal: AbortSignal): Promise<void> {
-    await client.delete(r.secrets, metadata.name, { namespace, preconditions: { uid: metadata.uid }, signal });
+    // The account was deleted, or another one has its name.
+    if (uid && account?.metadata.uid !== uid) await ifFound(deleteObject(client, r.secrets, secret, { signal }));
+    else if (account) await ifFound(fill(secret, account, namespace, signal));
   }
 
   async function fill(secret: Secret, account: ServiceAccount, namespace: string, signal: AbortSignal): Promise<void> {
@@ -65,11 +56,8 @@ export function serviceAccountTokenController(context: ControllerContext): Contr
     if (rootCertificate) data['ca.crt'] = encoded(rootCertificate);
     const signer = signingKeyOf(Buffer.from(data.token ?? '', 'base64').toString());
     if (!data.token || (tokenKey !== undefined && signer !== tokenKey)) {
-      const spec = {
-        audiences: [],
-        expirationSeconds: tokenSeconds,
-        boundObjectRef: { apiVersion: 'v1', kind: 'Secret', name, uid },
-      };
+      const boundObjectRef = { apiVersion: 'v1', kind: 'Secret', name, uid };
+      const spec = { audiences: [], expirationSeconds: tokenSeconds, boundObjectRef };
       const { token } = await requestAccountToken(client, { namespace, account: account.metadata.name, spec, signal });
       data.token = encoded(token);
     }

@@ -5,12 +5,11 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 
 const name = 'default';
-const concurrency = 2;
 
 export function serviceAccountController(context: ControllerContext): Controller {
   const { client, namespaces } = context;
   const accounts = context.informer(r.serviceAccounts);
-  const controller = queueController(context, { name: 'serviceaccount', keysOf: r.namespaces, concurrency, reconcile });
+  const controller = queueController(context, { name: 'serviceaccount', keysOf: r.namespaces, concurrency: 2, reconcile });
   namespaces.onChange(({ object }) => controller.queue.add(object.metadata.name));
   accounts.onChange(({ type, object }) => {
     if (type === 'deleted' && object.metadata.name === name) controller.queue.add(object.metadata.namespace ?? '');

@@ -1,12 +1,12 @@
 /** Releases pods for scheduling once the workloads they wait for reach the required state (src/machinery/pods/start-after.ts). */
 
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { awaitedBy, isHeldBack, startAfter } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { workloadKinds } from '../workload.ts';
 import { isReached } from './plan.ts';
 
@@ -16,7 +16,7 @@ export function startAfterController(context: ControllerContext): Controller {
   const { client, pods } = context;
   const jobs = context.informer(r.jobs);
   const kinds = workloadKinds(context);
-  const controller = queueController(context, { name: 'start-after', keysOf: r.pods, concurrency: 2, reconcile });
+  const controller = objectController(context, r.pods, { name: 'start-after', concurrency: 2, reconcile });
   const { queue } = controller;
 
   pods.addIndex(heldIndex, (pod) => (isHeldBack(pod) ? [pod.metadata.namespace ?? ''] : []));
@@ -31,10 +31,9 @@ export function startAfterController(context: ControllerContext): Controller {
   for (const { informer } of [...kinds, { informer: jobs }])
     informer.onChange(({ object }) => enqueueWaiting(object.metadata.namespace));
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const pod = pods.get(namespace, name);
-    if (!pod || !isHeldBack(pod) || !isDue(pod, namespace)) return;
+  async function reconcile(pod: Pod, signal: AbortSignal): Promise<void> {
+    const { namespace = '', name } = pod.metadata;
+    if (!isHeldBack(pod) || !isDue(pod, namespace)) return;
     const spec = { schedulingGates: [{ name: startAfter, $patch: 'delete' }] };
     await ifFound(client.patch(r.pods, name, 'strategic', { metadata: { uid: pod.metadata.uid }, spec }, { namespace, signal }));
   }

@@ -1,4 +1,5 @@
 /** Checks whether a workload has reached the state that a pod waits for. Pure. */
+import { isConditionTrue } from '../../machinery/conditions.ts';
 import type { DaemonSet, Job, StatefulSet } from '../../machinery/kind-types.ts';
 import type { Awaited } from '../../machinery/pods/start-after.ts';
 import { labelSelectorMatches } from '../../machinery/selectors.ts';
@@ -24,8 +25,7 @@ export function isReached({ state }: Pick<Awaited, 'state'>, { workloads, jobs, 
   return [...workloads, ...jobs].some((one) => runs((one as Deployment).spec?.selector));
 }
 
-const isComplete = ({ status }: Job) =>
-  status?.conditions?.some(({ type, status }) => type === 'Complete' && status === 'True') === true;
+const isComplete = (job: Job) => isConditionTrue(job, 'Complete');
 
 /** A workload scaled to zero is not waited for. */
 const isOff = (workload: KubeObject) => (workload as Deployment).spec?.replicas === 0;

@@ -6,11 +6,12 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolumeClaim, StatefulSet } from '../../machinery/kind-types.ts';
-import { apiVersionOf, persistentVolumeClaims, pods, type Resource, statefulSets } from '../../machinery/resources.ts';
+import { persistentVolumeClaims, pods, statefulSets } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
-import type { KubeObject, OwnerReference, Pod } from '../../machinery/types.ts';
+import type { OwnerReference, Pod } from '../../machinery/types.ts';
 import { OwnWrites } from '../own-writes.ts';
+import { controllerReference } from '../ownership.ts';
 import { claimsOf, ordinalOf, podName } from './identity.ts';
 import { rangeOf } from './plan.ts';
 
@@ -41,14 +42,8 @@ export class Claims {
       const pod = podName(set, ordinal);
       if (known?.metadata.deletionTimestamp) {
         const why = `pvc ${name} is being deleted`;
-        recorder.record(
-          set,
-          'Warning',
-          'FailedCreate',
-          `create Pod ${pod} in StatefulSet ${set.metadata.name} failed error: ${why}`,
-          undefined,
-          { type: 'not-created', why },
-        );
+        const message = `create Pod ${pod} in StatefulSet ${set.metadata.name} failed error: ${why}`;
+        recorder.record(set, 'Warning', 'FailedCreate', message, undefined, { type: 'not-created', why });
         return false;
       }
       if (known) continue;
@@ -85,8 +80,8 @@ export class Claims {
     const { first, end } = rangeOf(set);
     const withPod = whenScaled === 'Delete' && (ordinal < first || ordinal >= end);
     const owners = [
-      ...(withPod ? [ownerReference(pods, pod)] : []),
-      ...(whenDeleted === 'Delete' && !withPod ? [ownerReference(statefulSets, set)] : []),
+      ...(withPod ? [controllerReference(pod, pods)] : []),
+      ...(whenDeleted === 'Delete' && !withPod ? [controllerReference(set, statefulSets)] : []),
     ];
     const namespace = set.metadata.namespace ?? '';
     for (const { metadata } of claimsOf(set, ordinal)) {
@@ -115,15 +110,4 @@ export class Claims {
   async #find(namespace: string, name: string, signal: AbortSignal): Promise<PersistentVolumeClaim | undefined> {
     return ifFound(this.#options.client.get(persistentVolumeClaims, name, { namespace, signal }));
   }
-}
-
-function ownerReference({ kind, ...resource }: Resource, { metadata }: KubeObject): OwnerReference {
-  return {
-    apiVersion: apiVersionOf(resource),
-    kind,
-    name: metadata.name,
-    uid: metadata.uid ?? '',
-    controller: true,
-    blockOwnerDeletion: true,
-  };
 }

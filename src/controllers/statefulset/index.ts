@@ -1,6 +1,7 @@
 /** Maintains the pods and PVCs of StatefulSets. plan.ts decides; this file reads and writes the cluster. */
+
 import { errorMessage } from '../../lib/errors.ts';
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import type { ControllerRevision, StatefulSet } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
@@ -10,7 +11,7 @@ import { ControllerError } from '../errors.ts';
 import { type EventWords, OwnedPods } from '../owned-pods.ts';
 import { addControllerIndex } from '../ownership.ts';
 import { isActive } from '../pod-state.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { keepHistory, revisionLabel, templateOf, trimHistory } from '../revisions.ts';
 import { writeStatus } from '../same.ts';
 import { Claims } from './claims.ts';
@@ -18,7 +19,6 @@ import { claimStemsOf, identityLabels, ordinalOf, podOf, stemOf } from './identi
 import { planPods, planStatus } from './plan.ts';
 
 const claimsIndex = 'claims';
-const concurrency = 4;
 
 const words: EventWords<StatefulSet> = {
   created: ({ metadata }, pod) => `create Pod ${pod} in StatefulSet ${metadata.name} successful`,
@@ -45,7 +45,7 @@ export function statefulSetController(context: ControllerContext): Controller {
   addControllerIndex(revisions);
   sets.addIndex(claimsIndex, (set) => claimStemsOf(set).map((stem) => `${set.metadata.namespace}/${stem}`));
 
-  const controller = queueController(context, { name: 'statefulset', keysOf: r.statefulSets, concurrency, reconcile });
+  const controller = objectController(context, r.statefulSets, { name: 'statefulset', concurrency: 4, reconcile });
   const { queue } = controller;
   owned.follow(queue);
   sets.onChange(({ type, object }) => type === 'deleted' && claims.writes.forget(keyOf(object)));
@@ -57,15 +57,9 @@ export function statefulSetController(context: ControllerContext): Controller {
     }
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const set = sets.get(namespace, name);
-    if (!set) return;
+  async function reconcile(set: StatefulSet, signal: AbortSignal, key: string): Promise<void> {
     const staleMs = Math.max(owned.staleMs(key), claims.writes.staleMs(key));
-    if (staleMs > 0) {
-      queue.addAfter(key, staleMs);
-      return;
-    }
+    if (staleMs > 0) return queue.addAfter(key, staleMs);
     const pods = await owned.claim(set, signal);
     if (set.metadata.deletionTimestamp) {
       // The garbage collector deletes or orphans the set's dependents. Orphans must not be adopted again.
@@ -107,7 +101,7 @@ export function statefulSetController(context: ControllerContext): Controller {
 
     function made({ ordinal, revision }: { ordinal: number; revision: string }) {
       const from = history.all.find(({ metadata }) => metadata.name === revision) as ControllerRevision;
-      return podOf(set as StatefulSet, ordinal, templateOf(from), revision);
+      return podOf(set, ordinal, templateOf(from), revision);
     }
     function isUsed(revision: string): boolean {
       const used = ({ metadata }: Pod) => metadata.labels?.[revisionLabel] === revision;

@@ -3,51 +3,40 @@
  * references a PVC, so that forgotten ones can be found.
  */
 
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import { attributesClassProtection, claimProtection, volumeProtection } from '../../machinery/finalizers.ts';
-import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim, VolumeAttributesClass } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { attributesClassesOf } from '../../machinery/storage-classes.ts';
-import type { KubeObject } from '../../machinery/types.ts';
 import { podsNaming } from '../../machinery/volumes/by-claim.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 import { isKeptBy, mayGo, references, useOf, uses, withoutFinalizer } from './plan.ts';
 
 const concurrency = 2;
 
 export function claimProtectionController(context: ControllerContext): Controller {
   const { client, pods, clock } = context;
-  const claims = context.informer(r.persistentVolumeClaims);
-  const controller = queueController(context, {
+  const controller = objectController(context, r.persistentVolumeClaims, {
     name: 'pvc-protection',
-    keysOf: r.persistentVolumeClaims,
     concurrency,
+    wants: () => true,
     reconcile,
   });
   /** The latest pod list, as the keys of the PVCs in use. */
   let listed: { namespace: string; revision: number; used: ReadonlySet<string> } | undefined;
-  claims.onChange(({ type, object }) => {
-    if (type !== 'deleted') controller.queue.add(keyOf(object));
-  });
   pods.onChange(({ object }) => {
     for (const key of claimKeysOf(object)) controller.queue.add(key);
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const claim = claims.get(namespace, name);
-    if (!claim) return;
+  async function reconcile(claim: PersistentVolumeClaim, signal: AbortSignal, key: string): Promise<void> {
     if (!isKeptBy(claimProtection, claim)) return updateUseCondition(key, claim, signal);
     if (podsNaming(pods, key).some((pod) => uses(pod, key))) return;
     // A pod may just have been bound, which the cache does not show yet.
-    if (await isUsedSinceDeletion(claim, signal)) {
-      controller.queue.addAfter(key, recheckMs);
-      return;
-    }
-    await letGo(context, r.persistentVolumeClaims, withoutFinalizer(claim, claimProtection), signal);
+    if (await isUsedSinceDeletion(claim, signal)) return controller.queue.addAfter(key, recheckMs);
+    await ifFound(client.update(r.persistentVolumeClaims, withoutFinalizer(claim, claimProtection), { signal }));
   }
 
   /** A namespace's PVCs are often deleted together. One pod list covers all that were deleted before it. */
@@ -76,26 +65,18 @@ export function claimProtectionController(context: ControllerContext): Controlle
 const recheckMs = 1_000;
 
 export function volumeProtectionController(context: ControllerContext): Controller {
-  const volumes = context.informer(r.persistentVolumes);
-  const controller = queueController(context, { name: 'pv-protection', keysOf: r.persistentVolumes, concurrency, reconcile });
-  volumes.onChange(({ type, object }) => {
-    if (type !== 'deleted' && mayGo(object)) controller.queue.add(keyOf(object));
-  });
-
-  async function reconcile(name: string, signal: AbortSignal): Promise<void> {
-    const volume = volumes.get(undefined, name);
-    if (volume && mayGo(volume)) await letGo(context, r.persistentVolumes, withoutFinalizer(volume, volumeProtection), signal);
+  async function reconcile(volume: PersistentVolume, signal: AbortSignal): Promise<void> {
+    if (mayGo(volume))
+      await ifFound(context.client.update(r.persistentVolumes, withoutFinalizer(volume, volumeProtection), { signal }));
   }
-
-  return controller;
+  return objectController(context, r.persistentVolumes, { name: 'pv-protection', concurrency, wants: mayGo, reconcile });
 }
 
 export function attributesClassProtectionController(context: ControllerContext): Controller {
   const classes = context.informer(r.volumeAttributesClasses);
   const claims = context.informer(r.persistentVolumeClaims);
   const volumes = context.informer(r.persistentVolumes);
-  const keysOf = r.volumeAttributesClasses;
-  const controller = queueController(context, { name: 'vac-protection', keysOf, concurrency, reconcile });
+  const controller = objectController(context, r.volumeAttributesClasses, { name: 'vac-protection', concurrency, reconcile });
   const enqueueClass = (name: string | undefined) => {
     const found = name && classes.get(undefined, name);
     if (found && isKeptBy(attributesClassProtection, found)) controller.queue.add(found.metadata.name);
@@ -104,23 +85,15 @@ export function attributesClassProtectionController(context: ControllerContext):
   claims.onChange(({ object, previous }) => attributesClassesOf(previous ?? object).forEach(enqueueClass));
   volumes.onChange(({ object, previous }) => enqueueClass((previous ?? object).spec?.volumeAttributesClassName));
 
-  async function reconcile(name: string, signal: AbortSignal): Promise<void> {
-    const found = classes.get(undefined, name);
-    if (!found || !isKeptBy(attributesClassProtection, found)) return;
+  async function reconcile(found: VolumeAttributesClass, signal: AbortSignal): Promise<void> {
+    const { name } = found.metadata;
+    if (!isKeptBy(attributesClassProtection, found)) return;
     const isUsed =
       volumes.list().some(({ spec }) => spec?.volumeAttributesClassName === name) ||
       claims.list().some((claim) => attributesClassesOf(claim).includes(name));
-    if (!isUsed) await letGo(context, r.volumeAttributesClasses, withoutFinalizer(found, attributesClassProtection), signal);
+    const released = withoutFinalizer(found, attributesClassProtection);
+    if (!isUsed) await ifFound(context.client.update(r.volumeAttributesClasses, released, { signal }));
   }
 
   return controller;
-}
-
-async function letGo<T extends KubeObject>(
-  { client }: ControllerContext,
-  resource: r.Resource<T>,
-  object: T,
-  signal: AbortSignal,
-): Promise<void> {
-  await ifFound(client.update(resource, object, { signal }));
 }

@@ -2,6 +2,7 @@
  * Runs StorageVersionMigrations: a no-op update rewrites each object in the current storage version. For a custom resource, the
  * old versions are then dropped from the CRD's stored versions.
  */
+
 import { errorMessage } from '../../lib/errors.ts';
 import { type Condition, withCondition } from '../../machinery/conditions.ts';
 import { type CustomResourceDefinition, isEstablished, storageVersionOf } from '../../machinery/custom/definition.ts';
@@ -10,7 +11,7 @@ import * as r from '../../machinery/resources.ts';
 import { ifFound, unless } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
+import { objectController, throwIfFailed, writeAll } from '../queue-controller.ts';
 
 type Status = NonNullable<StorageVersionMigration['status']>;
 
@@ -19,17 +20,17 @@ const writesMax = 20;
 
 export function storageVersionMigrationController(context: ControllerContext): Controller {
   const { client, clock, options } = context;
-  const migrations = context.informer(r.storageVersionMigrations);
   const definitions = context.informer(r.customResourceDefinitions);
-  const keysOf = r.storageVersionMigrations;
-  const controller = queueController(context, { name: 'storage-version-migrator', keysOf, concurrency: 1, reconcile });
-  migrations.onChange(({ type, object }) => {
-    if (type !== 'deleted' && !isDone(object)) controller.queue.add(object.metadata.name);
+  const controller = objectController(context, r.storageVersionMigrations, {
+    name: 'storage-version-migrator',
+    wants: (migration) => !isDone(migration),
+    concurrency: 1,
+    reconcile,
   });
 
-  async function reconcile(name: string, signal: AbortSignal): Promise<void> {
-    const migration = migrations.get(undefined, name);
-    if (!migration?.spec || isDone(migration)) return;
+  async function reconcile(migration: StorageVersionMigration, signal: AbortSignal): Promise<void> {
+    const { name } = migration.metadata;
+    if (!migration.spec || isDone(migration)) return;
     const { group = '', resource: plural } = migration.spec.resource;
     const definition = definitions.list().find(({ spec }) => spec.group === group && spec.names.plural === plural);
     const resource =

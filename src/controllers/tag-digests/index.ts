@@ -3,13 +3,13 @@
  * image from any peer without trusting it (docs/adr/0040-shared-images.md).
  */
 
-import { keyOf, splitKey } from '../../machinery/client/informer.ts';
+import { keyOf } from '../../machinery/client/informer.ts';
 import type { TaggedImage } from '../../machinery/pods/tag-digests.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
-import type { Pod, Secret } from '../../machinery/types.ts';
+import type { Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { objectController } from '../queue-controller.ts';
 
 /** Minimum delay before resolving a tag again, after the registry was down or the tag moved back. */
 const againMs = 10 * 60_000;
@@ -22,7 +22,7 @@ export function tagDigestsController(context: ControllerContext): Controller {
   const dueMs = new Map<string, number>();
   /** Each image's digest at its last successful lookup. */
   const last = new Map<string, string>();
-  const controller = queueController(context, { name: 'tag-digests', keysOf: r.pods, concurrency: 2, reconcile });
+  const controller = objectController(context, r.pods, { name: 'tag-digests', concurrency: 2, reconcile });
   const { queue } = controller;
   const leftMs = (one: Tagged) => Math.max(0, (dueMs.get(markOf(one)) ?? 0) - clock.monotonicMs());
   const newOf = (pod: Pod) => taggedImages(pod).filter(({ image, digest }) => last.get(image) !== digest);
@@ -32,13 +32,14 @@ export function tagDigestsController(context: ControllerContext): Controller {
     if (waits.length > 0) queue.addAfter(keyOf(object), Math.min(...waits));
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = splitKey(key);
-    const pod = pods.get(namespace, name);
-    const images = pod ? newOf(pod).filter((one) => leftMs(one) === 0) : [];
-    if (!pod || images.length === 0) return;
+  async function reconcile(pod: Pod, signal: AbortSignal, key: string): Promise<void> {
+    const { namespace } = pod.metadata;
+    const images = newOf(pod).filter((one) => leftMs(one) === 0);
+    if (images.length === 0) return;
     const names = (pod.spec?.imagePullSecrets ?? []).flatMap((secret) => secret.name || []);
-    const secrets = (await Promise.all(names.map((secret) => read(namespace, secret, signal)))).flat();
+    // Pods may name secrets that do not exist.
+    const found = await Promise.all(names.map((name) => ifFound(client.get(r.secrets, name, { namespace, signal }))));
+    const secrets = found.filter((secret) => secret !== undefined);
     for (const one of images) {
       const isKnown = await options.keepTag?.({ ...one, secrets });
       if (dueMs.size >= askedMax) for (const known of [dueMs, last]) known.clear();
@@ -46,12 +47,6 @@ export function tagDigestsController(context: ControllerContext): Controller {
       if (isKnown) last.set(one.image, one.digest);
       else queue.addAfter(key, againMs);
     }
-  }
-
-  /** Pods may name secrets that do not exist. */
-  async function read(namespace: string, name: string, signal: AbortSignal): Promise<Secret[]> {
-    const secret = await ifFound(client.get(r.secrets, name, { namespace, signal }));
-    return secret ? [secret] : [];
   }
 
   return controller;

@@ -18,8 +18,6 @@ import { queueController } from '../queue-controller.ts';
 import { OutagePacer } from './outage-pacer.ts';
 import { adjustedEvictionMs, datedTaints, evictionTimeMs } from './plan.ts';
 
-const concurrency = 8;
-
 export function taintEvictionController(context: ControllerContext): Controller {
   const { client, clock, nodes, pods, nodeHealth } = context;
   const recorder = context.recorder('taint-eviction-controller');
@@ -30,7 +28,7 @@ export function taintEvictionController(context: ControllerContext): Controller 
   const pacer = new OutagePacer();
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
 
-  const controller = queueController(context, { name: 'taint-eviction', keysOf: r.pods, concurrency, reconcile });
+  const controller = queueController(context, { name: 'taint-eviction', keysOf: r.pods, concurrency: 8, reconcile });
   nodes.onChange(({ type, object, previous }) => {
     const { name } = object.metadata;
     if (type === 'deleted' || readiness(object) !== 'Unknown') pacer.forget(name);

@@ -1,17 +1,18 @@
 /** Deletes expired bootstrap tokens (Secrets of type bootstrap.kubernetes.io/token in kube-system). */
+
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
+import { tokenType } from '../bootstrap-signer/plan.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteObject, queueController } from '../queue-controller.ts';
 
-const type = 'bootstrap.kubernetes.io/token';
 const namespace = 'kube-system';
 /** Timers cannot run longer, so the token is checked again after this time. */
 const waitMsMax = 86_400_000;
 
 export function tokenCleaner(context: ControllerContext): Controller {
   const { client, clock } = context;
-  const tokens = context.informer(r.secrets, { namespace, fieldSelector: `type=${type}` });
+  const tokens = context.informer(r.secrets, { namespace, fieldSelector: `type=${tokenType}` });
   const controller = queueController(context, {
     name: 'token-cleaner',
     keysOf: (name) => ({ resource: r.secrets, namespace, name }),
@@ -27,8 +28,7 @@ export function tokenCleaner(context: ControllerContext): Controller {
     if (expiration === '') return;
     const leftMs = Date.parse(expiration) - clock.wallMs();
     if (leftMs > 0) return controller.queue.addAfter(name, Math.min(leftMs, waitMsMax));
-    const preconditions = { uid: secret.metadata.uid ?? '' };
-    await ifFound(client.delete(r.secrets, name, { namespace, preconditions, signal }));
+    await ifFound(deleteObject(client, r.secrets, secret, { signal }));
   }
 
   return controller;

@@ -2,10 +2,11 @@
  * `kubectl drain` only waits for pods. So a node with the last in-sync replica of a volume that no pod writes to gets a placeholder pod, whose
  * eviction the API refuses (src/api/subresources/replica-guard.ts). The pod has completed before it is bound, so nothing runs.
  */
+
 import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
-import { ifFound, isReason } from '../../machinery/status.ts';
+import { ifFound, unless } from '../../machinery/status.ts';
 import type { KubeObject, Node, Pod } from '../../machinery/types.ts';
 import { podsNaming } from '../../machinery/volumes/by-claim.ts';
 import {
@@ -20,7 +21,7 @@ import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { controllerOf } from '../ownership.ts';
 import { isFinished } from '../pod-state.ts';
-import { queueController } from '../queue-controller.ts';
+import { deleteObject, queueController } from '../queue-controller.ts';
 
 const bindings = { ...r.pods, kind: 'Binding' } as r.Resource<KubeObject & { target: { kind: 'Node'; name: string } }>;
 const inSyncIndex = 'in-sync-on';
@@ -51,8 +52,7 @@ export function guardPodsController(context: ControllerContext): Controller {
     if (needsGuard(node)) {
       if (!pod?.spec?.nodeName) await ensureGuardPod(node, signal);
     } else if (pod) {
-      const preconditions = { uid: pod.metadata.uid ?? '' };
-      await ifFound(client.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, preconditions, signal }));
+      await ifFound(deleteObject(client, r.pods, pod, { gracePeriodSeconds: 0, signal }));
     }
   }
 
@@ -68,9 +68,7 @@ export function guardPodsController(context: ControllerContext): Controller {
   /** Each step is idempotent, so the next leader can repeat it. */
   async function ensureGuardPod(node: string, signal: AbortSignal): Promise<void> {
     const { namespace, name } = guardPodOf(node);
-    await client.create(r.pods, guardPod(node), { namespace, signal }).catch((error: unknown) => {
-      if (!isReason(error, 'AlreadyExists')) throw error;
-    });
+    await unless('AlreadyExists', client.create(r.pods, guardPod(node), { namespace, signal }));
     const status = { phase: 'Succeeded', message: purpose };
     const pod = await client.patch(r.pods, name, 'merge', { status }, { namespace, subresource: 'status', signal });
     if (pod.spec?.nodeName) return;

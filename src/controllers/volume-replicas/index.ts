@@ -34,7 +34,6 @@ import { planVolumeReplicas, type ReplicasStep } from './plan.ts';
 import { ReplicaCandidates, sizesOf } from './replica-candidates.ts';
 import { replicaEvents } from './replica-events.ts';
 
-const concurrency = 8;
 /** Placement retry interval while no node can take a replica. */
 const lackMs = 5 * 60_000;
 /** Poll interval for pods that cannot be evicted yet, and for nodes that may be lost. */
@@ -55,7 +54,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
   const controller = queueController(context, {
     name: 'volume-copies',
     keysOf: r.persistentVolumes,
-    concurrency,
+    concurrency: 8,
     reconcile,
     start: () => nodeHealth.onChange(({ nodeName, fenced }) => fenced && enqueueMatching((record) => record.writer === nodeName)),
   });

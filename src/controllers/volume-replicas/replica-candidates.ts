@@ -4,6 +4,7 @@
  */
 
 import { keyOf } from '../../machinery/client/informer.ts';
+import { isConditionTrue } from '../../machinery/conditions.ts';
 import type { PersistentVolume, StorageClass } from '../../machinery/kind-types.ts';
 import { matchesRequired } from '../../machinery/pods/node-affinity.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
@@ -20,6 +21,7 @@ import { fittingNodesOf } from '../../machinery/volumes/replica-requests.ts';
 import type { ControllerContext } from '../context.ts';
 import { zoneLabel } from '../endpointslice/zone-hints.ts';
 import { readiness } from '../node-lifecycle/plan.ts';
+import { versionOf } from '../own-writes.ts';
 import { isFinished } from '../pod-state.ts';
 import { type ReplicaCandidate, siteFor } from './placement.ts';
 
@@ -90,7 +92,7 @@ export class ReplicaCandidates {
     return nodes.list().map((node) => {
       const { name, labels } = node.metadata;
       const isRefused = (refusals?.get(name) ?? 0) > clock.monotonicMs();
-      const isShort = nodeHealth.get(name)?.diskLow === true || hasDiskPressure(node);
+      const isShort = nodeHealth.get(name)?.diskLow === true || isConditionTrue(node, 'DiskPressure');
       return {
         name,
         zone: labels?.[zoneLabel],
@@ -172,11 +174,6 @@ export function sizesOf({ metadata, spec }: PersistentVolume): { size: number; u
     used: quantityValue(metadata.annotations?.[usedSize] ?? '0'),
   };
 }
-
-const versionOf = ({ metadata }: PersistentVolume): number => Number(metadata.resourceVersion);
-
-const hasDiskPressure = ({ status }: Node): boolean =>
-  status?.conditions?.some(({ type, status: state }) => type === 'DiskPressure' && state === 'True') ?? false;
 
 /** Ready and schedulable for the volume's pods; otherwise a replica there would be useless to them. */
 function takes(node: Node, users: readonly Pod[]): boolean {

@@ -1,10 +1,10 @@
 /** Events for changes to a volume's replicas. Pure. */
-import { type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 
-export interface ReplicaEvent {
-  type: 'Normal' | 'Warning';
+import { type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
+import type { PlannedEvent } from '../context.ts';
+
+export interface ReplicaEvent extends PlannedEvent {
   reason: 'CopyLost' | 'CopyRestored' | 'DiskFailed' | 'ReplicasDiverged' | 'RecordOutdated';
-  message: string;
 }
 
 export function replicaEvents(before: ReplicaRecord, now: ReplicaRecord): ReplicaEvent[] {

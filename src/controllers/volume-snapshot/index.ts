@@ -30,10 +30,7 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
     concurrency: 1,
     keysOf: s.volumeSnapshots,
     reconcile,
-    start: (signal) => {
-      kinds.start(signal);
-      return () => undefined;
-    },
+    start: (signal) => void kinds.start(signal),
   });
   volumes.onChange(({ object }) => {
     const { namespace, name } = object.spec?.claimRef ?? {};

@@ -6,7 +6,7 @@
 import { errorMessage } from '../../../lib/errors.ts';
 import type { PersistentVolume, VolumeAttachment } from '../../../machinery/kind-types.ts';
 import * as r from '../../../machinery/resources.ts';
-import { ifFound, isReason } from '../../../machinery/status.ts';
+import { ifFound, isReason, unless } from '../../../machinery/status.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
 import type { Pod } from '../../../machinery/types.ts';
 import { podsNaming } from '../../../machinery/volumes/by-claim.ts';
@@ -28,7 +28,6 @@ import {
   nodeIdAnnotation,
 } from './plan.ts';
 
-const concurrency = 8;
 const volumeIndex = 'volume';
 const againMs = 1_000;
 /** A fenced node stops its pods at once, then releases their volumes. */
@@ -41,7 +40,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const drivers = context.informer(r.csiDrivers);
   const attachments = context.informer(r.volumeAttachments);
   const recorder = context.recorder('attachdetach-controller');
-  const controller = queueController(context, { name: 'csi-attacher', concurrency, keysOf: objectRefOf, reconcile, start });
+  const controller = queueController(context, { name: 'csi-attacher', concurrency: 8, keysOf: objectRefOf, reconcile, start });
   const { queue } = controller;
   /** Volumes with an attachment being created. No other node may get them until the cache shows it. */
   const beginning = new Set<string>();
@@ -128,9 +127,8 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     beginning.add(name);
     try {
       const attachment = attachmentFor(volume, node, entry.nodeID, isOurs);
-      begun.note(name, await client.create(r.volumeAttachments, attachment, { signal }));
-    } catch (error) {
-      if (!isReason(error, 'AlreadyExists')) throw error;
+      const created = await unless('AlreadyExists', client.create(r.volumeAttachments, attachment, { signal }));
+      if (created) begun.note(name, created);
     } finally {
       beginning.delete(name);
     }

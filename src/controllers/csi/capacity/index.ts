@@ -16,7 +16,6 @@ import { can, type DriverServices } from '../driver-service.ts';
 import { driverParameters } from '../provisioner/plan.ts';
 import { topologiesFor } from '../provisioner/topology.ts';
 
-const concurrency = 2;
 /** Capacity poll interval. */
 const againMs = 60_000;
 /** Batches volume creations into one query. */
@@ -38,7 +37,7 @@ export function csiCapacity(context: ControllerContext, services: DriverServices
   const drivers = context.informer(r.csiDrivers);
   const classes = context.informer(r.storageClasses);
   const capacities = context.informer(r.csiStorageCapacities);
-  const controller = queueController(context, { name: 'csi-capacity', concurrency, reconcile });
+  const controller = queueController(context, { name: 'csi-capacity', concurrency: 2, reconcile });
   const { queue } = controller;
   /** Queue keys are driver names and the keys of this map. */
   const targets = new Map<string, CapacityTarget>();

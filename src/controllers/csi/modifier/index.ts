@@ -1,20 +1,24 @@
 /** Modifies CSI volumes whose PVCs request another VolumeAttributesClass. */
+
 import { errorMessage } from '../../../lib/errors.ts';
-import { keyOf, splitKey } from '../../../machinery/client/informer.ts';
+import { keyOf } from '../../../machinery/client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim, VolumeAttributesClass } from '../../../machinery/kind-types.ts';
 import * as r from '../../../machinery/resources.ts';
 import { isGrpcError } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
-import { queueController } from '../../queue-controller.ts';
+import { objectController } from '../../queue-controller.ts';
 import { type ClaimStatusUpdate, updateClaimStatus } from '../claim-status.ts';
 import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
-import { cannotModify, isChanging, modifySecretOf, whyNotModified } from './plan.ts';
+import { secretIn } from '../secret-refs.ts';
+import { cannotModify, isChanging, modifySecret, whyNotModified } from './plan.ts';
 
-const concurrency = 4;
 /** Retry delay after a refusal. A different or previously missing class is tried at once. */
 const refusedMs = 300_000;
 const modifying = 'ModifyingVolume';
 const failed = 'ModifyVolumeError';
+const progress = (status: string, target: string) => ({
+  modifyVolumeStatus: { status, targetVolumeAttributesClassName: target },
+});
 
 export function csiModifier(context: ControllerContext, services: DriverServices): Controller {
   const { client } = context;
@@ -22,7 +26,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
   const volumes = context.informer(r.persistentVolumes);
   const classes = context.informer(r.volumeAttributesClasses);
   const recorder = context.recorder('csi-modifier');
-  const controller = queueController(context, { name: 'csi-modifier', concurrency, keysOf: r.persistentVolumeClaims, reconcile });
+  const controller = objectController(context, r.persistentVolumeClaims, { name: 'csi-modifier', concurrency: 4, reconcile });
   const { queue } = controller;
   claims.onChange(({ type, object, previous }) => {
     const isNew = object.spec?.volumeAttributesClassName !== previous?.spec?.volumeAttributesClassName;
@@ -36,10 +40,8 @@ export function csiModifier(context: ControllerContext, services: DriverServices
     }
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const claim = claims.get(namespace, name);
-    if (!claim || !isChanging(claim)) return;
+  async function reconcile(claim: PersistentVolumeClaim, signal: AbortSignal, key: string): Promise<void> {
+    if (!isChanging(claim)) return;
     const volume = volumes.get(undefined, claim.spec?.volumeName ?? '');
     const driver = volume?.spec?.csi?.driver ?? '';
     if (!volume || (await services.sideCars.serves(driver, 'csi-resizer'))) return queue.addAfter(key, rediscoverMs);
@@ -57,11 +59,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
     if (present?.status !== 'Pending') {
       // Keep the target of a modification that has already started.
       const target = present?.targetVolumeAttributesClassName ?? claim.spec!.volumeAttributesClassName!;
-      await updateStatus(
-        claim,
-        { fields: { modifyVolumeStatus: { status: 'Pending', targetVolumeAttributesClassName: target } } },
-        signal,
-      );
+      await updateStatus(claim, { fields: progress('Pending', target) }, signal);
     }
     recorder.record(claim, 'Warning', 'VolumeModifyFailed', why);
     queue.addAfter(keyOf(claim), refusedMs);
@@ -74,15 +72,14 @@ export function csiModifier(context: ControllerContext, services: DriverServices
     service: Service,
     signal: AbortSignal,
   ): Promise<void> {
-    const status = (of: string) => ({ modifyVolumeStatus: { status: of, targetVolumeAttributesClassName: name } });
     const message = 'ModifyVolume operation in progress.';
-    await updateStatus(claim, { fields: status('InProgress'), condition: { type: modifying, message } }, signal);
+    await updateStatus(claim, { fields: progress('InProgress', name), condition: { type: modifying, message } }, signal);
     const about = `volume ${claim.metadata.name} with vac ${name}`;
     recorder.record(claim, 'Normal', 'VolumeModify', `external resizer is modifying ${about}`);
     try {
       await services.call(service, 'csi.v1.Controller/ControllerModifyVolume', {
         volumeId: volume.spec!.csi!.volumeHandle,
-        secrets: await services.secret(modifySecretOf(volume), signal),
+        secrets: await services.secret(secretIn(volume, modifySecret), signal),
         mutableParameters: parameters,
       });
     } catch (error) {
@@ -90,7 +87,7 @@ export function csiModifier(context: ControllerContext, services: DriverServices
       const why = errorMessage(error);
       const condition = { type: failed, message: `ModifyVolume failed with error: ${why}. Waiting for retry.` };
       const isRefused = isGrpcError(error, 'InvalidArgument');
-      await updateStatus(claim, { fields: status(isRefused ? 'Infeasible' : 'InProgress'), condition }, signal);
+      await updateStatus(claim, { fields: progress(isRefused ? 'Infeasible' : 'InProgress', name), condition }, signal);
       recorder.record(claim, 'Warning', 'VolumeModifyFailed', why);
       if (!isRefused) throw error;
       queue.addAfter(keyOf(claim), refusedMs);

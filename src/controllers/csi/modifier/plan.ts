@@ -8,11 +8,6 @@ export const modifySecret = {
   namespace: 'volume.kubernetes.io/controller-modify-secret-namespace',
 };
 
-export function modifySecretOf({ metadata: { annotations } }: PersistentVolume): { name?: string; namespace?: string } {
-  const { [modifySecret.name]: name, [modifySecret.namespace]: namespace } = annotations ?? {};
-  return { ...(name ? { name } : {}), ...(namespace ? { namespace } : {}) };
-}
-
 /** Also true until a cancelled change is rolled back: the driver may have applied part of it. */
 export function isChanging({ spec, status }: PersistentVolumeClaim): boolean {
   const wanted = spec?.volumeAttributesClassName;

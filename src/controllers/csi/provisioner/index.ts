@@ -18,14 +18,15 @@ import { dataSourceOf, snapshotGroup, volumeSnapshotContents, volumeSnapshots } 
 import { controllerCapabilities } from '../../../protocols/csi/calls.ts';
 import { GrpcError, isGrpcError, isUncertain } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
-import { queueController } from '../../queue-controller.ts';
+import { objectRefOf, queueController } from '../../queue-controller.ts';
 import { withoutFinalizer } from '../../storage-protection/plan.ts';
 import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
 import { cannotModify, otherDriver } from '../modifier/plan.ts';
+import { secretIn } from '../secret-refs.ts';
 import { claimParameters, inSameDir, refusesClaimParameters } from './claim-directories.ts';
 import {
   defaultFsType,
-  deletionSecretOf,
+  deletionSecret,
   isOnlyRead,
   isReleased,
   needsVolume,
@@ -40,7 +41,6 @@ import {
 import { handleOfSnapshot } from './snapshot-source.ts';
 import { topologyRequirementsFor } from './topology.ts';
 
-const concurrency = 8;
 const claimPrefix = 'claim/';
 const volumePrefix = 'volume/';
 
@@ -52,7 +52,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
   const drivers = context.informer(r.csiDrivers);
   const attachments = context.informer(r.volumeAttachments);
   const recorder = context.recorder('csi-provisioner');
-  const controller = queueController(context, { name: 'csi-provisioner', concurrency, keysOf: objectRefOf, reconcile });
+  const controller = queueController(context, { name: 'csi-provisioner', concurrency: 8, keysOf, reconcile });
   const { queue } = controller;
   /** PVCs with an unconfirmed CreateVolume call. If the PVC is deleted meanwhile, the volume must not leak. */
   const begun = new Map<string, PersistentVolumeClaim>();
@@ -214,7 +214,7 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
         const service = await services.find(csi!.driver, { unless: 'csi-provisioner', near: services.nodeNear(volume) });
         if (!service) return queue.addAfter(`${volumePrefix}${name}`, rediscoverMs);
         // The Secret may be gone with the PVC's namespace. Most drivers do not need it to delete.
-        const secrets = (await ifFound(services.secret(deletionSecretOf(volume), signal))) ?? {};
+        const secrets = (await ifFound(services.secret(secretIn(volume, deletionSecret), signal))) ?? {};
         // The cache may be stale: the policy may now be Retain, or the volume bound again. That update requeues the key.
         const current = await ifFound(client.get(r.persistentVolumes, name, { signal }));
         if (current?.metadata.uid !== uid || !isReleased(current) || !sameJson(current.spec, volume.spec)) return;
@@ -244,8 +244,7 @@ function isWaiting({ metadata, spec }: PersistentVolumeClaim): boolean {
   return !spec?.volumeName && !metadata.deletionTimestamp && metadata.annotations?.[storageProvisioners[0]] !== undefined;
 }
 
-function objectRefOf(key: string) {
+function keysOf(key: string) {
   if (key.startsWith(volumePrefix)) return { resource: r.persistentVolumes, name: key.slice(volumePrefix.length) };
-  const { namespace, name } = splitKey(key.slice(claimPrefix.length));
-  return { resource: r.persistentVolumeClaims, ...(namespace ? { namespace } : {}), name };
+  return objectRefOf(r.persistentVolumeClaims, key.slice(claimPrefix.length));
 }

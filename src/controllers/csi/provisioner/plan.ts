@@ -1,4 +1,5 @@
 /** Builds the CreateVolume request for a PVC, and the PersistentVolume for the result. Pure. */
+
 import type {
   CsiDriver,
   PersistentVolume,
@@ -12,18 +13,14 @@ import type { VolumeSnapshotContent } from '../../../machinery/volumes/snapshots
 import type { CsiVolume, RequestOf } from '../../../protocols/csi/calls.ts';
 import { capabilityOf } from '../../../protocols/csi/volumes.ts';
 import { modifySecret } from '../modifier/plan.ts';
+import { type SecretRef, secretAnnotations } from '../secret-refs.ts';
 
 /** Keeps the object until the driver has deleted the volume. Sidecars use the same name. */
 export const provisionerFinalizer = 'external-provisioner.volume.kubernetes.io/finalizer';
-const deletionSecret = {
+export const deletionSecret = {
   name: 'volume.kubernetes.io/provisioner-deletion-secret-name',
   namespace: 'volume.kubernetes.io/provisioner-deletion-secret-namespace',
 };
-
-export interface SecretRef {
-  name: string;
-  namespace: string;
-}
 
 /** StorageClass parameters that are for the cluster, not the driver. */
 export interface ClassSettings {
@@ -57,7 +54,7 @@ const defaultSecret = 'secret';
 /** Derived from the PVC, so a retry finds the first call's volume. */
 export const volumeNameOf = ({ metadata }: PersistentVolumeClaim) => `pvc-${metadata.uid}`;
 
-export function driverParameters({ parameters = {} }: StorageClass): Record<string, string> {
+export function driverParameters({ parameters = {} }: Pick<StorageClass, 'parameters'> = {}): Record<string, string> {
   return Object.fromEntries(Object.entries(parameters).filter(([key]) => !key.startsWith(prefix)));
 }
 
@@ -172,14 +169,11 @@ export function volumeFor(
     const matchExpressions = Object.entries(segments).map(([key, value]) => ({ key, operator: 'In', values: [value] }));
     return matchExpressions.length > 0 ? [{ matchExpressions }] : [];
   });
-  const annotations: Record<string, string> = { [provisionedBy]: driver };
-  if (provisioner)
-    Object.assign(annotations, { [deletionSecret.name]: provisioner.name, [deletionSecret.namespace]: provisioner.namespace });
-  if (controllerModify)
-    Object.assign(annotations, {
-      [modifySecret.name]: controllerModify.name,
-      [modifySecret.namespace]: controllerModify.namespace,
-    });
+  const annotations: Record<string, string> = {
+    [provisionedBy]: driver,
+    ...secretAnnotations(deletionSecret, provisioner),
+    ...secretAnnotations(modifySecret, controllerModify),
+  };
   const spec: PersistentVolume['spec'] = {
     accessModes: claim.spec?.accessModes ?? [],
     // 0 means that the size is unknown.
@@ -203,11 +197,6 @@ export function volumeFor(
     ...(terms.length > 0 ? { nodeAffinity: { required: { nodeSelectorTerms: terms } } } : {}),
   };
   return { metadata: { name: volumeNameOf(claim), annotations, finalizers: [provisionerFinalizer] }, spec };
-}
-
-export function deletionSecretOf({ metadata: { annotations } }: PersistentVolume): Partial<SecretRef> {
-  const { [deletionSecret.name]: name, [deletionSecret.namespace]: namespace } = annotations ?? {};
-  return { ...(name ? { name } : {}), ...(namespace ? { namespace } : {}) };
 }
 
 /** Whether the driver must delete the volume now: its PVC is gone, and it is not retained. */

@@ -13,7 +13,7 @@ import { claimKeysOf } from '../../../machinery/volumes/pod-claims.ts';
 import { controllerCapabilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, publishedPath, stagedPath, useOf } from '../../../protocols/csi/volumes.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
-import { queueController } from '../../queue-controller.ts';
+import { objectController } from '../../queue-controller.ts';
 import { uses } from '../../storage-protection/plan.ts';
 import { driverVolumeOf } from '../attacher/plan.ts';
 import { type ClaimStatusUpdate, updateClaimStatus } from '../claim-status.ts';
@@ -29,9 +29,11 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
   const claims = context.informer(r.persistentVolumeClaims);
   const volumes = context.informer(r.persistentVolumes);
   const recorder = context.recorder('csi-resizer');
-  const controller = queueController(context, { name: 'csi-resizer', concurrency, keysOf: r.persistentVolumeClaims, reconcile });
-  claims.onChange(({ type, object }) => {
-    if (type !== 'deleted' && isGrowing(object)) controller.queue.add(keyOf(object));
+  const controller = objectController(context, r.persistentVolumeClaims, {
+    name: 'csi-resizer',
+    concurrency,
+    wants: isGrowing,
+    reconcile,
   });
   pods.onChange(({ type, object, previous }) => {
     if (type === 'deleted' || !hasVolumes(object) || (previous && hasVolumes(previous))) return;
@@ -41,12 +43,10 @@ export function csiResizer(context: ControllerContext, services: DriverServices)
     }
   });
 
-  async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const { namespace, name } = splitKey(key);
-    const claim = claims.get(namespace, name);
-    const volume = volumes.get(undefined, claim?.spec?.volumeName ?? '');
+  async function reconcile(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void> {
+    const volume = volumes.get(undefined, claim.spec?.volumeName ?? '');
     const csi = driverVolumeOf(volume);
-    if (!claim || !volume || !csi || !isGrowing(claim)) return;
+    if (!volume || !csi || !isGrowing(claim)) return;
     const wanted = claim.spec?.resources?.requests?.storage ?? '0';
     try {
       if (compareQuantities(volume.spec?.capacity?.storage ?? '0', wanted) < 0) await growStorage(claim, volume, wanted, signal);

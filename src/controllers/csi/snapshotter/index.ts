@@ -13,15 +13,15 @@ import * as s from '../../../machinery/volumes/snapshots.ts';
 import type { CsiSnapshot } from '../../../protocols/csi/calls.ts';
 import { isUncertain } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
-import { queueController } from '../../queue-controller.ts';
+import { deleteUnchanged, objectRefOf, queueController } from '../../queue-controller.ts';
 import { withoutFinalizer } from '../../storage-protection/plan.ts';
 import type { SnapshotKinds } from '../../volume-snapshot/snapshot-kinds.ts';
 import { SnapshotWriter } from '../../volume-snapshot/snapshot-writer.ts';
 import { isOf } from '../../volume-snapshot/source.ts';
 import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
+import { driverParameters } from '../provisioner/plan.ts';
 import * as p from './plan.ts';
 
-const concurrency = 4;
 const contentPrefix = 'content/';
 /** Poll interval while a snapshot is not ready. */
 const unreadyMs = 2_000;
@@ -34,12 +34,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
   const volumes = context.informer(r.persistentVolumes);
   const recorder = context.recorder('snapshot-controller');
   const writer = new SnapshotWriter(client, clock, recorder);
-  const { queue, ...controller } = queueController(context, {
-    name: 'csi-snapshotter',
-    concurrency,
-    keysOf: objectRefOf,
-    reconcile,
-  });
+  const { queue, ...controller } = queueController(context, { name: 'csi-snapshotter', concurrency: 4, keysOf, reconcile });
   const keyOfContent = ({ metadata }: s.VolumeSnapshotContent) => `${contentPrefix}${metadata.name}`;
   kinds.onChange((kind, object) => {
     if (kind === s.volumeSnapshots) {
@@ -75,14 +70,8 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     } catch (error) {
       signal.throwIfAborted();
       if (isReason(error, 'Conflict')) throw error;
-      const deletes = plan.step === 'delete';
-      const what = deletes ? 'Failed to delete snapshot' : 'Failed to create snapshot';
-      recorder.record(
-        content,
-        'Warning',
-        deletes ? 'SnapshotDeleteError' : 'SnapshotCreationFailed',
-        `${what}: ${errorMessage(error)}`,
-      );
+      const [reason, verb] = plan.step === 'delete' ? ['SnapshotDeleteError', 'delete'] : ['SnapshotCreationFailed', 'create'];
+      recorder.record(content, 'Warning', reason, `Failed to ${verb} snapshot: ${errorMessage(error)}`);
       if (!isReason(error, 'NotFound')) await fail(content, errorMessage(error), signal);
       throw error;
     }
@@ -152,7 +141,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     // Written first, since the response may be lost.
     await annotate(content, 'yes', signal);
     try {
-      const request = { sourceVolumeId, name: p.snapshotNameOf(content), parameters: p.parametersOf(snapshotClass), secrets };
+      const request = { sourceVolumeId, name: p.snapshotNameOf(content), parameters: driverParameters(snapshotClass), secrets };
       const { snapshot } = await services.call(service, 'csi.v1.Controller/CreateSnapshot', request);
       if (!snapshot?.snapshotId) throw new Error('the CSI driver returned a snapshot without an ID');
       return snapshot;
@@ -170,14 +159,10 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     return found;
   }
 
-  const annotate = ({ metadata }: s.VolumeSnapshotContent, value: 'yes' | null, signal: AbortSignal) =>
-    client.patch(
-      s.volumeSnapshotContents,
-      metadata.name,
-      'merge',
-      { metadata: { annotations: { [p.beingCreated]: value } } },
-      { signal },
-    );
+  function annotate({ metadata }: s.VolumeSnapshotContent, value: 'yes' | null, signal: AbortSignal) {
+    const patch = { metadata: { annotations: { [p.beingCreated]: value } } };
+    return client.patch(s.volumeSnapshotContents, metadata.name, 'merge', patch, { signal });
+  }
 
   async function writeContentStatus(content: s.VolumeSnapshotContent, found: CsiSnapshot, signal: AbortSignal): Promise<void> {
     const status = p.contentStatus(found, clock.wallMs());
@@ -209,18 +194,12 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
         return writer.refuse(snapshot, plan.reason, plan.message, signal);
       case 'protect':
         return writer.protect(snapshot, signal);
-      case 'make':
-        await unless(
-          'AlreadyExists',
-          client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, p.contentOf(snapshot, plan), { signal }),
-        );
-        recorder.record(
-          snapshot,
-          'Normal',
-          'CreatingSnapshot',
-          `Waiting for a snapshot ${namespace}/${name} to be created by the CSI driver.`,
-        );
-        return;
+      case 'make': {
+        const content = p.contentOf(snapshot, plan);
+        await unless('AlreadyExists', client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, content, { signal }));
+        const message = `Waiting for a snapshot ${namespace}/${name} to be created by the CSI driver.`;
+        return recorder.record(snapshot, 'Normal', 'CreatingSnapshot', message);
+      }
       case 'bind': {
         const { uid } = snapshot.metadata;
         const { metadata, spec } = plan.content;
@@ -234,12 +213,9 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       case 'wait':
         queue.addAfter(keyOf(snapshot), claimMs);
         return writer.wait(snapshot);
-      case 'delete': {
+      case 'delete':
         // The policy that was read must still hold.
-        const { name: content, uid = '', resourceVersion = '' } = plan.content.metadata;
-        await ifFound(client.delete(s.volumeSnapshotContents, content, { preconditions: { uid, resourceVersion }, signal }));
-        return;
-      }
+        return ifFound(deleteUnchanged(client, s.volumeSnapshotContents, plan.content, { signal }));
       case 'release':
         return writer.release(snapshot, signal);
     }
@@ -248,8 +224,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
   return controller;
 }
 
-function objectRefOf(key: string) {
+function keysOf(key: string) {
   if (key.startsWith(contentPrefix)) return { resource: s.volumeSnapshotContents, name: key.slice(contentPrefix.length) };
-  const { namespace, name } = splitKey(key);
-  return { resource: s.volumeSnapshots, ...(namespace ? { namespace } : {}), name };
+  return objectRefOf(s.volumeSnapshots, key);
 }

@@ -2,6 +2,7 @@
  * Plans the next step for a CSI VolumeSnapshot and its VolumeSnapshotContent. Names and annotations match the upstream snapshot
  * controller and sidecar, so that either can take over. Pure.
  */
+
 import { ownProperty } from '../../../lib/own-property.ts';
 import { formatBytes } from '../../../machinery/quantity.ts';
 import { modeOf } from '../../../machinery/volumes/binding.ts';
@@ -15,7 +16,8 @@ import {
 } from '../../../machinery/volumes/snapshots.ts';
 import type { CsiSnapshot } from '../../../protocols/csi/calls.ts';
 import { boundFinalizer, driverOf, isNeeded, isOf, type Known, type Source, sourceOf } from '../../volume-snapshot/source.ts';
-import type { SecretRef } from '../provisioner/plan.ts';
+import { prefix } from '../provisioner/plan.ts';
+import { type SecretRef, secretAnnotations, secretIn } from '../secret-refs.ts';
 
 /** Keeps a content until the driver has deleted its snapshot. */
 export const contentFinalizer = 'snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection';
@@ -26,8 +28,7 @@ const deletionSecret = {
   name: 'snapshot.storage.kubernetes.io/deletion-secret-name',
   namespace: 'snapshot.storage.kubernetes.io/deletion-secret-namespace',
 };
-const reserved = 'csi.storage.k8s.io/';
-const secretKeys = { name: `${reserved}snapshotter-secret-name`, namespace: `${reserved}snapshotter-secret-namespace` };
+const secretKeys = { name: `${prefix}snapshotter-secret-name`, namespace: `${prefix}snapshotter-secret-namespace` };
 
 export type SnapshotPlan =
   | { step: 'none' }
@@ -82,8 +83,7 @@ function planGiven(
 /** Throws an Error if the class has an incomplete secret reference. */
 export function contentOf(snapshot: VolumeSnapshot, { snapshotClass, original }: Source) {
   const { name, namespace = '', uid = '' } = snapshot.metadata;
-  const secret = secretOf(snapshotClass, snapshot);
-  const annotations = secret ? { [deletionSecret.name]: secret.name, [deletionSecret.namespace]: secret.namespace } : {};
+  const annotations = secretAnnotations(deletionSecret, secretOf(snapshotClass, snapshot));
   return {
     metadata: { name: `snapcontent-${uid}`, annotations, finalizers: [contentFinalizer] },
     spec: {
@@ -111,15 +111,7 @@ function secretOf({ parameters = {} }: VolumeSnapshotClass, { metadata }: Volume
   throw new Error('either name and namespace for snapshotter secrets specified, Both must be specified');
 }
 
-export function secretOfContent({ metadata: { annotations = {} } }: VolumeSnapshotContent): Partial<SecretRef> {
-  const { [deletionSecret.name]: name, [deletionSecret.namespace]: namespace } = annotations;
-  return { ...(name ? { name } : {}), ...(namespace ? { namespace } : {}) };
-}
-
-/** The class's parameters that are for the driver. */
-export function parametersOf(snapshotClass: VolumeSnapshotClass | undefined): Record<string, string> {
-  return Object.fromEntries(Object.entries(snapshotClass?.parameters ?? {}).filter(([key]) => !key.startsWith(reserved)));
-}
+export const secretOfContent = (content: VolumeSnapshotContent) => secretIn(content, deletionSecret);
 
 export type ContentPlan =
   | { step: 'none' }
