@@ -2,10 +2,10 @@
 
 import type { Clock } from '../lib/clock.ts';
 import type { Client } from '../machinery/client/client.ts';
+import { conditionOf, withCondition } from '../machinery/conditions.ts';
 import { pods, type Resource } from '../machinery/resources.ts';
 import { ifFound, isReason } from '../machinery/status.ts';
-import { timestamp } from '../machinery/timestamps.ts';
-import type { KubeObject, Pod, PodCondition } from '../machinery/types.ts';
+import type { KubeObject, Pod } from '../machinery/types.ts';
 import { fitsOn } from '../machinery/volumes/replica-requests.ts';
 
 interface Binding extends KubeObject {
@@ -33,11 +33,8 @@ export class Binder {
   async bind(pod: Pod, nodeName: string): Promise<void> {
     const { client, signal } = this.#options;
     const { namespace = '', name, uid } = pod.metadata;
-    await client.create(
-      bindings,
-      { metadata: { namespace, name, ...(uid ? { uid } : {}) }, target: { apiVersion: 'v1', kind: 'Node', name: nodeName } },
-      { subresource: 'binding', namespace, name, signal },
-    );
+    const binding = { metadata: { namespace, name, uid }, target: { apiVersion: 'v1', kind: 'Node', name: nodeName } };
+    await client.create(bindings, binding, { subresource: 'binding', namespace, name, signal });
   }
 
   /** `nominatedNodeName` is the node where victims are preempted; '' clears it, undefined leaves it unchanged. */
@@ -47,14 +44,12 @@ export class Binder {
     message: string,
     nominatedNodeName = pod.status?.nominatedNodeName ?? '',
   ): Promise<void> {
-    const previous = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
+    const previous = conditionOf(pod, 'PodScheduled');
     const isUnchanged = previous?.status === 'False' && previous.reason === reason && previous.message === message;
     if (isUnchanged && nominatedNodeName === (pod.status?.nominatedNodeName ?? '')) return;
     const condition = { type: 'PodScheduled', status: 'False', reason, message, observedGeneration: pod.metadata.generation };
-    await this.#patchStatus(pod, {
-      conditions: this.#withCondition(pod, condition),
-      nominatedNodeName: nominatedNodeName || null,
-    });
+    const conditions = this.#withCondition(pod, condition);
+    await this.#patchStatus(pod, { conditions, nominatedNodeName: nominatedNodeName || null });
   }
 
   /** Asks for replicas of the pod's volumes on one of these nodes. An empty list withdraws the request. */
@@ -95,13 +90,8 @@ export class Binder {
     }
   }
 
-  #withCondition({ status }: Pod, condition: PodCondition): PodCondition[] {
-    const now = timestamp(this.#options.clock.wallMs());
-    const conditions = status?.conditions ?? [];
-    const previous = conditions.find(({ type }) => type === condition.type);
-    const since = previous?.status === condition.status ? (previous.lastTransitionTime ?? now) : now;
-    const next = { ...condition, lastTransitionTime: since };
-    return previous ? conditions.map((each) => (each === previous ? next : each)) : [...conditions, next];
+  #withCondition({ status }: Pod, condition: Parameters<typeof withCondition>[1]) {
+    return withCondition(status?.conditions, condition, this.#options.clock.wallMs(), { always: true });
   }
 
   async #patchStatus(pod: Pod, status: object): Promise<void> {

@@ -1,4 +1,5 @@
 /** Per-node volume limits and free capacity, as CSI drivers report them. */
+
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -9,7 +10,7 @@ import type { CsiStorageCapacity, PersistentVolumeClaim, StorageClass } from '..
 import { compareQuantities, quantityValue } from '../machinery/quantity.ts';
 import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
-import type { LabelSelector, Node } from '../machinery/types.ts';
+import type { KubeObject, LabelSelector, Node } from '../machinery/types.ts';
 
 export interface WatchOptions {
   readonly client: Client;
@@ -28,10 +29,10 @@ export class DriverStorage {
     this.#nodes = new Informer({ ...options, resource: r.csiNodes });
     this.#drivers = new Informer({ ...options, resource: r.csiDrivers });
     this.#capacities = new Informer({ ...options, resource: r.csiStorageCapacities });
-    for (const informer of this.informers) informer.onChange(onChange);
+    for (const informer of [this.#nodes, this.#drivers, this.#capacities]) informer.onChange(onChange);
   }
 
-  get informers() {
+  get informers(): Pick<Informer<KubeObject>, 'start' | 'synced'>[] {
     return [this.#nodes, this.#drivers, this.#capacities];
   }
 

@@ -2,6 +2,7 @@
  * The scheduler, which runs on the leader. Decisions are sequential, on a cache that includes assumed pods; bindings run
  * concurrently. It writes bindings, the PodScheduled condition and events, and preempts pods of lower priority.
  */
+
 import type { Clock } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -10,6 +11,7 @@ import { TimeSlicer } from '../lib/time-slicer.ts';
 import type { Client } from '../machinery/client/client.ts';
 import { EventRecorder } from '../machinery/client/events.ts';
 import { Informer, keyOf } from '../machinery/client/informer.ts';
+import type { Change } from '../machinery/client/informer-cache.ts';
 import { LoopProgress } from '../machinery/client/loop-progress.ts';
 import type { SharedInformerCaches } from '../machinery/client/shared-informer-caches.ts';
 import type { RecordDecision } from '../machinery/decisions.ts';
@@ -94,8 +96,6 @@ export async function startScheduler(options: StartSchedulerOptions, signal: Abo
   }
 }
 
-type ChangeOf<T> = { type: 'added' | 'updated' | 'deleted'; object: T; previous?: T };
-
 /**
  * The pod fields that affect scheduling: labels for inter-pod rules, controllers for the default spread, generated claims for
  * devices.
@@ -141,14 +141,12 @@ class Scheduler {
     this.#progress.add(loopName);
     this.#signal = signal;
     this.#pods = pods;
-    this.volumes = new VolumeBinder(options, () => {
-      this.#changed('volumes');
-      this.#wake?.();
-    });
-    this.devices = new DeviceBinder(options, (change) => {
+    const onChange = (change: ClusterChange) => {
       this.#changed(change);
       this.#wake?.();
-    });
+    };
+    this.volumes = new VolumeBinder(options, () => onChange('volumes'));
+    this.devices = new DeviceBinder(options, onChange);
     services.addIndex(portIndex, (service) => servicePorts(service).map(portKey));
     const servicesAt = (port: Port) => services.byIndex(portIndex, portKey(port));
     this.#cache = new ClusterCache(this.volumes, options.settings?.defaultSpread, servicesAt, this.devices);
@@ -180,7 +178,7 @@ class Scheduler {
     });
   }
 
-  nodeChanged({ type, object, previous }: ChangeOf<Node>): void {
+  nodeChanged({ type, object, previous }: Change<Node>): void {
     if (type === 'deleted') {
       this.#cache.removeNode(object.metadata.name);
       this.#changed('node-gone');
@@ -193,20 +191,20 @@ class Scheduler {
     this.#wake?.();
   }
 
-  namespaceChanged({ type, object, previous }: ChangeOf<Namespace>): void {
+  namespaceChanged({ type, object, previous }: Change<Namespace>): void {
     if (type === 'deleted') this.#cache.removeNamespace(object.metadata.name);
     else this.#cache.setNamespace(object);
     if (differ(object.metadata.labels, previous?.metadata.labels)) this.#changed('namespace-labels');
     this.#wake?.();
   }
 
-  serviceChanged({ previous }: ChangeOf<Service>): void {
+  serviceChanged({ previous }: Change<Service>): void {
     if (!previous || servicePorts(previous).length === 0) return;
     this.#changed('node-ports');
     this.#wake?.();
   }
 
-  podChanged({ type, object, previous }: ChangeOf<Pod>): void {
+  podChanged({ type, object, previous }: Change<Pod>): void {
     const key = keyOf(object);
     const uid = object.metadata.uid ?? '';
     const finished = object.status?.phase === 'Succeeded' || object.status?.phase === 'Failed';

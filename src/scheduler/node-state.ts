@@ -31,14 +31,11 @@ export class NodeState {
     this.unschedulable = node.spec?.unschedulable === true;
     this.taints = node.spec?.taints ?? [];
     const allocatable = node.status?.allocatable ?? {};
+    const others = Object.entries(allocatable).filter(([name]) => isScalarResource(name));
     this.allocatable = {
       ...measuresOf(allocatable),
       pods: allocatable.pods === undefined ? 0 : bytesOf(allocatable.pods),
-      others: new Map(
-        Object.entries(allocatable).flatMap(([name, amount]) =>
-          isScalarResource(name) ? [[name, bytesOf(amount)] as const] : [],
-        ),
-      ),
+      others: new Map(others.map(([name, amount]) => [name, bytesOf(amount)])),
     };
     this.imageBytes = new Map(
       (node.status?.images ?? []).flatMap(({ names, sizeBytes }) =>

@@ -84,11 +84,9 @@ export class PendingPods {
   park(pending: PendingPod, failedBy: ReadonlySet<string>, isPassing = false): void {
     const nowMs = this.#clock.monotonicMs();
     const retryAtMs = nowMs + (isPassing ? passingMs : retryDelayMs(pending.attempts));
-    this.#noteParked({ ...pending, failedBy });
-    this.#entries.set(pending.key, {
-      pending: { ...pending, failedBy },
-      state: { in: 'parked', sinceMs: nowMs, retryAtMs },
-    });
+    const parked = { ...pending, failedBy };
+    this.#noteParked(parked);
+    this.#entries.set(pending.key, { pending: parked, state: { in: 'parked', sinceMs: nowMs, retryAtMs } });
     this.#ripeAtMs = Math.min(this.#ripeAtMs, nowMs + parkedMsMax);
   }
 

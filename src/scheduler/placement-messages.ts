@@ -177,11 +177,10 @@ function holderMessage(holders: NonNullable<Refusal['holders']>, count: number):
         };
       case 'program':
         return { who: `port ${port} in use by a process on the host`, fix: `stop the process that listens on port ${port}` };
-      default:
-        return {
-          who: `port ${port} in use by ${name ? `${what} ${name}` : `another ${what}`}`,
-          fix: `free port ${port} from ${name ? `${what} ${name}` : `another ${what}`}`,
-        };
+      default: {
+        const holder = name ? `${what} ${name}` : `another ${what}`;
+        return { who: `port ${port} in use by ${holder}`, fix: `free port ${port} from ${holder}` };
+      }
     }
   });
   const fixes = [...new Set(descriptions.map(({ fix }) => fix)), 'use another host port'];

@@ -40,14 +40,9 @@ export function fixesOf({ metadata }: Pod, placement: Recorded): string[] {
 export function placementOf({ node, nodes, preemption }: Decision): Recorded {
   if (node === undefined) {
     const refusals = refusalsOf(nodes);
-    const hosts = nodes.length;
-    if (typeof preemption !== 'object') return { type: 'unplaced', machines: hosts, refusals, ...(preemption && { preemption }) };
-    return {
-      type: 'unplaced',
-      machines: hosts,
-      refusals,
-      preemption: { node: preemption.node, victims: preemption.victims.length },
-    };
+    const unplaced = { type: 'unplaced', machines: nodes.length, refusals } as const;
+    if (typeof preemption !== 'object') return { ...unplaced, ...(preemption && { preemption }) };
+    return { ...unplaced, preemption: { node: preemption.node, victims: preemption.victims.length } };
   }
   let [fitting, points] = [0, 0];
   let next: { node: string; points: number } | undefined;

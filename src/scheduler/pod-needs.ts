@@ -86,12 +86,10 @@ function heldBy({ spec, status }: Pod): Map<string, Held> | undefined {
   );
   if (!differs) return undefined;
   const infeasible = isInfeasible(status);
-  return new Map(
-    statuses.map(({ name, allocatedResources, resources }) => [
-      name,
-      { amounts: [allocatedResources, resources?.requests], infeasible },
-    ]),
-  );
+  const held = new Map<string, Held>();
+  for (const { name, allocatedResources, resources } of statuses)
+    held.set(name, { amounts: [allocatedResources, resources?.requests], infeasible });
+  return held;
 }
 
 function isInfeasible(status: Pod['status']): boolean {

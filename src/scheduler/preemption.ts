@@ -2,7 +2,9 @@
  * Chooses lower-priority victims so that an unschedulable pod fits. Prefers the node with the fewest disruption budget
  * violations, then the least important victims, then the fewest. Pure: pods removed for a trial are restored before it returns.
  */
+
 import type { Random } from '../lib/random.ts';
+import { conditionOf } from '../machinery/conditions.ts';
 import type { PodDisruptionBudget } from '../machinery/kind-types.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
 import type { Pod } from '../machinery/types.ts';
@@ -78,9 +80,8 @@ function whyIneligible(
   return undefined;
 }
 
-function isPreempted({ metadata, status }: Pod): boolean {
-  const condition = status?.conditions?.find(({ type }) => type === 'DisruptionTarget');
-  return metadata.deletionTimestamp !== undefined && condition?.reason === 'PreemptionByScheduler';
+function isPreempted(pod: Pod): boolean {
+  return pod.metadata.deletionTimestamp !== undefined && conditionOf(pod, 'DisruptionTarget')?.reason === 'PreemptionByScheduler';
 }
 
 /** Removes all possible victims, then adds back those that can stay: first those that a budget protects, then the most important ones. */

@@ -71,10 +71,8 @@ function withReplicasOn(nodes: readonly string[], storage: Storage): Storage {
     const replicaRecord = volume && replicaRecordOf(volume);
     if (!replicaRecord) return volume;
     const record = replicaRecordText({ ...replicaRecord, writer: undefined, current: nodes, behind: {} });
-    return {
-      ...volume,
-      metadata: { ...volume.metadata, annotations: { ...volume.metadata.annotations, [replicaRecordAnnotation]: record } },
-    };
+    const annotations = { ...volume.metadata.annotations, [replicaRecordAnnotation]: record };
+    return { ...volume, metadata: { ...volume.metadata, annotations } };
   };
   return {
     volume: (name) => everywhere(storage.volume(name)),

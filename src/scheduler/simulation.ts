@@ -75,15 +75,8 @@ export class SchedulingSimulation {
       if (yielder.over()) await yielder.next();
     }
     const byNode = Map.groupBy(pods, ({ spec }) => spec?.nodeName ?? '');
-    return new SchedulingSimulation(options, {
-      nodes,
-      pods: byNode,
-      budgets: await list(r.podDisruptionBudgets),
-      cache,
-      volumes,
-      devices,
-      lost,
-    });
+    const budgets = await list(r.podDisruptionBudgets);
+    return new SchedulingSimulation(options, { nodes, pods: byNode, budgets, cache, volumes, devices, lost });
   }
 
   get nodes(): readonly Node[] {

@@ -5,7 +5,7 @@
 
 import { SetMap } from '../lib/set-map.ts';
 import { Informer, keyOf } from '../machinery/client/informer.ts';
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../machinery/kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../machinery/kind-types.ts';
 import * as r from '../machinery/resources.ts';
 import { storageClassOf } from '../machinery/storage-classes.ts';
 import type { Node, Pod } from '../machinery/types.ts';
@@ -20,12 +20,11 @@ const bindMsMax = 600_000;
 /** How long a node without space for a PVC is skipped. Shorter than the interval at which every pod is retried. */
 const refusalMs = 240_000;
 
-export class VolumeBinder implements Storage {
+export class VolumeBinder extends DriverStorage implements Storage {
   readonly #options: WatchOptions;
   readonly #claims: Informer<PersistentVolumeClaim>;
   readonly #volumes;
   readonly #classes;
-  readonly #drivers: DriverStorage;
   /** When each refusal expires, by PVC uid and node. Removed when the PVC is deleted or bound. */
   readonly #refusals = new Map<string, Map<string, number>>();
   /** Waiters, by PVC key. */
@@ -35,6 +34,7 @@ export class VolumeBinder implements Storage {
   readonly #onChange: () => void;
 
   constructor(options: WatchOptions, onChange: () => void) {
+    super(options, onChange);
     this.#options = options;
     this.#onChange = onChange;
     this.#claims = new Informer({ ...options, resource: r.persistentVolumeClaims });
@@ -45,7 +45,6 @@ export class VolumeBinder implements Storage {
       for (const wake of this.#waiting.get(keyOf(object))) wake();
       onChange();
     });
-    this.#drivers = new DriverStorage(options, onChange);
     this.#volumes.onChange(({ object }) => {
       this.#taken.delete(object.metadata.name);
       onChange();
@@ -53,8 +52,8 @@ export class VolumeBinder implements Storage {
     this.#classes.onChange(onChange);
   }
 
-  get informers() {
-    return [this.#claims, this.#volumes, this.#classes, ...this.#drivers.informers];
+  override get informers() {
+    return [this.#claims, this.#volumes, this.#classes, ...super.informers];
   }
 
   claim(namespace: string, name: string) {
@@ -69,18 +68,6 @@ export class VolumeBinder implements Storage {
   storageClass(name: string) {
     return this.#classes.get(undefined, name);
   }
-  volumesMax(driver: string, node: string) {
-    return this.#drivers.volumesMax(driver, node);
-  }
-  isMissing(driver: string, node: string) {
-    return this.#drivers.isMissing(driver, node);
-  }
-  hasCapacity(claim: PersistentVolumeClaim, storageClass: StorageClass, node: Node) {
-    return this.#drivers.hasCapacity(claim, storageClass, node);
-  }
-  capacityFor(storageClass: StorageClass, node: Node) {
-    return this.#drivers.capacityFor(storageClass, node);
-  }
   hasRefused({ metadata }: PersistentVolumeClaim, node: string): boolean {
     return (this.#refusals.get(metadata.uid ?? '')?.get(node) ?? 0) > this.#options.clock.monotonicMs();
   }
@@ -92,11 +79,8 @@ export class VolumeBinder implements Storage {
   }
 
   async #bind(claims: readonly PersistentVolumeClaim[], node: Node, signal: AbortSignal): Promise<void> {
-    const provisions = provisionsOn(
-      node,
-      claims.map((claim) => offerFor(claim, this)),
-      this,
-    );
+    const offers = claims.map((claim) => offerFor(claim, this));
+    const provisions = provisionsOn(node, offers, this);
     if (typeof provisions === 'string') throw new Error('binding volumes: the volume was claimed for another pod');
     const own = provisions.filter(({ claim, volume }) => !volume && this.#isLocal(claim)).map(({ claim }) => claim.metadata.name);
     const together = own.length > 1 ? own.join() : null;

@@ -2,6 +2,7 @@
  * Tracks ResourceClaims and devices, and allocates devices to an assumed pod's claims before it is bound. Decisions take effect
  * at once, before the API shows them.
  */
+
 import type { Random } from '../../lib/random.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import type { DeviceClass, ResourceClaim } from '../../machinery/device-types.ts';
@@ -11,7 +12,7 @@ import { DeviceUsage } from '../../machinery/devices/usage.ts';
 import { deviceClaimProtection } from '../../machinery/finalizers.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
-import { conflict, isReason } from '../../machinery/status.ts';
+import { conflict, ifFound, isReason } from '../../machinery/status.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import type { WatchOptions } from '../driver-storage.ts';
@@ -284,13 +285,8 @@ export class DeviceBinder implements Devices {
   }
 
   async #isBound({ metadata: { namespace = '', name, uid } }: Pod, signal: AbortSignal): Promise<boolean> {
-    try {
-      const now = await this.#options.client.get(r.pods, name, { namespace, signal });
-      return now.metadata.uid === uid && now.spec?.nodeName !== undefined;
-    } catch (error) {
-      if (isReason(error, 'NotFound')) return false;
-      throw error;
-    }
+    const now = await ifFound(this.#options.client.get(r.pods, name, { namespace, signal }));
+    return now?.metadata.uid === uid && now?.spec?.nodeName !== undefined;
   }
 }
 

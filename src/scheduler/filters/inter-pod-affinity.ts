@@ -28,7 +28,7 @@ export const interPodAffinity: Filter = {
     }
     if (required.length > 0) sumPods(near, far, sums, cluster);
     else if (sums.keptOff.isEmpty) return undefined;
-    return new AffinityCheck(needs, cluster, near, far, sums);
+    return affinityCheck(needs, cluster, near, far, sums);
   },
 };
 
@@ -41,53 +41,37 @@ interface Sums {
   keptOff: TopologySums;
 }
 
-class AffinityCheck implements Check {
-  readonly #needs: PodNeeds;
-  readonly #cluster: Snapshot;
-  readonly #near: readonly PodRule[];
-  readonly #far: readonly PodRule[];
-  readonly #sums: Sums;
-  readonly #isItsOwnNeighbour: boolean;
-
-  constructor(needs: PodNeeds, cluster: Snapshot, near: readonly PodRule[], far: readonly PodRule[], sums: Sums) {
-    this.#needs = needs;
-    this.#cluster = cluster;
-    this.#near = near;
-    this.#far = far;
-    this.#sums = sums;
-    this.#isItsOwnNeighbour = near.every((rule) => selectsPod(rule, needs.pod, cluster.namespaceLabels));
-  }
-
-  test(node: NodeState): Failure | undefined {
-    if (!this.#hasNeighbours(node)) return noneNear;
-    if (this.#sums.far.total(node) > 0) return unwantedNear;
-    return this.#sums.keptOff.total(node) > 0 ? unwelcome : undefined;
-  }
-
-  moved(other: PodNeeds, node: NodeState, by: 1 | -1): void {
-    const { namespaceLabels } = this.#cluster;
-    const isSelected = (rule: PodRule) => selectsPod(rule, other.pod, namespaceLabels);
-    if (this.#near.length > 0 && this.#near.every(isSelected)) {
-      for (const key of keysOf(this.#near)) this.#sums.near.add(key, node, by);
-    }
-    for (const rule of this.#far) if (isSelected(rule)) this.#sums.far.add(rule.topologyKey, node, by);
-    for (const rule of other.rules) {
-      if (isRequiredApart(rule) && selectsPod(rule, this.#needs.pod, namespaceLabels))
-        this.#sums.keptOff.add(rule.topologyKey, node, by);
-    }
-  }
+function affinityCheck(
+  { pod }: PodNeeds,
+  { namespaceLabels }: Snapshot,
+  near: readonly PodRule[],
+  far: readonly PodRule[],
+  sums: Sums,
+): Check {
+  const isItsOwnNeighbour = near.every((rule) => selectsPod(rule, pod, namespaceLabels));
 
   /** The first pod of a group with affinity to itself may go anywhere, since there is no other to join. */
-  #hasNeighbours(node: NodeState): boolean {
-    const { near } = this.#sums;
-    if (this.#near.every(({ topologyKey }) => near.get(topologyKey, node) > 0)) return true;
-    const labels = node.node.metadata.labels ?? {};
-    return (
-      this.#isItsOwnNeighbour &&
-      near.isEmpty &&
-      this.#near.every(({ topologyKey }) => ownProperty(labels, topologyKey) !== undefined)
-    );
+  function hasNeighbours(node: NodeState): boolean {
+    if (near.every(({ topologyKey }) => sums.near.get(topologyKey, node) > 0)) return true;
+    if (!isItsOwnNeighbour || !sums.near.isEmpty) return false;
+    return near.every(({ topologyKey }) => ownProperty(node.node.metadata.labels, topologyKey) !== undefined);
   }
+
+  return {
+    test(node) {
+      if (!hasNeighbours(node)) return noneNear;
+      if (sums.far.total(node) > 0) return unwantedNear;
+      return sums.keptOff.total(node) > 0 ? unwelcome : undefined;
+    },
+    moved(other, node, by) {
+      const isSelected = (rule: PodRule) => selectsPod(rule, other.pod, namespaceLabels);
+      if (near.length > 0 && near.every(isSelected)) for (const key of keysOf(near)) sums.near.add(key, node, by);
+      for (const rule of far) if (isSelected(rule)) sums.far.add(rule.topologyKey, node, by);
+      for (const rule of other.rules) {
+        if (isRequiredApart(rule) && selectsPod(rule, pod, namespaceLabels)) sums.keptOff.add(rule.topologyKey, node, by);
+      }
+    },
+  };
 }
 
 function isRequiredApart({ kind, weight }: PodRule): boolean {

@@ -1,7 +1,7 @@
 /** Scores nodes for spreading: by the pod's soft constraints, otherwise by same-controller pods per zone and node. */
 
 import { ownProperty } from '../../lib/own-property.ts';
-import { type SpreadConstraint, selectedPods, spreadConstraints } from '../filters/spread-constraints.ts';
+import { isInAll, type SpreadConstraint, selectedPods, spreadConstraints } from '../filters/spread-constraints.ts';
 import type { NodeState } from '../node-state.ts';
 import type { PodNeeds } from '../pod-needs.ts';
 import { TopologySums } from '../topology.ts';
@@ -38,8 +38,8 @@ function byConstraints(
   nodes: readonly NodeState[],
   cluster: Snapshot,
 ): number[] {
-  const isInAll = ({ node }: NodeState) =>
-    constraints.every(({ topologyKey }) => ownProperty(node.metadata.labels, topologyKey) !== undefined);
+  const keys = constraints.map(({ topologyKey }) => topologyKey);
+  const isLabelled = ({ node }: NodeState) => isInAll(keys, node);
   const loads = nodes.map(() => 0);
   for (const constraint of constraints) {
     const { topologyKey, maxSkew } = constraint;
@@ -47,17 +47,17 @@ function byConstraints(
     const sums = new TopologySums();
     for (const [name, count] of selected) {
       const node = cluster.byName.get(name);
-      if (node && isInAll(node) && constraint.includes(node.node)) sums.add(topologyKey, node, count);
+      if (node && isLabelled(node) && constraint.includes(node.node)) sums.add(topologyKey, node, count);
     }
-    const domains = new Set(nodes.filter(isInAll).map(({ node }) => ownProperty(node.metadata.labels, topologyKey)));
+    const domains = new Set(nodes.filter(isLabelled).map(({ node }) => ownProperty(node.metadata.labels, topologyKey)));
     for (const [index, node] of nodes.entries()) {
       loads[index] = (loads[index] ?? 0) + sums.get(topologyKey, node) * Math.log(domains.size + 2) + maxSkew - 1;
     }
   }
-  const counted = loads.filter((_, index) => isInAll(nodes[index] as NodeState));
+  const counted = loads.filter((_, index) => isLabelled(nodes[index] as NodeState));
   const [least, most] = [Math.min(...counted), Math.max(...counted)];
   return nodes.map((node, index) => {
-    if (!isInAll(node)) return 0;
+    if (!isLabelled(node)) return 0;
     return most === 0 ? 100 : (100 * (most + least - (loads[index] as number))) / most;
   });
 }
