@@ -1,17 +1,15 @@
 /** Answers `kontiki why` with the caller's permissions. */
 import type { Clock } from '../lib/clock.ts';
-import type { TcpPortProbe } from '../lib/tcp-port-probe.ts';
 import type { DecisionRecord } from '../machinery/decisions.ts';
 import { fixText } from '../machinery/hints.ts';
 import * as r from '../machinery/resources.ts';
 import { badRequest, failure, isReason } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
-import type { UsageAnswer } from '../machinery/usage.ts';
 import { counted, sinceText } from '../machinery/words.ts';
 import { explainCluster, type Problem } from './cluster.ts';
 import { limitConcurrency, type Question } from './concurrency-limit.ts';
 import { decisionText } from './decision-text.ts';
-import type { Explanation, NodeFailure, NodeProblem } from './explanation.ts';
+import type { Explanation, NodeFailure } from './explanation.ts';
 import { type EntryPoint, entryPoints } from './network/access-paths.ts';
 import { explainConnection } from './network/connection.ts';
 import { objectAsked } from './question.ts';
@@ -19,18 +17,10 @@ import { type Labelled, withReleasedState } from './released-states.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
 
-export interface ExplainerOptions {
+export interface ExplainerOptions extends Pick<SourcesOptions, 'probePort' | 'askAgent' | 'usage' | 'failures' | 'nodeProblems'> {
   /** Reads the journal, and returns a lookup by object key. */
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
-  probePort: TcpPortProbe;
-  askAgent?: SourcesOptions['askAgent'];
-  /** An object's resource usage: see src/api/computed/usage-queries.ts. */
-  usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
   namespacedResources?: () => readonly r.Resource[];
-  /** See NodeFailures. If omitted, failure impact is not reported. */
-  failures?: () => Promise<NodeFailure[]>;
-  /** If omitted, node problems are not reported. */
-  nodeProblems?: () => NodeProblem[];
   clock: Clock;
 }
 
@@ -66,14 +56,9 @@ export interface AccessPathsAnswer {
 export function explainer(options: ExplainerOptions): (asked: Question) => Promise<Answer> {
   const { decisions, namespacedResources = () => [], clock, ...known } = options;
   return limitConcurrency(async ({ query, client, signal }) => {
-    const sources = new Sources({
-      ...known,
-      client,
-      records: await decisions(),
-      namespacedResources: namespacedResources(),
-      nowMs: clock.wallMs(),
-      signal,
-    });
+    const records = await decisions();
+    const namespaced = namespacedResources();
+    const sources = new Sources({ ...known, client, records, namespacedResources: namespaced, nowMs: clock.wallMs(), signal });
     if (query.has('to')) return connection(query, sources);
     const of = query.get('of');
     if (of === 'failures') return nodeFailures(sources);

@@ -20,10 +20,11 @@ export interface SourcesOptions {
    * packets.
    */
   askAgent?: ((asked: { nodeName: string; path: string; body: Uint8Array; timeoutMs: number }) => Promise<unknown>) | undefined;
+  /** An object's resource usage: see src/api/computed/usage-queries.ts. */
   usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
   /** All namespaced resources, except those of extension API servers. */
   namespacedResources: readonly r.Resource[];
-  /** If omitted, failure impact is not reported. */
+  /** See NodeFailures. If omitted, failure impact is not reported. */
   failures?: (() => Promise<NodeFailure[]>) | undefined;
   /** If omitted, node problems are not reported. */
   nodeProblems?: (() => NodeProblem[]) | undefined;
@@ -64,13 +65,13 @@ export class Sources {
 
   /** Undefined: it does not exist, or the caller may not read it. */
   async find<T extends KubeObject>(resource: r.Resource<T>, namespace: string | undefined, name: string): Promise<T | undefined> {
-    return this.#allowed(this.get(resource, namespace, name));
+    return unless(['Forbidden', 'NotFound'], this.get(resource, namespace, name));
   }
 
   /** Undefined: the caller may not read them. */
   async list<T extends KubeObject>(resource: r.Resource<T>, options: ListOptions = {}): Promise<T[] | undefined> {
     const { client, signal } = this.#options;
-    return (await this.#allowed(client.list(resource, { ...options, signal })))?.items;
+    return (await unless(['Forbidden', 'NotFound'], client.list(resource, { ...options, signal })))?.items;
   }
 
   /** Whether a process listens on the pod's TCP port. Undefined if unknown, or if the caller may not connect to it. */
@@ -122,10 +123,8 @@ export class Sources {
   usage({ metadata: { name, namespace = '' } }: Pod, fromMs: number): Promise<UsageAnswer> {
     const { usage, signal } = this.#options;
     const sinceSeconds = Math.min(usageSecondsMax, Math.max(1, Math.ceil((this.nowMs - fromMs) / 1_000)));
-    return usage(
-      new URLSearchParams({ of: 'pods', namespace, name, sinceSeconds: String(sinceSeconds), points: '1000' }),
-      signal,
-    );
+    const query = new URLSearchParams({ of: 'pods', namespace, name, sinceSeconds: String(sinceSeconds), points: '1000' });
+    return usage(query, signal);
   }
 
   /** An object's events of the last hour, newest first. */
@@ -159,17 +158,13 @@ export class Sources {
       const isKnown = namespace === own || (await this.find(r.pods, namespace, name)) !== undefined;
       return isKnown ? decision : { ...decision, by: 'another pod' };
     }
-    if (decision.type === 'unplaced' && decision.refusals.some(({ holders }) => holders)) {
+    if (decision.type === 'unplaced') {
       const refusals = await Promise.all(decision.refusals.map((refusal) => this.#withKnownHolders(refusal, own)));
       return seesNodes ? { ...decision, refusals } : withoutNodes({ ...decision, refusals });
     }
-    if (seesNodes) return decision;
-    if (decision.type === 'placed') {
-      const { next: _, ...rest } = decision;
-      return rest;
-    }
-    if (decision.type !== 'unplaced') return decision;
-    return withoutNodes(decision);
+    if (seesNodes || decision.type !== 'placed') return decision;
+    const { next: _, ...rest } = decision;
+    return rest;
   }
 
   /** Redacts the names of holders in other namespaces that the caller may not read. */
@@ -184,10 +179,6 @@ export class Sources {
       }),
     );
     return { ...refusal, holders };
-  }
-
-  async #allowed<T>(answer: Promise<T>): Promise<T | undefined> {
-    return unless(['Forbidden', 'NotFound'], answer);
   }
 }
 

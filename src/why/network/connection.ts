@@ -44,12 +44,8 @@ export async function explainConnection(asked: Asked, sources: Sources): Promise
   const program = await programAt(to.pod, to.name, port, asked.protocol, sources);
   const why = [...verdict.why, ...program.why];
   if (program.closed) return { state: 'refused', why, cures: ['make the container listen on that port'] };
-  return confirmed(
-    { ...verdict, why },
-    { from, ip: to.ip ?? '', port, protocol: asked.protocol, backends: [to] },
-    cluster,
-    sources,
-  );
+  const attempt = { from, ip: to.ip ?? '', port, protocol: asked.protocol, backends: [to] };
+  return confirmed({ ...verdict, why }, attempt, cluster, sources);
 }
 
 async function readCluster(sources: Sources): Promise<Cluster> {
@@ -97,17 +93,15 @@ export function judge(from: End, to: End, packet: Packet, view: PolicyView & { n
     if (policies.length === 0) continue;
     const allowing = policies.filter((policy) => policy.lets).map(({ name }) => name);
     const { namespace } = end.pod.metadata;
+    const side = direction === 'egress' ? 'out of' : 'into';
     if (allowing.length === 0) {
       const names = listed(policies.map(({ name }) => `${namespace}/${name}`));
       const several = policies.length > 1;
-      const side = direction === 'egress' ? 'out of' : 'into';
       const why = `${several ? 'NetworkPolicies' : 'NetworkPolicy'} ${names} ${several ? 'allow' : 'allows'} no ${packet.protocol.toUpperCase()} to port ${packet.port} ${side} ${end.name}${direction === 'egress' ? ` to ${peer.name}` : ` from ${peer.name}`}`;
       const fix = `add an ${direction} rule for it to a NetworkPolicy in ${namespace}`;
       return { state: 'refused', why: [why], cures: [fix] };
     }
-    passedBy.push(
-      `NetworkPolicy ${namespace}/${allowing[0]} allows it ${direction === 'egress' ? 'out of' : 'into'} ${end.name}`,
-    );
+    passedBy.push(`NetworkPolicy ${namespace}/${allowing[0]} allows it ${side} ${end.name}`);
   }
   const why = passedBy.length > 0 ? passedBy : ['no NetworkPolicy applies to it'];
   const left = view.nodes?.find(
@@ -189,11 +183,8 @@ async function throughService(
   }
   const verdicts = backends.map((backend) => {
     const end = endAt(backend.ip, cluster);
-    return {
-      name: end.name,
-      isPod: end.pod !== undefined,
-      ...judge(from, end, { protocol: asked.protocol, port: backend.port }, cluster),
-    };
+    const verdict = judge(from, end, { protocol: asked.protocol, port: backend.port }, cluster);
+    return { name: end.name, isPod: end.pod !== undefined, ...verdict };
   });
   const refused = verdicts.filter(({ state }) => state === 'refused');
   const what = verdicts.some(({ isPod }) => isPod) ? 'ready pod' : 'endpoint';
@@ -206,12 +197,8 @@ async function throughService(
     if (program.closed) return { state: 'refused', why, cures: [programFix] };
     const address = isHeadless ? first! : { ip: frontend?.ip ?? '', port: port.port };
     const ends = backends.map(({ ip }) => endAt(ip, cluster));
-    return confirmed(
-      { state: 'passes', why, cures: [] },
-      { from, ...address, protocol: asked.protocol, backends: ends },
-      cluster,
-      sources,
-    );
+    const attempt = { from, ...address, protocol: asked.protocol, backends: ends };
+    return confirmed({ state: 'passes', why, cures: [] }, attempt, cluster, sources);
   }
   const state = refused.length === verdicts.length ? 'refused' : `refused by ${refused.length} of ${verdicts.length} pods`;
   return { state, why: [...(refused[0]?.why ?? []), routeText], cures: refused[0]?.cures ?? [] };

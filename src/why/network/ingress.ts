@@ -59,10 +59,8 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
     return { state: 'possibly not served', isServed: false, why, cures: [] };
   }
   const referred = { ...(traefik && { traefik }), ...(kong && { kong }) };
-  const secrets = await readSecrets(
-    [ingress, ...neighbours].flatMap((one) => secretsOf(one, referred, serviceOf)),
-    sources,
-  );
+  const keys = [ingress, ...neighbours].flatMap((one) => secretsOf(one, referred, serviceOf));
+  const secrets = await readSecrets(keys, sources);
   const problems = knownProblems(problemsOf(ingress, neighbours, secrets.find, serviceOf, referred), secrets);
   const paths = (ingress.spec?.rules ?? []).flatMap(({ http }) => http?.paths ?? []);
   const backends = [...paths.map(({ backend }) => backend), ingress.spec?.defaultBackend].flatMap((backend) => {

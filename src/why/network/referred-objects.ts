@@ -1,7 +1,8 @@
 /** Reads the other controllers' objects that Ingress annotations reference. */
+
 import type { IngressClass } from '../../machinery/kind-types.ts';
 import type * as r from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { ifFound, isReason } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { kongClusterPlugins, kongConsumers, kongPlugins } from '../../routing/kong/types.ts';
 import type { KongView } from '../../routing/kong/view.ts';
@@ -21,17 +22,11 @@ export async function traefikOf(sources: Sources): Promise<TraefikView | undefin
 
 /** Undefined if the caller may not read them. Empty if their CRDs are missing. */
 export async function kongOf(sources: Sources, classes: readonly IngressClass[]): Promise<KongView | undefined> {
-  const list = <T extends KubeObject>(resource: r.Resource<T>) =>
-    sources.need(resource).catch((error) => {
-      if (isReason(error, 'NotFound')) return [];
-      throw error;
-    });
+  const list = async <T extends KubeObject>(resource: r.Resource<T>) => (await ifFound(sources.need(resource))) ?? [];
   try {
-    const [plugins, clusterPlugins, consumers] = [
-      await list(kongPlugins),
-      await list(kongClusterPlugins),
-      await list(kongConsumers),
-    ];
+    const plugins = await list(kongPlugins);
+    const clusterPlugins = await list(kongClusterPlugins);
+    const consumers = await list(kongConsumers);
     return { plugins, clusterPlugins, consumers, classes: classes.map(({ metadata }) => metadata.name) };
   } catch (error) {
     if (isReason(error, 'Forbidden')) return undefined;

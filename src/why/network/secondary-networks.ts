@@ -2,18 +2,14 @@
  * Finds the owner of an address in a secondary network, and whether the caller reaches it. Services and policies ignore such
  * addresses.
  */
+
 import { parseNetwork } from '../../agent/cni/network-list.ts';
 import { readNetworkStatus } from '../../agent/cni/network-status.ts';
 import { networkAttachmentDefinitions } from '../../machinery/network/network-attachments.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-
-interface Caller {
-  pod?: Pod;
-  /** The node itself, or the one that hosts it. */
-  node?: string;
-}
+import type { End } from './connection-ends.ts';
 
 /** The kernel forwards nothing between these devices and their parent interface. */
 const separated = ['macvlan', 'ipvlan'];
@@ -23,7 +19,7 @@ const furtherOf = (pod: Pod) => readNetworkStatus(pod).filter((network) => !netw
 /** `note` names the address's owner. Undefined if no pod has it in a secondary network. */
 export async function secondaryNetworkAt(
   ip: string | undefined,
-  caller: Caller,
+  caller: Pick<End, 'pod' | 'node'>,
   pods: readonly Pod[],
   sources: Sources,
 ): Promise<{ note: string; blocked?: Explanation } | undefined> {

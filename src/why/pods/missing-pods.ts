@@ -45,8 +45,7 @@ export async function unreadyPods(
 ): Promise<{ why: string[]; cures: string[] }> {
   const unready = (pods ?? []).filter(({ status, metadata }) => {
     if (metadata.deletionTimestamp) return areAwaited;
-    const ready = isReady({ status });
-    return !ready && status?.phase !== 'Succeeded';
+    return !isReady({ status }) && status?.phase !== 'Succeeded';
   });
   const explained = await Promise.all(
     unready.slice(0, explainedMax).map(async (pod) => ({ name: pod.metadata.name, ...(await explainPod(pod, sources)) })),

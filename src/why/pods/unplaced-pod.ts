@@ -9,8 +9,7 @@ import { placementMessage } from '../../scheduler/placement-messages.ts';
 import type { Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { inspectClaim, lossOfClaim } from '../volumes/claim.ts';
-import { deviceUsers } from './device-claims.ts';
-import { deviceText } from './devices.ts';
+import { deviceText, deviceUsers } from './devices.ts';
 
 /** The blocker of the pod's first PVC that waits for something other than the pod. */
 export async function pendingClaim(pod: Pod, sources: Sources): Promise<{ why: string; cures: string[] } | undefined> {

@@ -1,13 +1,12 @@
 /** Describes the replicas of a PVC's volume. Pure. */
+
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { differingReplicas, unreachableOf } from '../../machinery/volumes/replica-status.ts';
 import { listed, sinceText } from '../../machinery/words.ts';
+import type { Explanation } from '../explanation.ts';
 
-interface Words {
-  why: string[];
-  cures: string[];
-}
+type Words = Pick<Explanation, 'why' | 'cures'>;
 
 /** `volume` is replicated and bound. */
 export function describeReplicas(volume: PersistentVolume, isReady: (node: string) => boolean, nowMs: number): Words {

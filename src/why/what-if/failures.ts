@@ -1,6 +1,5 @@
 /** Describes the impact of each node's failure, by simulating the scheduler. */
 
-import type { Clock } from '../../lib/clock.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import { listed } from '../../machinery/words.ts';
 import type { NodeFailure } from '../explanation.ts';
@@ -15,23 +14,21 @@ const linesMax = 8;
 
 export class NodeFailures {
   readonly #options: NodesOptions;
-  readonly #clock: Clock;
   #latest: { untilMs: number; answer: Promise<NodeFailure[]> } | undefined;
 
   constructor(options: NodesOptions) {
     this.#options = options;
-    this.#clock = options.clock;
   }
 
   /** Worst first; nodes that have already failed are omitted. */
   check(): Promise<NodeFailure[]> {
-    const beginMs = this.#clock.monotonicMs();
+    const beginMs = this.#options.clock.monotonicMs();
     if (this.#latest && this.#latest.untilMs > beginMs) return this.#latest.answer;
     const latest = { untilMs: Number.POSITIVE_INFINITY, answer: this.#compute(AbortSignal.timeout(computeMsMax)) };
     this.#latest = latest;
     latest.answer.then(
       () => {
-        const nowMs = this.#clock.monotonicMs();
+        const nowMs = this.#options.clock.monotonicMs();
         latest.untilMs = nowMs + Math.max(freshMs, freshTimes * (nowMs - beginMs));
       },
       () => {
@@ -58,11 +55,8 @@ export class NodeFailures {
 export function failuresText(failures: readonly NodeFailure[]): string {
   const together = [...Map.groupBy(failures, ({ effects }) => effects.join('; '))];
   const lines = together.slice(0, linesMax).map(([effects, nodes]) => {
-    return `  ${listed(
-      nodes.map(({ machine }) => machine),
-      'or',
-      namedMax,
-    )}: ${effects}`;
+    const names = nodes.map(({ machine }) => machine);
+    return `  ${listed(names, 'or', namedMax)}: ${effects}`;
   });
   if (together.length > linesMax) lines.push(`  and ${together.length - linesMax} more with less impact`);
   return lines.length > 0 ? `If a node failed now:\n${lines.join('\n')}\n` : '';

@@ -3,6 +3,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import { TimeSlicer } from '../../lib/time-slicer.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { keyOf } from '../../machinery/client/informer-cache.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume, PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
@@ -157,7 +158,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
 }
 
 function whyKept(budgets: readonly PodDisruptionBudget[]): string {
-  const names = listed(budgets.map(nameOf));
+  const names = listed(budgets.map(keyOf));
   if (budgets.length > 1) return `a pod that matches several PodDisruptionBudgets cannot be evicted: ${names}`;
   return `PodDisruptionBudget ${names} allows no more disruptions`;
 }
@@ -188,5 +189,4 @@ export function namesOf(pods: readonly Pod[]): string {
   return listed(names, 'and', namedMax);
 }
 
-const nameOf = ({ metadata }: { metadata: { namespace?: string; name: string } }) => `${metadata.namespace}/${metadata.name}`;
 const claimOf = ({ spec }: PersistentVolume) => `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`;

@@ -2,12 +2,14 @@
  * Answers `kontiki what-if apply`: applies manifests to a copy of the cluster behind the full API, creates the pods that
  * controllers would, and schedules them. Writes nothing.
  */
+
 import { planQuota } from '../../controllers/resource-quota/plan.ts';
+import { keyOf } from '../../machinery/client/informer-cache.ts';
 import { inOrder } from '../../machinery/manifests/order.ts';
 import type { Manifest } from '../../machinery/manifests/reading.ts';
 import { countedResources } from '../../machinery/pods/quota.ts';
 import * as r from '../../machinery/resources.ts';
-import { badRequest, type GroupResource, isReason } from '../../machinery/status.ts';
+import { badRequest, type GroupResource, isReason, unless } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
 import { counted, listed, withoutPeriod } from '../../machinery/words.ts';
 import { placementMessage } from '../../scheduler/placement-messages.ts';
@@ -112,9 +114,9 @@ class Attempt {
     const podOutcomes = [
       ...podOutcomesOf(outcome, () => 0),
       ...unstarted.fates,
-      ...stuck.flatMap(({ waiting, why }) => waiting.map((pod) => ({ pod: fullName(pod), fate: 'waits' as const, why }))),
+      ...stuck.flatMap(({ waiting, why }) => waiting.map((pod) => ({ pod: keyOf(pod), fate: 'waits' as const, why }))),
       ...ending.map((pod) => ({
-        pod: fullName(pod),
+        pod: keyOf(pod),
         ...fromOf(pod),
         fate: 'ends' as const,
         why: 'it is replaced or scaled down',
@@ -197,12 +199,9 @@ class Attempt {
         return { made, refusal: withoutPeriod(error.message) };
       }
       const { name, uid = '' } = made.at(-1)!.metadata;
-      for (const claim of claimsFor(plan, name, uid)) {
-        await system.create(r.persistentVolumeClaims, claim, of).catch((error: unknown) => {
-          // An earlier pod's PVC is reused.
-          if (!isReason(error, 'AlreadyExists')) throw error;
-        });
-      }
+      // An earlier pod's PVC is reused.
+      for (const claim of claimsFor(plan, name, uid))
+        await unless('AlreadyExists', system.create(r.persistentVolumeClaims, claim, of));
     }
     return { made };
   }
@@ -218,23 +217,18 @@ class Attempt {
   async #recount(namespace: string): Promise<void> {
     const { system, kinds } = this.#copy;
     const signal = this.#signal;
+    const ofStatus = { namespace, subresource: 'status', signal };
     for (const quota of (await system.list(r.resourceQuotas, { namespace, signal })).items) {
       const found = new Map<string, readonly KubeObject[]>();
-      const keyOf = ({ group, resource }: GroupResource) => `${group}/${resource}`;
+      const idOf = ({ group, resource }: GroupResource) => `${group}/${resource}`;
       for (const of of countedResources(quota.spec?.hard ?? {})) {
         const kind = kinds().find(({ group, plural }) => group === of.group && plural === of.resource);
         if (!kind) continue;
         const resource = { ...of, version: kind.versions[0].name, kind: kind.kind, namespaced: true };
-        found.set(keyOf(of), (await system.list(resource, { namespace, signal })).items);
+        found.set(idOf(of), (await system.list(resource, { namespace, signal })).items);
       }
-      const { status } = planQuota(quota, (of) => found.get(keyOf(of)) ?? [], this.#options.clock.wallMs());
-      await system.patch(
-        r.resourceQuotas,
-        quota.metadata.name,
-        'merge',
-        { status },
-        { namespace, subresource: 'status', signal },
-      );
+      const { status } = planQuota(quota, (of) => found.get(idOf(of)) ?? [], this.#options.clock.wallMs());
+      await system.patch(r.resourceQuotas, quota.metadata.name, 'merge', { status }, ofStatus);
     }
   }
 
@@ -271,5 +265,4 @@ function rolloutText({ name, ending, coming, down }: Rolled): string[] {
 }
 
 const isEphemeral = ({ ephemeral }: { ephemeral?: unknown }) => ephemeral !== undefined;
-const fullName = ({ metadata }: Pod) => `${metadata.namespace}/${metadata.name}`;
 const fromOf = ({ spec }: Pod) => (spec?.nodeName ? { from: spec.nodeName } : {});

@@ -77,18 +77,10 @@ async function scaling(
   if (!scalable.includes(resource))
     throw badRequest(`cannot simulate scaling a ${resource.kind}: only Deployments, StatefulSets and ReplicaSets are supported`);
   if (!Number.isInteger(to) || to < 0 || to > replicasMax) throw badRequest(`replicas must be a number from 0 to ${replicasMax}`);
-  const workload = await client.get<KubeObject & { spec?: { replicas?: number } }>(resource as never, name, {
-    namespace,
-    signal,
-  });
+  const workload: KubeObject & { spec?: { replicas?: number } } = await client.get(resource, name, { namespace, signal });
   // Checks the caller's permission, and runs admission.
-  await client.patch(
-    resource,
-    name,
-    'merge',
-    { spec: { replicas: to } },
-    { namespace, subresource: 'scale', dryRun: true, signal },
-  );
+  const patch = { spec: { replicas: to } };
+  await client.patch(resource, name, 'merge', patch, { namespace, subresource: 'scale', dryRun: true, signal });
   const from = workload.spec?.replicas ?? 1;
   const about = `If ${resource.kind} ${namespace}/${name} had ${counted(to, 'pod')} now`;
   if (to <= from) {

@@ -1,5 +1,7 @@
 /** Explains an autoscaler's current target size. */
+
 import { readMetric } from '../../controllers/decision-records/workloads.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import type { HorizontalPodAutoscaler } from '../../machinery/kind-types.ts';
 import { counted, listed, resolveErrorFix, withoutPeriod } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
@@ -24,7 +26,6 @@ const fixesByReason: Readonly<Record<string, string>> = {
 export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscaler): Promise<Explanation> {
   const { scaleTargetRef: target, minReplicas = 1, maxReplicas = 0 } = spec ?? {};
   const { currentReplicas = 0, desiredReplicas = 0, conditions = [] } = status ?? {};
-  const of = (type: string) => conditions.find((condition) => condition.type === type);
   const measured = (status?.currentMetrics ?? []).flatMap((each, index) => {
     const { name, amount } = readMetric(each, 'current');
     const wanted = readMetric(spec?.metrics?.[index], 'target').amount;
@@ -32,20 +33,22 @@ export async function explainAutoscaler({ spec, status }: HorizontalPodAutoscale
   });
   const why: string[] = [];
   const fixes: string[] = [];
-  const broken = [of('AbleToScale'), of('ScalingActive')].find((condition) => condition?.status === 'False');
+  const broken = [conditionOf({ status }, 'AbleToScale'), conditionOf({ status }, 'ScalingActive')].find(
+    (condition) => condition?.status === 'False',
+  );
   if (broken) {
     why.push(withoutPeriod(broken.message ?? broken.reason ?? ''));
     fixes.push(fixesByReason[broken.reason ?? ''] ?? resolveErrorFix);
   }
   if (measured.length > 0) why.push(listed(measured));
-  const limited = of('ScalingLimited');
+  const limited = conditionOf({ status }, 'ScalingLimited');
   if (limited?.status === 'True') {
     // The autoscaler's policies only slow it down.
     const isSlowed = ['ScaleUpLimit', 'ScaleDownLimit'].includes(limited.reason ?? '');
     why.push(`${withoutPeriod(limited.message ?? '')}${isSlowed ? '' : ` (${minReplicas} to ${maxReplicas})`}`);
     fixes.push(isSlowed ? 'allow larger steps in its policies (spec.behavior)' : 'change minReplicas or maxReplicas');
   }
-  const able = of('AbleToScale');
+  const able = conditionOf({ status }, 'AbleToScale');
   if (able?.status === 'True' && ['ScaleUpStabilized', 'ScaleDownStabilized'].includes(able.reason ?? ''))
     why.push(withoutPeriod(able.message ?? ''));
   if (conditions.length === 0) why.push('the autoscaler has not evaluated it yet');

@@ -30,10 +30,8 @@ export async function explainBudget(budget: PodDisruptionBudget, sources: Source
   const leaving = Object.keys(disruptedPods);
   if (leaving.length > 0) why.push(`${listed(leaving)} ${leaving.length === 1 ? 'is' : 'are'} being evicted`);
   if (disruptionsAllowed > 0) return { state: `${counted(disruptionsAllowed, 'pod')} may be evicted now`, why, cures: [] };
-  const unready = await unreadyPods(
-    pods?.filter((pod) => !isFinished(pod)),
-    sources,
-  );
+  const present = pods?.filter((pod) => !isFinished(pod));
+  const unready = await unreadyPods(present, sources);
   const fixes = ['run more healthy pods than it needs', 'lower minAvailable or raise maxUnavailable'];
   return { state: 'no pod may be evicted now', why: [...why, ...unready.why], cures: fixes };
 }

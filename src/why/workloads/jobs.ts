@@ -1,6 +1,8 @@
 /** Why a Job is not done, or has failed; when a CronJob runs next, and why it does not. */
+
 import { lastScheduledMs } from '../../controllers/cronjob/plan.ts';
 import { parseSchedule } from '../../controllers/cronjob/schedule.ts';
+import { isConditionTrue } from '../../machinery/conditions.ts';
 import type { CronJob, Job } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { formatLabelSelector } from '../../machinery/selectors.ts';
@@ -14,7 +16,7 @@ import type { Sources } from '../sources.ts';
 const clusterOwn = 'kubernetes.io/job-controller';
 
 export async function explainJob(job: Job, sources: Sources): Promise<Explanation> {
-  const { spec, status, metadata } = job;
+  const { spec, status } = job;
   const { succeeded = 0, failed = 0, active = 0, conditions = [] } = status ?? {};
   const holds = (type: string) => conditions.find((condition) => condition.type === type && condition.status === 'True');
   const wanted = spec?.completions ?? 1;
@@ -37,14 +39,8 @@ export async function explainJob(job: Job, sources: Sources): Promise<Explanatio
   }
   if (spec?.suspend)
     return { state: 'suspended', why: ['it is suspended: no pods are created'], cures: ['set spec.suspend to false'] };
-  const pods = await sources.list(r.pods, {
-    namespace: metadata.namespace ?? '',
-    labelSelector: formatLabelSelector(spec?.selector as LabelSelector),
-  });
-  const unready = await unreadyPods(
-    pods?.filter((pod) => pod.status?.phase !== 'Failed'),
-    sources,
-  );
+  const pods = (await podsOf(job, sources))?.filter((pod) => pod.status?.phase !== 'Failed');
+  const unready = await unreadyPods(pods, sources);
   const why = `${succeeded} of ${counted(wanted, 'pod')} succeeded, ${active} running, ${tries}`;
   const unmade = active < Math.min(spec?.parallelism ?? 1, wanted - succeeded) ? await whyNotCreated(job, sources) : undefined;
   const pause =
@@ -95,17 +91,17 @@ async function latestRun({ metadata }: CronJob, sources: Sources): Promise<Pick<
   const [last] = (jobs ?? []).sort((a, b) => startMs(b) - startMs(a));
   if (!last) return { why: [], cures: [] };
   const name = last.metadata.name;
-  const failed = last.status?.conditions?.some(({ type, status }) => type === 'Failed' && status === 'True');
-  if (failed) {
+  if (isConditionTrue(last, 'Failed')) {
     const { why } = await explainJob(last, sources);
     return {
       why: [`its last run ${name} failed: ${why[0]}`],
       cures: [`fix the failing container: kubectl logs job/${name}`],
     };
   }
-  const pods = await sources.list(r.pods, {
-    namespace,
-    labelSelector: formatLabelSelector(last.spec?.selector as LabelSelector),
-  });
-  return unreadyPods(pods, sources);
+  return unreadyPods(await podsOf(last, sources), sources);
+}
+
+function podsOf({ metadata, spec }: Job, sources: Sources) {
+  const labelSelector = formatLabelSelector(spec?.selector as LabelSelector);
+  return sources.list(r.pods, { namespace: metadata.namespace ?? '', labelSelector });
 }

@@ -1,7 +1,9 @@
 /** Explains the pods and rollout progress of a Deployment, ReplicaSet, ReplicationController, StatefulSet or DaemonSet. */
+
 import { verdictOn } from '../../controllers/daemonset/nodes.ts';
 import { revisionLabel } from '../../controllers/revisions.ts';
 import type { Condition } from '../../machinery/conditions.ts';
+import { conditionOf } from '../../machinery/conditions.ts';
 import type { DaemonSet, ReplicationController, StatefulSet } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Deployment, KubeObject, LabelSelector, Node, ReplicaSet } from '../../machinery/types.ts';
@@ -16,16 +18,14 @@ export async function explainDeployment(deployment: Deployment, sources: Sources
   const { spec, status = {} } = deployment;
   const { replicas = 1, strategy, paused } = spec ?? {};
   const { updatedReplicas = 0, replicas: existing = 0, availableReplicas = 0 } = status;
-  const conditions = (status.conditions ?? []) as Condition[];
-  const of = (type: string) => conditions.find((condition) => condition.type === type);
   const why: string[] = [];
   const fixes: string[] = [];
-  const failure = of('ReplicaFailure');
+  const failure = conditionOf(deployment, 'ReplicaFailure');
   if (failure?.status === 'True') {
     why.push(`pods cannot be created: ${withoutPeriod(failure.message ?? '')}`);
     fixes.push(resolveErrorFix);
   }
-  const progress = of('Progressing');
+  const progress = conditionOf(deployment, 'Progressing');
   const stuck = progress?.reason === 'ProgressDeadlineExceeded';
   const rolling = updatedReplicas < replicas || existing > updatedReplicas;
   if (paused) {
