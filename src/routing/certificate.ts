@@ -1,13 +1,17 @@
 /** Reads the certificate in a Secret for a TLS server. */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { errorMessage } from '../lib/errors.ts';
 import type { Secret } from '../machinery/types.ts';
+import type { RoutingProblem } from './problems.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** Private key and certificate chain as PEM, or the reason why the Secret is not usable. */
-export function certificateIn({ data = {} }: Secret): { pem: string } | { why: string } {
+export function certificateIn(secret: Secret | undefined): { pem: string } | { why: string } {
+  if (!secret) return { why: 'it does not exist' };
+  const { data = {} } = secret;
   const text = (name: string) => Buffer.from(data[name] ?? '', 'base64').toString('latin1');
   const missing = ['tls.crt', 'tls.key'].filter((name) => !data[name]);
   if (missing.length > 0) return { why: `it has no ${missing.join(' and no ')}` };
@@ -26,4 +30,10 @@ export function certificateIn({ data = {} }: Secret): { pem: string } | { why: s
   } catch (error) {
     return { why: `its certificate or key cannot be parsed (${errorMessage(error)})` };
   }
+}
+
+/** `why`: from `certificateIn`. */
+export function certificateProblem(namespace: string, secret: string, why: string): RoutingProblem {
+  const message = `Secret ${secret} has no usable certificate: ${why}. Clients get a self-signed one`;
+  return { reason: 'CertificateMissing', message, cause: { type: 'certificate', secret: `${namespace}/${secret}` } };
 }

@@ -105,22 +105,8 @@ export const draftFor = (namespace: string): Draft => ({
 });
 
 export function finishDraft(draft: Draft): RouteOptions {
-  const {
-    toTls,
-    toTlsStatus,
-    only,
-    treatment,
-    rewrite,
-    strips,
-    regular,
-    exact,
-    login,
-    consumers,
-    canary,
-    ignored,
-    closing,
-    refusals,
-  } = draft;
+  const { toTls, toTlsStatus, only, rewrite, strips, regular, exact } = draft;
+  const { treatment, login, consumers, canary, ignored, closing, refusals } = draft;
   const { wanted, ...whose } = login;
   const { wanted: isCanary, ...which } = canary;
   // The proxy reads no Secrets across namespaces.

@@ -32,3 +32,8 @@ export function secondsIn(value: unknown): number | undefined {
   const parts = [...text.matchAll(/(?<!\d)(\d+)(ms|h|m|s)/g)];
   return parts.length > 0 ? parts.reduce((sum, [, count, unit]) => sum + Number(count) * unitSeconds[unit!]!, 0) : undefined;
 }
+
+/** Parses a comma-separated list. */
+export const namesIn = (text = '') => text.split(',').flatMap((one) => one.trim() || []);
+
+export const realmIn = (realm: unknown, usual: string) => /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? usual;

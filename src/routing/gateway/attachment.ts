@@ -1,8 +1,10 @@
 /** Decides which listeners accept a route. Pure. Source: Gateway API specification, "ParentReference" and "AllowedRoutes". */
+import type { KubeObject } from '../../machinery/types.ts';
 import { sharedHostnames } from './hostnames.ts';
-import type { HeldListener, Verdict } from './listeners.ts';
+import type { HeldListener } from './listeners.ts';
 import { gatewayGroup } from './resources.ts';
 import type { GatewayRoute, ParentReference } from './types.ts';
+import type { Verdict } from './view.ts';
 import { allowsNamespace, type GatewayView, type RouteKindName } from './view.ts';
 
 export interface Attachment {
@@ -32,19 +34,10 @@ export function attachmentsOf(
 ): Attachment[] {
   const { namespace } = route.metadata;
   return (route.spec.parentRefs ?? []).flatMap((parentRef): Attachment[] => {
-    const {
-      group = gatewayGroup,
-      kind: parentKind = 'Gateway',
-      name,
-      namespace: named = namespace,
-      port,
-      sectionName,
-    } = parentRef;
-    const own = all.filter(({ owner, ownerKind }) => {
-      return (
-        group === gatewayGroup && ownerKind === parentKind && owner.metadata.name === name && owner.metadata.namespace === named
-      );
-    });
+    const { group = gatewayGroup, kind: parentKind = 'Gateway', name, namespace: named = namespace } = parentRef;
+    const { port, sectionName } = parentRef;
+    const isParent = ({ metadata }: KubeObject) => metadata.name === name && metadata.namespace === named;
+    const own = all.filter(({ owner, ownerKind }) => group === gatewayGroup && ownerKind === parentKind && isParent(owner));
     if (own.length === 0) return [];
     const refusal = (reason: string, message: string) => [{ parentRef, listeners: [], refused: { reason, message } }];
     const meant = own.filter(({ spec }) => (!sectionName || spec.name === sectionName) && (!port || spec.port === port));

@@ -1,8 +1,8 @@
 /** Resolves a rule's Services and their backend protocols. Pure. */
 import type { Treatment } from '../model.ts';
-import type { Verdict } from './listeners.ts';
 import { type PolicyUse, trustFor } from './policies.ts';
 import type { BackendReference } from './types.ts';
+import type { Verdict } from './view.ts';
 import { type GatewayView, isPermitted } from './view.ts';
 
 export interface FoundService {

@@ -1,12 +1,9 @@
 /** Reads the certificates that Gateways present to clients and backends. Pure. */
+
 import { certificateIn } from '../certificate.ts';
 import type { Gateway, ObjectReference } from './types.ts';
-import { type GatewayView, isPermitted } from './view.ts';
-
-interface Verdict {
-  reason: string;
-  message: string;
-}
+import type { Verdict } from './view.ts';
+import { type GatewayView, isPermitted, targetOf } from './view.ts';
 
 /** `pem`: private key and chain. */
 interface Certificate {
@@ -20,7 +17,7 @@ export function certificateFor(
   from: { kind: string; namespace: string },
   reference: ObjectReference,
 ): Certificate | Verdict {
-  const to = secretTarget(reference, from.namespace);
+  const to = targetOf(reference, 'Secret', from.namespace);
   const { group, kind, name, namespace } = to;
   const named = `${kind} ${namespace}/${name}`;
   const invalid = (why: string) => ({
@@ -32,17 +29,9 @@ export function certificateFor(
     const message = `No ReferenceGrant in ${namespace} allows ${from.kind}s in ${from.namespace} to reference ${named}`;
     return { reason: 'RefNotPermitted', message };
   }
-  const secret = view.secret(namespace, name);
-  const found = secret ? certificateIn(secret) : { why: 'it does not exist' };
+  const found = certificateIn(view.secret(namespace, name));
   return 'why' in found ? invalid(found.why) : { name: `${namespace}_${name}`, pem: found.pem };
 }
-
-export const secretTarget = ({ group = '', kind = 'Secret', name, namespace }: ObjectReference, own: string) => ({
-  group,
-  kind,
-  name,
-  namespace: namespace ?? own,
-});
 
 /** The client certificate that a Gateway presents to BackendTLSPolicy backends, or why it has none; undefined if none is configured. */
 export function identityOf(view: GatewayView, { metadata, spec }: Gateway): Certificate | Verdict | undefined {

@@ -1,13 +1,9 @@
 /** Reads a Gateway's client certificate validation. Pure. Source: Gateway API specification, "FrontendTLSConfig". */
 
 import { caCertificatesIn } from './ca-certificates.ts';
-import type { ClientCheck, Gateway, ObjectReference } from './types.ts';
-import { type GatewayView, isPermitted } from './view.ts';
-
-interface Verdict {
-  reason: string;
-  message: string;
-}
+import type { ClientCheck, Gateway } from './types.ts';
+import type { Verdict } from './view.ts';
+import { type GatewayView, isPermitted, targetOf } from './view.ts';
 
 /** The validation for a port; undefined if there is none. */
 export function clientCheckAt({ spec }: Pick<Gateway, 'spec'>, port: number): ClientCheck | undefined {
@@ -18,19 +14,12 @@ export function clientCheckAt({ spec }: Pick<Gateway, 'spec'>, port: number): Cl
 /** Clients without a valid certificate are accepted too. */
 export const isInsecure = (check: ClientCheck | undefined) => check?.mode === 'AllowInsecureFallback';
 
-export const caTarget = ({ group = '', kind = 'ConfigMap', name, namespace }: ObjectReference, own: string) => ({
-  group,
-  kind,
-  name,
-  namespace: namespace ?? own,
-});
-
 /** The client CAs (PEM), or why some are unusable, in which case all clients are denied. */
 export function clientCas(view: GatewayView, gateway: Gateway, check: ClientCheck): string | Verdict {
   const own = gateway.metadata.namespace ?? '';
   const found: string[] = [];
   for (const reference of check.caCertificateRefs) {
-    const to = caTarget(reference, own);
+    const to = targetOf(reference, 'ConfigMap', own);
     const { group, kind, namespace, name } = to;
     if (group !== '' || kind !== 'ConfigMap') {
       return {

@@ -6,9 +6,8 @@ import { draftFor } from '../route-options.ts';
 import { forwardAuth } from '../traefik/forward-auth.ts';
 import { traefikGroups } from '../traefik/types.ts';
 import { fieldsIn } from '../values.ts';
-import type { Verdict } from './listeners.ts';
 import type { Filter, RouteRule } from './types.ts';
-import type { GatewayView } from './view.ts';
+import type { GatewayView, Verdict } from './view.ts';
 
 /** Whether the filter may deny access. If it cannot be applied, requests must not pass, even to a less specific rule. */
 export const isGuard = ({ type }: Filter) => type === 'ExtensionRef' || type === 'ExternalAuth';

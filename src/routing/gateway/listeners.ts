@@ -1,16 +1,13 @@
 /** Validates the listeners of all Gateways together, since they share the host ports. Pure. */
+
 import { ownProperty } from '../../lib/own-property.ts';
 import type { RoutedCertificate } from '../model.ts';
 import { certificateFor, identityOf } from './certificates.ts';
 import { clientCas, clientCheckAt, isInsecure } from './clients.ts';
 import { gatewayGroup } from './resources.ts';
 import type { Gateway, Listener, ListenerSet } from './types.ts';
+import type { Verdict } from './view.ts';
 import { allowsNamespace, type GatewayView, oldestFirst, ownGateways, type RouteKindName } from './view.ts';
-
-export interface Verdict {
-  reason: string;
-  message: string;
-}
 
 export interface HeldListener {
   /** The object that has the listener. */

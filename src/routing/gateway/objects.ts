@@ -1,8 +1,5 @@
 /** Watches Gateway API objects. Routes and related kinds are watched only while a Gateway exists; missing CRDs are polled. */
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import type { Random } from '../../lib/random.ts';
-import type { Client } from '../../machinery/client/client.ts';
+import type { OptionalInformerOptions } from '../../machinery/client/optional-informer.ts';
 import { OptionalInformer } from '../../machinery/client/optional-informer.ts';
 import { namespaces, type Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
@@ -11,13 +8,7 @@ import * as g from './resources.ts';
 import type { BackendTlsPolicy, Gateway, GatewayClass, GatewayRoute } from './types.ts';
 import { type GatewayView, gatewayController, ownGateways, type RouteKindName } from './view.ts';
 
-export interface GatewayObjectsOptions {
-  client: Client;
-  clock: Clock;
-  random: Random;
-  logger: Logger;
-  onChange: () => void;
-}
+export type GatewayObjectsOptions = Omit<OptionalInformerOptions<KubeObject>, 'resource'>;
 
 const always = [g.gatewayClasses, g.gateways] as Resource[];
 const [middlewares] = traefikMiddlewares as [Resource<Middleware>];

@@ -1,8 +1,8 @@
 /** Reads BackendTLSPolicies: which backends use TLS, and which certificates are trusted. Pure. */
 import type { Trust } from '../model.ts';
 import { caCertificatesIn } from './ca-certificates.ts';
-import type { Verdict } from './listeners.ts';
 import type { BackendTlsPolicy } from './types.ts';
+import type { Verdict } from './view.ts';
 import { type GatewayView, oldestFirst } from './view.ts';
 
 export interface PolicyUse {

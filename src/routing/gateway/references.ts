@@ -1,7 +1,7 @@
 /** Names the Secrets and ConfigMaps that a server of all Gateways needs, as `NAMESPACE/NAME`. Pure. */
-import { secretTarget } from './certificates.ts';
-import { caTarget, clientCheckAt } from './clients.ts';
-import { type GatewayView, isPermitted, ownGateways } from './view.ts';
+
+import { clientCheckAt } from './clients.ts';
+import { type GatewayView, isPermitted, ownGateways, targetOf } from './view.ts';
 
 type Seen = Pick<GatewayView, 'classes' | 'gateways' | 'listenerSets' | 'grants' | 'policies'>;
 
@@ -24,7 +24,7 @@ export function gatewayReferences(seen: Seen): GatewayReferences {
     const namespace = metadata.namespace ?? '';
     const identity = 'tls' in spec ? (spec.tls?.backend?.clientCertificateRef ?? []) : [];
     const shown = spec.listeners.flatMap(({ tls }) => tls?.certificateRefs ?? []).concat(identity);
-    const targets = shown.map((one) => secretTarget(one, namespace));
+    const targets = shown.map((one) => targetOf(one, 'Secret', namespace));
     return targets.filter((to) => to.kind === 'Secret' && to.group === '' && isPermitted(view, { kind, namespace }, to));
   });
   const configMaps =
@@ -39,7 +39,7 @@ export function gatewayReferences(seen: Seen): GatewayReferences {
     const namespace = metadata.namespace ?? '';
     const targets = spec.listeners
       .flatMap(({ port }) => clientCheckAt({ spec }, port)?.caCertificateRefs ?? [])
-      .map((one) => caTarget(one, namespace));
+      .map((one) => targetOf(one, 'ConfigMap', namespace));
     return targets.filter((to) => to.kind === 'ConfigMap' && isPermitted(view, { kind: 'Gateway', namespace }, to));
   });
   const ofGateways = caCertificates.map(({ namespace, name }) => `${namespace}/${name}`);

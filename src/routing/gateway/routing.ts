@@ -6,12 +6,13 @@ import { nowhere, type Route, type Routing } from '../model.ts';
 import { type Attachment, attachmentsOf, type RouteOutcome } from './attachment.ts';
 import { guardProblem } from './external-auth.ts';
 import { modelHost, nearestHostname } from './hostnames.ts';
-import { type HeldListener, listenersOf, type Verdict, works } from './listeners.ts';
+import { type HeldListener, listenersOf, works } from './listeners.ts';
 import { bySpecificity, type Match, matchOf } from './matches.ts';
 import { type PolicyUse, policiesOf } from './policies.ts';
 import { Backends, mirrorsIn } from './rules.ts';
 import { streamsOf } from './streams.ts';
 import type { GatewayRoute, RouteRule } from './types.ts';
+import type { Verdict } from './view.ts';
 import { type GatewayView, oldestFirst, type RouteKindName } from './view.ts';
 
 export interface GatewayRouting {
@@ -108,10 +109,8 @@ function candidatesOf(
       if ('problem' in shares) return shares;
       for (const { when, backend } of shares) {
         const all = [...match.when, ...(when ? [when] : [])];
-        found.push({
-          match,
-          route: { port, host, exact, path, toTls: false, backend, ...(all.length > 0 ? { when: all } : {}) },
-        });
+        const route = { port, host, exact, path, toTls: false, backend };
+        found.push({ match, route: all.length > 0 ? { ...route, when: all } : route });
       }
     }
   }

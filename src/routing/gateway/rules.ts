@@ -6,10 +6,9 @@ import { type Share, sharesBy } from '../shares.ts';
 import { type FoundService, serviceOf } from './backends.ts';
 import { signInBy } from './external-auth.ts';
 import { type Filtered, filtered, timeoutOf } from './filters.ts';
-import type { Verdict } from './listeners.ts';
 import type { PolicyUse } from './policies.ts';
 import type { BackendReference, Filter, RouteRule } from './types.ts';
-import type { GatewayView } from './view.ts';
+import type { GatewayView, Verdict } from './view.ts';
 
 /** Collects backends: a Service has one per distinct set of settings. */
 export class Backends {

@@ -42,6 +42,17 @@ export interface GatewayView {
 /** A reference with all defaults filled in. */
 export type Target = Required<ObjectReference>;
 
+export function targetOf(reference: ObjectReference, usualKind: string, own: string): Target {
+  const { group = '', kind = usualKind, name, namespace } = reference;
+  return { group, kind, name, namespace: namespace ?? own };
+}
+
+/** Why a condition is false. */
+export interface Verdict {
+  reason: string;
+  message: string;
+}
+
 /** Whether a reference is allowed: within a namespace, or by a ReferenceGrant in the target's namespace. */
 export function isPermitted({ grants }: GatewayView, from: { kind: string; namespace: string }, to: Target): boolean {
   if (from.namespace === to.namespace) return true;

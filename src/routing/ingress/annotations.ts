@@ -38,11 +38,8 @@ function applyTraefikRefs(draft: Draft, traefik: TraefikView): void {
     if (!reference) draft.refusals.push(`${kind} ${id}@kubernetescrd does not exist, or the name is ambiguous`);
     return reference ?? [];
   };
-  applyMiddlewares(
-    draft.middlewares.flatMap((id) => found('Middleware', id, traefik.middlewares)),
-    traefik,
-    draft,
-  );
+  const middlewares = draft.middlewares.flatMap((id) => found('Middleware', id, traefik.middlewares));
+  applyMiddlewares(middlewares, traefik, draft);
   for (const one of draft.options === undefined ? [] : [found('TLSOption', draft.options, traefik.options)].flat())
     applyOptions(one, traefik, draft);
 }

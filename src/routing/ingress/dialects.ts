@@ -7,11 +7,10 @@ import { parseGoBool } from '../../machinery/go-format.ts';
 import * as v from '../annotation-values.ts';
 import { matching, type Reader, set } from '../annotation-values.ts';
 import { templateIn } from '../external-auth.ts';
-import { pluginsIn } from '../kong/view.ts';
 import type { Draft } from '../route-options.ts';
 import { portsFor } from '../traefik/entry-points.ts';
 import type { UsersForm } from '../users.ts';
-import { areOrigins } from '../values.ts';
+import { areOrigins, namesIn } from '../values.ts';
 
 export interface Dialect {
   prefix: RegExp;
@@ -28,6 +27,10 @@ const forms: UsersForm[] = ['auth-file', 'auth-map'];
 const enableCors = v.flag((isOn, { treatment, cors }) => {
   if (isOn) treatment.cors = cors;
 });
+const secureBackends = v.flag((isOn, { treatment }) => {
+  if (isOn) treatment.protocol ??= 'https';
+});
+
 const cors: Dialect['readers'] = {
   'enable-cors': enableCors,
   'cors-enable': enableCors,
@@ -124,7 +127,6 @@ const old: Dialect = {
     ...nginx.readers,
     'auth-type': v.authType('basic', 'any'),
     'auth-secret': v.usersSecret,
-    'whitelist-source-range': v.allowList,
     'frontend-entry-points': entryPoints,
     'redirect-entry-point': redirectEntryPoint,
     'rule-type': ruleType,
@@ -142,9 +144,7 @@ const haproxyIngress: Dialect = {
     'auth-type': v.authType('basic', 'any'),
     'auth-secret': v.usersSecret,
     'redirect-to': v.redirect(302),
-    'secure-backends': v.flag((isOn, { treatment }) => {
-      if (isOn) treatment.protocol ??= 'https';
-    }),
+    'secure-backends': secureBackends,
     'timeout-connect': set('treatment', 'connectSeconds', v.seconds),
     'timeout-server': v.timeout,
     headers: v.headers('request'),
@@ -186,9 +186,7 @@ const haproxy: Dialect = {
       draft.foreignSource = `${draft.prefix}src-ip-header`;
       return true;
     },
-    'server-ssl': v.flag((isOn, { treatment }) => {
-      if (isOn) treatment.protocol ??= 'https';
-    }),
+    'server-ssl': secureBackends,
     'timeout-connect': set('treatment', 'connectSeconds', v.seconds),
     'timeout-server': v.timeout,
     'cookie-persistence': set('treatment', 'cookie', matching(/^[\w-]+$/)),
@@ -232,7 +230,7 @@ const kong: Dialect = {
       if (isOn) options.strips = true;
     }),
     plugins: (value, { plugins }) => {
-      const wanted = pluginsIn(value);
+      const wanted = namesIn(value);
       plugins.push(wanted);
       // Those of other namespaces are written NAMESPACE:NAME.
       return wanted.every((one) => !one.includes(':'));
@@ -249,8 +247,7 @@ const kong: Dialect = {
 };
 
 function entryPoints(value: string, draft: Draft): boolean {
-  const names = value.split(',').map((one) => one.trim());
-  const [port, other] = portsFor(names.filter(Boolean));
+  const [port, other] = portsFor(namesIn(value));
   if (port && !other) draft.only = port === 443 ? 'https' : 'http';
   return port !== undefined;
 }
@@ -285,10 +282,7 @@ const traefik: Dialect = {
       return ['Path', 'PathPrefix'].includes(value);
     },
     'router.middlewares': (value, draft) => {
-      const names = value
-        .split(',')
-        .map((one) => one.trim())
-        .filter(Boolean);
+      const names = namesIn(value);
       draft.middlewares = names.map((one) => one.replace(ofKubernetes, ''));
       return names.every((one) => ofKubernetes.test(one));
     },

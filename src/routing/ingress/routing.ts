@@ -2,12 +2,14 @@
  * Computes one routing table from all Ingresses of a cluster, for any server. Pure. Source: Kubernetes documentation, "Ingress": path
  * types, multiple matches, hostname wildcards, default backend, TLS.
  */
+
 import type { Ingress } from '../../machinery/kind-types.ts';
 import { backendName } from '../backend-name.ts';
-import { certificateIn } from '../certificate.ts';
+import { certificateIn, certificateProblem } from '../certificate.ts';
 import { type ConsumersSpec, listOfConsumers, secretsOfConsumers } from '../consumers.ts';
 import { signInOf } from '../external-auth.ts';
 import type { FindSecret, FindService } from '../finders.ts';
+import { oldestFirst } from '../gateway/view.ts';
 import { loginOf, usersFor } from '../logins.ts';
 import type { ListeningPort, Route, RoutedBackend, RoutedCertificate, Routing, Treatment, UserList } from '../model.ts';
 import { pathOf, type Rewrite } from '../paths.ts';
@@ -37,24 +39,16 @@ export function routingOf(
   referred: Referred = {},
 ): IngressRouting {
   const table = new Table(findSecret, findService, referred);
-  const oldestFirst = ingresses.toSorted((a, b) => compare(orderOf(a), orderOf(b)));
-  const canaries = oldestFirst.filter((one) => routeOptionsOf(one).canary);
-  const others = oldestFirst.filter((one) => !canaries.includes(one));
+  const all = ingresses.toSorted(oldestFirst);
+  const canaries = all.filter((one) => routeOptionsOf(one).canary);
+  const others = all.filter((one) => !canaries.includes(one));
   for (const ingress of others) table.addRules(ingress);
   // Rules of all Ingresses take precedence over default backends.
   for (const ingress of others) table.addDefault(ingress);
-  for (const ingress of oldestFirst) table.addCertificates(ingress);
+  for (const ingress of all) table.addCertificates(ingress);
   for (const ingress of canaries) table.addCanary(ingress);
   return table;
 }
-
-const compare = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
-
-function orderOf({ metadata }: Ingress): string {
-  return `${timeOf(metadata.creationTimestamp)} ${metadata.namespace}/${metadata.name}`;
-}
-
-const timeOf = (time: unknown) => (time instanceof Date ? time.toISOString() : String(time ?? ''));
 
 class Table implements IngressRouting {
   readonly ports: ListeningPort[] = [
@@ -157,12 +151,9 @@ class Table implements IngressRouting {
     const namespace = metadata.namespace ?? '';
     for (const { secretName, hosts = [] } of spec?.tls ?? []) {
       if (!secretName) continue;
-      const secret = this.#findSecret(namespace, secretName);
-      const found = secret ? certificateIn(secret) : { why: 'it does not exist' };
+      const found = certificateIn(this.#findSecret(namespace, secretName));
       if ('why' in found) {
-        const message = `Secret ${secretName} has no usable certificate: ${found.why}. Clients get a self-signed one`;
-        const cause = { type: 'certificate', secret: `${namespace}/${secretName}` } as const;
-        this.problems.push({ ingress, reason: 'CertificateMissing', message, cause });
+        this.problems.push({ ingress, ...certificateProblem(namespace, secretName, found.why) });
         continue;
       }
       const named = hosts.length > 0 ? hosts : (spec?.rules ?? []).flatMap(({ host }) => host || []);

@@ -1,8 +1,9 @@
 /** The implementation of each Kong plugin, by name. Pure. Source: Kong's documentation, "Plugins". */
+
 import { ownProperty } from '../../lib/own-property.ts';
 import { isRange } from '../ranges.ts';
 import { admit, changeHeaders, type Draft, refuse } from '../route-options.ts';
-import { type Fields, textIn, textsIn, wholeIn } from '../values.ts';
+import { type Fields, realmIn, textIn, textsIn, wholeIn } from '../values.ts';
 import { corsOf } from './cors.ts';
 import { transform } from './transformations.ts';
 
@@ -11,7 +12,6 @@ type Setting = (config: Fields, draft: Draft) => string | undefined;
 
 const harmless: Setting = () => undefined;
 const anonymously = 'allows anonymous access, which is not supported';
-const realmIn = (realm: unknown, usual: string) => /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? usual;
 const groupsIn = (value: unknown) => (Array.isArray(value) ? { groups: textsIn(value) } : {});
 
 export const ratePeriods = { second: 1, minute: 60, hour: 3_600, day: 86_400 };

@@ -2,13 +2,14 @@
  * Applies the KongPlugins of an Ingress, its Service and the cluster. A reference to an unsupported or missing plugin denies all
  * requests. Pure. Source: Kong's documentation, "Plugin precedence", "Consumers".
  */
+
 import type { KubeObject } from '../../machinery/types.ts';
 import { backendName } from '../backend-name.ts';
 import { classAnnotation } from '../class-name.ts';
 import type { ConsumersSpec } from '../consumers.ts';
 import { deniedText } from '../problems.ts';
 import { type Draft, draftFor } from '../route-options.ts';
-import { fieldsIn } from '../values.ts';
+import { fieldsIn, namesIn } from '../values.ts';
 import { ignoredKongFields, nameOfPlugin } from './ignored.ts';
 import { isMild, settings } from './plugins.ts';
 import type { KongConsumer, KongPlugin } from './types.ts';
@@ -24,8 +25,7 @@ export interface KongView {
 
 export const noKong: KongView = { plugins: [], clusterPlugins: [], consumers: [], classes: [] };
 
-export const pluginsIn = (annotation: string | undefined) => (annotation ?? '').split(',').flatMap((one) => one.trim() || []);
-export const pluginsOf = ({ metadata }: KubeObject) => pluginsIn(metadata.annotations?.['konghq.com/plugins']);
+export const pluginsOf = ({ metadata }: KubeObject) => namesIn(metadata.annotations?.['konghq.com/plugins']);
 
 const isGlobal = ({ metadata }: KubeObject) => metadata.labels?.global === 'true';
 

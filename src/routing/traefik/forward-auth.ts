@@ -1,10 +1,10 @@
 /** Reads Traefik's ForwardAuth middleware. Pure. Source: Traefik's documentation, "ForwardAuth". */
+
 import { problemIn } from '../expressions.ts';
 import { addressIn, authorityOf } from '../external-auth.ts';
 import type { Draft } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn } from '../values.ts';
-
-const isName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
+import { isHeaderName } from './headers.ts';
 
 /**
  * Returns the reason if unsupported. `trustForwardHeader` has no effect: the proxy always sets the forwarding headers itself.
@@ -18,7 +18,7 @@ export function forwardAuth(fields: Fields, draft: Draft, namespace: string): st
   if (fields.forwardBody === true) return 'sets forwardBody, which is not supported';
   if (textIn(caSecret) || textIn(certSecret)) return 'sets caSecret or certSecret, which is not supported';
   const [responseHeaders, shown] = [textsIn(fields.authResponseHeaders), textsIn(fields.authRequestHeaders)];
-  if (![...responseHeaders, ...shown].every(isName)) return 'lists invalid header names';
+  if (![...responseHeaders, ...shown].every(isHeaderName)) return 'lists invalid header names';
   const responseHeadersPattern = textIn(fields.authResponseHeadersRegex);
   const problem = responseHeadersPattern && problemIn(responseHeadersPattern);
   if (problem) return `has an invalid authResponseHeadersRegex: ${problem}`;

@@ -10,7 +10,7 @@ export interface ReadHeaders {
   problem?: string;
 }
 
-const isName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
+export const isHeaderName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
 
 /** An empty value removes the header. */
 function changes(value: unknown): HeaderChange[] {
@@ -45,7 +45,7 @@ export function headersOf(fields: Fields): ReadHeaders {
   ];
   const request = all.filter(({ name }) => name.toLowerCase() !== 'host');
   const host = all.find(({ name }) => name.toLowerCase() === 'host')?.value;
-  const odd = [...request, ...response].find(({ name, value }) => !isName(name) || value.includes('\0'));
+  const odd = [...request, ...response].find(({ name, value }) => !isHeaderName(name) || value.includes('\0'));
   const wrong = odd
     ? `the name or value of header ${odd.name}`
     : host && !/^[\w.-]+(:\d+)?$/.test(host)

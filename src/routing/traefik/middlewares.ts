@@ -2,11 +2,12 @@
  * Applies Traefik middlewares. A reference to an unsupported or missing one denies all requests. Pure. Source: Traefik's
  * documentation, "HTTP middlewares".
  */
+
 import { deniedText } from '../problems.ts';
 import { isRange } from '../ranges.ts';
 import * as e from '../replacements.ts';
 import { admit, changeHeaders, type Draft, draftFor } from '../route-options.ts';
-import { areOrigins, type Fields, fieldsIn, secondsIn, textIn, textsIn, wholeIn } from '../values.ts';
+import { areOrigins, type Fields, fieldsIn, realmIn, secondsIn, textIn, textsIn, wholeIn } from '../values.ts';
 import { errorPages } from './error-pages.ts';
 import { forwardAuth } from './forward-auth.ts';
 import { corsOf, headersOf } from './headers.ts';
@@ -45,15 +46,8 @@ const settings: Record<string, Setting | undefined> = {
       return 'adds a second basic auth Secret, but only one is supported';
     const header = textIn(headerField);
     if (header && !/^[\w-]+$/.test(header)) return 'has a headerField that is not a valid header name';
-    const shown = /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? 'traefik';
-    Object.assign(login, {
-      namespace,
-      secret: name,
-      form: 'any',
-      wanted: 'basicAuth',
-      realm: shown,
-      ...(header ? { header } : {}),
-    });
+    Object.assign(login, { namespace, secret: name, form: 'any', wanted: 'basicAuth', realm: realmIn(realm, 'traefik') });
+    if (header) login.header = header;
     if (removeHeader === true) changeHeaders(draft, 'request', [{ verb: 'del', name: 'Authorization', value: '' }]);
     return undefined;
   },
@@ -74,11 +68,8 @@ const settings: Record<string, Setting | undefined> = {
     if (to === 'https' && (!at || at === '443')) draft.toTls = true;
     else {
       const [match, start] = [`^${to === 'https' ? 'http' : 'https'}://([^/:]+)(?::[0-9]+)?(.*)$`, `${to}://\\1`];
-      e.redirect(draft, {
-        match,
-        to: `${start}${at ? `:${at}` : ''}\\2`,
-        status: permanent === true ? 301 : 302,
-      });
+      const status = permanent === true ? 301 : 302;
+      e.redirect(draft, { match, to: `${start}${at ? `:${at}` : ''}\\2`, status });
     }
     return undefined;
   },
@@ -146,11 +137,7 @@ const settings: Record<string, Setting | undefined> = {
   // Only the proxy may set these headers.
   passTLSClientCert: (_, draft) => {
     const names = ['X-Forwarded-Tls-Client-Cert', 'X-Forwarded-Tls-Client-Cert-Info'];
-    changeHeaders(
-      draft,
-      'request',
-      names.map((name) => ({ verb: 'del', name, value: '' })),
-    );
+    for (const name of names) changeHeaders(draft, 'request', [{ verb: 'del', name, value: '' }]);
     return undefined;
   },
   circuitBreaker: harmless,

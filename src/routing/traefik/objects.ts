@@ -1,21 +1,12 @@
 /** Watches Traefik's objects. Referenced kinds are watched only while routes or annotations reference them. */
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
-import type { Random } from '../../lib/random.ts';
-import type { Client } from '../../machinery/client/client.ts';
+import type { OptionalInformerOptions } from '../../machinery/client/optional-informer.ts';
 import { OptionalInformer } from '../../machinery/client/optional-informer.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import { ingressRoutes, middlewares, tlsOptions } from './types.ts';
 import type { TraefikView } from './view.ts';
 
-export interface TraefikObjectsOptions {
-  client: Client;
-  clock: Clock;
-  random: Random;
-  logger: Logger;
-  onChange: () => void;
-}
+export type TraefikObjectsOptions = Omit<OptionalInformerOptions<KubeObject>, 'resource'>;
 
 export class TraefikObjects {
   readonly #options: TraefikObjectsOptions;

@@ -1,7 +1,8 @@
 /** Computes the routing and the reported problems of all IngressRoutes. Pure. Source: Traefik's documentation, "IngressRoute". */
+
 import { protocolOf } from '../annotation-values.ts';
 import { backendName } from '../backend-name.ts';
-import { certificateIn } from '../certificate.ts';
+import { certificateIn, certificateProblem } from '../certificate.ts';
 import { signInOf } from '../external-auth.ts';
 import type { FindSecret, FindService } from '../finders.ts';
 import { loginOf, usersFor } from '../logins.ts';
@@ -104,10 +105,8 @@ class Table implements TraefikRouting {
     const { entryPoints = [], tls } = route.spec ?? {};
     const ports = tls ? portsFor(entryPoints).filter((port) => port === 443) : portsFor(entryPoints);
     if (ports.length === 0) {
-      report(
-        'EntryPointMissing',
-        `Rule ${match} is not served: the only entry points are web and websecure, and only websecure has TLS`,
-      );
+      const why = 'the only entry points are web and websecure, and only websecure has TLS';
+      report('EntryPointMissing', `Rule ${match} is not served: ${why}`);
       return [];
     }
     const options = routeOptionsOf(route, rule, this.#view);
@@ -208,14 +207,9 @@ class Table implements TraefikRouting {
     const { namespace = '' } = route.metadata;
     const { secretName } = route.spec?.tls ?? {};
     if (!secretName) return;
-    const secret = this.#findSecret(namespace, secretName);
-    const found = secret ? certificateIn(secret) : { why: 'it does not exist' };
+    const found = certificateIn(this.#findSecret(namespace, secretName));
     if ('pem' in found)
       this.certificates.push({ name: `${namespace}_${secretName}`, pem: found.pem, hosts: hosts.length > 0 ? hosts : ['*'] });
-    else {
-      const message = `Secret ${secretName} has no usable certificate: ${found.why}. Clients get a self-signed one`;
-      const cause: Cause = { type: 'certificate', secret: `${namespace}/${secretName}` };
-      this.problems.push({ route, reason: 'CertificateMissing', message, cause });
-    }
+    else this.problems.push({ route, ...certificateProblem(namespace, secretName, found.why) });
   }
 }
