@@ -1,10 +1,11 @@
 /** Determines the type of every part of an expression and the matching overloads of every call. Errors are reported to the source. */
+import { ownProperty } from '../lib/own-property.ts';
 import type { CallNode, CelNode, ComprehensionNode, ListNode, MapNode, SelectNode, StructNode } from './ast.ts';
 import { operatorNames } from './ast.ts';
 import { fieldNameFor } from './escaping.ts';
 import type { FunctionTable } from './functions.ts';
 import type { Source } from './source.ts';
-import { assign, mostGeneral, type Substitutions, substitute } from './type-inference.ts';
+import { assign, mapParts, mostGeneral, type Substitutions, substitute } from './type-inference.ts';
 import {
   type CelType,
   celTypes,
@@ -26,23 +27,23 @@ export interface Declarations {
   structs: (name: string) => ObjectType | undefined;
 }
 
-/** Names of types that can be used as values, with the name that `type()` returns. */
-const typeNames: Record<string, { type: CelType; shown: string }> = {
-  bool: { type: celTypes.bool, shown: 'bool' },
-  int: { type: celTypes.int, shown: 'int' },
-  uint: { type: celTypes.uint, shown: 'uint' },
-  double: { type: celTypes.double, shown: 'double' },
-  string: { type: celTypes.string, shown: 'string' },
-  bytes: { type: celTypes.bytes, shown: 'bytes' },
-  null_type: { type: celTypes.null, shown: 'null_type' },
-  list: { type: listOf(celTypes.dyn), shown: 'list' },
-  map: { type: mapOf(celTypes.dyn, celTypes.dyn), shown: 'map' },
-  type: { type: typeOf(), shown: 'type' },
-  optional_type: { type: optionalOf(celTypes.dyn), shown: 'optional_type' },
-  'google.protobuf.Timestamp': { type: celTypes.timestamp, shown: 'google.protobuf.Timestamp' },
-  'google.protobuf.Duration': { type: celTypes.duration, shown: 'google.protobuf.Duration' },
+/** Names of types that can be used as values. `type()` returns the same names. */
+const typeNames: Record<string, CelType> = {
+  bool: celTypes.bool,
+  int: celTypes.int,
+  uint: celTypes.uint,
+  double: celTypes.double,
+  string: celTypes.string,
+  bytes: celTypes.bytes,
+  null_type: celTypes.null,
+  list: listOf(celTypes.dyn),
+  map: mapOf(celTypes.dyn, celTypes.dyn),
+  type: typeOf(),
+  optional_type: optionalOf(celTypes.dyn),
+  'google.protobuf.Timestamp': celTypes.timestamp,
+  'google.protobuf.Duration': celTypes.duration,
 };
-for (const type of Object.values(celTypes)) if (type.kind === 'opaque') typeNames[type.name] = { type, shown: type.name };
+for (const type of Object.values(celTypes)) if (type.kind === 'opaque') typeNames[type.name] = type;
 
 export function check(source: Source, root: CelNode, declarations: Declarations): CelType {
   return new Checker(source, declarations).whole(root);
@@ -120,16 +121,15 @@ class Checker {
   #name(node: CelNode, name: string): CelType | undefined {
     const plain = name.startsWith('.') ? name.slice(1) : name;
     const local = name === plain ? this.#scopes.findLast((scope) => scope.has(name))?.get(name) : undefined;
-    const { variables } = this.#declarations;
-    const type = local ?? (Object.hasOwn(variables, plain) ? variables[plain] : undefined);
+    const type = local ?? ownProperty(this.#declarations.variables, plain);
     if (type) {
       rewrite(node, { kind: 'ident', offset: node.offset, name: local ? name : plain });
       return type;
     }
-    const known = Object.hasOwn(typeNames, plain) ? typeNames[plain] : undefined;
+    const known = ownProperty(typeNames, plain);
     if (!known) return undefined;
-    rewrite(node, { kind: 'ident', offset: node.offset, name: plain, typeValue: new CelTypeValue(known.shown) });
-    return typeOf(known.type);
+    rewrite(node, { kind: 'ident', offset: node.offset, name: plain, typeValue: new CelTypeValue(plain) });
+    return typeOf(known);
   }
 
   #select(node: SelectNode): CelType {
@@ -236,23 +236,10 @@ class Checker {
   #fresh(types: readonly CelType[]): CelType[] {
     const renamed = new Map<string, CelType>();
     const rename = (type: CelType): CelType => {
-      switch (type.kind) {
-        case 'parameter': {
-          const known = renamed.get(type.name) ?? this.#parameter();
-          renamed.set(type.name, known);
-          return known;
-        }
-        case 'list':
-          return listOf(rename(type.element));
-        case 'map':
-          return mapOf(rename(type.key), rename(type.value));
-        case 'optional':
-          return optionalOf(rename(type.value));
-        case 'type':
-          return typeOf(type.of && rename(type.of));
-        default:
-          return type;
-      }
+      if (type.kind !== 'parameter') return mapParts(type, rename);
+      const known = renamed.get(type.name) ?? this.#parameter();
+      renamed.set(type.name, known);
+      return known;
     };
     return types.map(rename);
   }

@@ -1,8 +1,9 @@
 /** DRA device selectors: expressions over `device`, with its driver, and its attributes and capacity grouped by domain. */
+
 import { CelEnvironment, type CelProgram } from './environment.ts';
 import { CelError, evaluationError } from './errors.ts';
 import { quantity, version } from './library/amounts.ts';
-import { CelMap, ValueMap } from './maps.ts';
+import { keyForm, ValueMap } from './maps.ts';
 import { type CelType, celTypes, mapOf, objectOf } from './types.ts';
 import type { CelValue } from './values.ts';
 
@@ -38,28 +39,13 @@ export const deviceSelectorCost = (program: CelProgram): number => program.estim
 const nothing = ValueMap.of([]);
 
 /** Returns an empty map for any domain in which the device has no entries. */
-class DomainMap extends CelMap {
-  readonly #domains: ReadonlyMap<string, CelMap>;
-
-  constructor(domains: ReadonlyMap<string, CelMap>) {
-    super();
-    this.#domains = domains;
-  }
-
-  get size(): number {
-    return this.#domains.size;
-  }
-
-  get(key: CelValue): CelValue | undefined {
-    return typeof key === 'string' ? (this.#domains.get(key) ?? nothing) : undefined;
+class DomainMap extends ValueMap {
+  override get(key: CelValue): CelValue | undefined {
+    return typeof key === 'string' ? (super.get(key) ?? nothing) : undefined;
   }
 
   override has(key: CelValue): boolean {
-    return typeof key === 'string' && this.#domains.has(key);
-  }
-
-  keys(): CelValue[] {
-    return [...this.#domains.keys()];
+    return super.get(key) !== undefined;
   }
 }
 
@@ -73,7 +59,7 @@ function grouped<T>(facts: Readonly<Record<string, T>> | undefined, driver: stri
     pairs.push([name.slice(slash + 1), convert(fact)]);
     domains.set(domain, pairs);
   }
-  return new DomainMap(new Map([...domains].map(([domain, pairs]) => [domain, ValueMap.of(pairs)])));
+  return new DomainMap(new Map([...domains].map(([domain, pairs]) => [keyForm(domain) as string, [domain, ValueMap.of(pairs)]])));
 }
 
 /** The value of the variable `device`. Throws CelError `Evaluation`. */

@@ -16,16 +16,13 @@ export interface Overload {
 export type OverloadCall = (...args: never[]) => CelValue;
 
 export class FunctionTable {
-  readonly #byName = new Map<string, Overload[]>();
-  readonly #byId = new Map<string, Overload>();
+  readonly #byName: ReadonlyMap<string, Overload[]>;
+  readonly #byId: ReadonlyMap<string, Overload>;
 
   constructor(...libraries: (readonly Overload[])[]) {
-    for (const overload of libraries.flat()) {
-      const same = this.#byName.get(overload.name);
-      if (same) same.push(overload);
-      else this.#byName.set(overload.name, [overload]);
-      this.#byId.set(overload.id, overload);
-    }
+    const all = libraries.flat();
+    this.#byName = Map.groupBy(all, ({ name }) => name);
+    this.#byId = new Map(all.map((overload) => [overload.id, overload]));
   }
 
   named(name: string): readonly Overload[] | undefined {

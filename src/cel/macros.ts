@@ -25,8 +25,8 @@ export function expandMacro(node: CallNode, refuse: Refuse): CelNode | undefined
   if (!target) return name === 'has' && args.length === 1 ? presence(args[0] as CelNode, refuse) : undefined;
   const quantifier = Object.hasOwn(quantifiers, name) ? quantifiers[name] : undefined;
   if (quantifier && args.length === 2)
-    return quantified(quantifier, node, oneVariable(node, refuse, 'argument must be a simple name'), refuse);
-  if (quantifier && args.length === 3) return quantified(quantifier, node, twoVariables(node, refuse), refuse);
+    return quantified(quantifier, node, oneVariable(node, refuse, 'argument must be a simple name'));
+  if (quantifier && args.length === 3) return quantified(quantifier, node, twoVariables(node, refuse));
   if (name === 'map' && (args.length === 2 || args.length === 3)) {
     return gathered(node, oneVariable(node, refuse, 'argument is not an identifier'), args.slice(1));
   }
@@ -80,7 +80,7 @@ function folded(node: CallNode, variables: Variables, fold: Fold): CelNode {
   return { kind: 'comprehension', offset: node.offset, range, accumulator: accumulatorName, ...variables, ...fold };
 }
 
-function quantified(quantifier: Quantifier, node: CallNode, variables: Variables, _refuse: Refuse): CelNode {
+function quantified(quantifier: Quantifier, node: CallNode, variables: Variables): CelNode {
   const { offset } = node;
   const predicate = node.args.at(-1) as CelNode;
   const result = accumulator(offset);

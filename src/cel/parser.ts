@@ -15,12 +15,17 @@ const reserved = new Set(
 );
 const primaryStarts =
   "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}";
-const continuations = "{<EOF>, '==', '!=', 'in', '<', '<=', '>=', '>', '&&', '||', '[', '.', '-', '?', '+', '*', '/', '%%'}";
+const continuations = "{<EOF>, '==', '!=', 'in', '<', '<=', '>=', '>', '&&', '||', '[', '.', '-', '?', '+', '*', '/', '%'}";
 
 /** Stops parsing; the error was already reported to the source. */
 class Stop extends Error {}
 
-const relations = new Set(['==', '!=', '<', '<=', '>', '>=', 'in']);
+/** The lowest first. */
+const precedence = [
+  ['==', '!=', '<', '<=', '>', '>=', 'in'],
+  ['+', '-'],
+  ['*', '/', '%'],
+];
 
 /** Throws CelError with all errors. */
 export function parse(source: Source): CelNode {
@@ -53,8 +58,7 @@ class Parser {
   whole(): CelNode {
     const node = this.#expression();
     const rest = this.#next;
-    if (rest.kind !== 'end')
-      this.#stop(rest.offset, `Syntax error: extraneous input '${rest.text}' expecting ${continuations.replace('%%', '%')}`);
+    if (rest.kind !== 'end') this.#stop(rest.offset, `Syntax error: extraneous input '${rest.text}' expecting ${continuations}`);
     return node;
   }
 
@@ -89,8 +93,12 @@ class Parser {
     throw new Stop(message);
   }
 
+  #descend(offset: number): void {
+    if (++this.#depth > depthMax) this.#stop(offset, `expression recursion limit exceeded: ${depthMax}`);
+  }
+
   #deeper<T>(work: () => T): T {
-    if (++this.#depth > depthMax) this.#stop(this.#next.offset, `expression recursion limit exceeded: ${depthMax}`);
+    this.#descend(this.#next.offset);
     const result = work();
     this.#depth--;
     return result;
@@ -112,7 +120,7 @@ class Parser {
   }
 
   #or(): CelNode {
-    return this.#chain('||', () => this.#chain('&&', () => this.#relation()));
+    return this.#chain('||', () => this.#chain('&&', () => this.#binary(0)));
   }
 
   /** Long chains of one logical operator become a balanced tree, which keeps it shallow. */
@@ -132,35 +140,17 @@ class Parser {
     return balanced(0, operators.length);
   }
 
-  #relation(): CelNode {
-    return this.#leftToRight(
-      (token) => relations.has(token.text),
-      () => this.#sum(),
-    );
-  }
-
-  #sum(): CelNode {
-    return this.#leftToRight(
-      ({ text }) => text === '+' || text === '-',
-      () => this.#product(),
-    );
-  }
-
-  #product(): CelNode {
-    return this.#leftToRight(
-      ({ text }) => text === '*' || text === '/' || text === '%',
-      () => this.#unary(),
-    );
-  }
-
-  #leftToRight(matches: (token: Token) => boolean, part: () => CelNode): CelNode {
-    let left = part();
+  /** The left-associative operators of one precedence level. */
+  #binary(level: number): CelNode {
+    const operators = precedence[level];
+    if (!operators) return this.#unary();
+    let left = this.#binary(level + 1);
     let levels = 0;
-    while (this.#next.kind === 'symbol' && matches(this.#next)) {
+    while (this.#next.kind === 'symbol' && operators.includes(this.#next.text)) {
       const { offset, text } = this.#take();
       levels++;
-      if (++this.#depth > depthMax) this.#stop(offset, `expression recursion limit exceeded: ${depthMax}`);
-      left = this.#call(offset, operatorNames[text as keyof typeof operatorNames], left, part());
+      this.#descend(offset);
+      left = this.#call(offset, operatorNames[text as keyof typeof operatorNames], left, this.#binary(level + 1));
     }
     this.#depth -= levels;
     return left;
@@ -192,8 +182,7 @@ class Parser {
       const bracket = dot ? undefined : this.#took('[');
       if (!dot && !bracket) break;
       levels++;
-      if (++this.#depth > depthMax)
-        this.#stop((dot ?? (bracket as Token)).offset, `expression recursion limit exceeded: ${depthMax}`);
+      this.#descend((dot ?? (bracket as Token)).offset);
       node = dot ? this.#afterDot(node, dot) : this.#index(node, bracket as Token);
     }
     this.#depth -= levels;
@@ -268,7 +257,7 @@ class Parser {
       this.#take();
       name += `.${this.#take().text}`;
     }
-    const brace = this.#is('{') ? this.#take() : undefined;
+    const brace = this.#took('{');
     if (brace) return this.#struct(name, brace);
     this.#at = start;
     return { kind: 'ident', offset: token.offset, name: prefix + token.text };

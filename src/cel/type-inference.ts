@@ -15,8 +15,12 @@ function partsOf(type: CelType): CelType[] {
   return [];
 }
 
-function withParts(type: CelType, parts: readonly CelType[]): CelType {
-  const [first, second] = parts as [CelType, CelType];
+/** The same type if no part changes. */
+export function mapParts(type: CelType, change: (part: CelType) => CelType): CelType {
+  const parts = partsOf(type);
+  const changed = parts.map(change);
+  if (changed.every((part, index) => part === parts[index])) return type;
+  const [first, second] = changed as [CelType, CelType];
   if (type.kind === 'list') return { ...type, element: first };
   if (type.kind === 'map') return mapOf(first, second, type.maxSize);
   if (type.kind === 'optional') return optionalOf(first);
@@ -30,10 +34,7 @@ export function substitute(substitutions: Substitutions, type: CelType, toDyn: b
     if (known) return substitute(substitutions, known, toDyn);
     return toDyn ? celTypes.dyn : type;
   }
-  const parts = partsOf(type);
-  if (parts.length === 0) return type;
-  const replaced = parts.map((part) => substitute(substitutions, part, toDyn));
-  return replaced.every((part, index) => part === parts[index]) ? type : withParts(type, replaced);
+  return mapParts(type, (part) => substitute(substitutions, part, toDyn));
 }
 
 /** The occurs check: no type may contain itself. */

@@ -148,9 +148,9 @@ export function version(text: string, lenient = false): CelSemver {
 const isVersion = (text: string, lenient = false) => parseVersion(text, lenient) instanceof CelSemver;
 
 const versions: readonly Overload[] = [
-  overload('string_to_semver', 'semver(string): Semver', (text: string) => version(text)),
+  overload('string_to_semver', 'semver(string): Semver', version),
   overload('string_bool_to_semver', 'semver(string, bool): Semver', version),
-  overload('is_semver_string', 'isSemver(string): bool', (text: string) => isVersion(text)),
+  overload('is_semver_string', 'isSemver(string): bool', isVersion),
   overload('is_semver_string_bool', 'isSemver(string, bool): bool', isVersion),
   overload('semver_is_greater_than', 'Semver.isGreaterThan(Semver): bool', (a: CelSemver, b: CelSemver) => a.compareTo(b) > 0n),
   overload('semver_is_less_than', 'Semver.isLessThan(Semver): bool', (a: CelSemver, b: CelSemver) => a.compareTo(b) < 0n),

@@ -35,7 +35,7 @@ abstract class Check extends CelOpaque {
   readonly ask: AskAuthorizer;
   readonly serviceAccount: ServiceAccount;
 
-  constructor(ask: AskAuthorizer, serviceAccount: ServiceAccount) {
+  constructor(ask: AskAuthorizer, serviceAccount?: ServiceAccount) {
     super();
     this.ask = ask;
     this.serviceAccount = serviceAccount;
@@ -52,10 +52,6 @@ abstract class Check extends CelOpaque {
 export class CelAuthorizer extends Check {
   readonly typeName = 'kubernetes.authorization.Authorizer';
   protected readonly subject = '';
-
-  constructor(ask: AskAuthorizer, serviceAccount?: { namespace: string; name: string }) {
-    super(ask, serviceAccount);
-  }
 }
 
 class PathCheck extends Check {

@@ -1,9 +1,8 @@
 /** Type conversions, sizes, and the language's own functions on strings. */
 
+import { parseGoBool } from '../../machinery/go-format.ts';
 import { evaluationError } from '../errors.ts';
 import { type Overload, overload } from '../functions.ts';
-import type { CelList } from '../lists.ts';
-import type { CelMap } from '../maps.ts';
 import { matches } from '../regex/index.ts';
 import { durationOf, parseDuration, parseTimestamp, timestampOf } from '../time.ts';
 import {
@@ -14,7 +13,7 @@ import {
   type CelValue,
   intMax,
   intMin,
-  stringSize,
+  sizeOf,
   typeNameOf,
   uintMax,
 } from '../values.ts';
@@ -55,11 +54,7 @@ function parseDouble(text: string): number {
   return Number.isFinite(value) ? value : failed('string', 'double');
 }
 
-function parseBool(text: string): boolean {
-  if (['1', 't', 'T', 'true', 'TRUE', 'True'].includes(text)) return true;
-  if (['0', 'f', 'F', 'false', 'FALSE', 'False'].includes(text)) return false;
-  return failed('string', 'bool');
-}
+const parseBool = (text: string) => parseGoBool(text) ?? failed('string', 'bool');
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -73,7 +68,8 @@ function decode(bytes: Uint8Array): string {
 
 const same = (value: CelValue) => value;
 const text = (value: CelValue) => textOf(value) as string;
-const uintOf = (value: CelUint) => value.value;
+const size = (value: CelValue) => BigInt(sizeOf(value));
+const sized = Object.entries({ string: 'string', bytes: 'bytes', list: 'list(T)', map: 'map(K, V)' });
 
 export const conversions: readonly Overload[] = [
   overload('type', 'type(T): type(T)', (value: CelValue) => new CelTypeValue(typeNameOf(value))),
@@ -94,7 +90,7 @@ export const conversions: readonly Overload[] = [
     (value: string) => parseDuration(value) ?? failed('string', 'google.protobuf.Duration'),
   ),
   overload('int64_to_int64', 'int(int): int', same),
-  overload('uint64_to_int64', 'int(uint): int', (value: CelUint) => toInt(uintOf(value))),
+  overload('uint64_to_int64', 'int(uint): int', (value: CelUint) => toInt(value.value)),
   overload('double_to_int64', 'int(double): int', doubleToInt),
   overload('string_to_int64', 'int(string): int', (value: string) => parseInteger(value, 'int')),
   overload(
@@ -122,19 +118,9 @@ export const conversions: readonly Overload[] = [
     'timestamp(string): timestamp',
     (value: string) => parseTimestamp(value) ?? failed('string', 'google.protobuf.Timestamp'),
   ),
-  ...(['size(X): int', 'X.size(): int'] as const).flatMap((form) => [
-    overload(form.startsWith('X') ? 'string_size' : 'size_string', form.replace('X', 'string'), (value: string) =>
-      BigInt(stringSize(value)),
-    ),
-    overload(form.startsWith('X') ? 'bytes_size' : 'size_bytes', form.replace('X', 'bytes'), (value: Uint8Array) =>
-      BigInt(value.length),
-    ),
-    overload(form.startsWith('X') ? 'list_size' : 'size_list', form.replace('X', 'list(T)'), (value: CelList) =>
-      BigInt(value.size),
-    ),
-    overload(form.startsWith('X') ? 'map_size' : 'size_map', form.replace('X', 'map(K, V)'), (value: CelMap) =>
-      BigInt(value.size),
-    ),
+  ...sized.flatMap(([id, type]) => [
+    overload(`size_${id}`, `size(${type}): int`, size),
+    overload(`${id}_size`, `${type}.size(): int`, size),
   ]),
   overload('contains_string', 'string.contains(string): bool', (value: string, part: string) => value.includes(part)),
   overload('starts_with_string', 'string.startsWith(string): bool', (value: string, part: string) => value.startsWith(part)),

@@ -28,8 +28,6 @@ const prefix = (check: (text: string) => string[]) => (text: string) =>
 
 const uuid = /^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}$/i;
 
-const unless = (holds: (text: string) => boolean, problem: string) => (text: string) => (holds(text) ? [] : [problem]);
-
 const formats: Record<string, CelFormat> = {
   dns1123Label: new CelFormat('DNS1123Label', 30, isDns1123Label),
   dns1123Subdomain: new CelFormat('DNS1123Subdomain', 60, isDns1123Subdomain),
@@ -43,22 +41,10 @@ const formats: Record<string, CelFormat> = {
     const problem = urlProblem(text);
     return problem === undefined ? [] : [problem];
   }),
-  uuid: new CelFormat(
-    'uuid',
-    100,
-    unless((text) => uuid.test(text), 'does not match the UUID format'),
-  ),
-  byte: new CelFormat('byte', 80, unless(isBase64, 'invalid base64')),
-  date: new CelFormat(
-    'date',
-    100,
-    unless((text) => parseDate(text) !== undefined, 'invalid date'),
-  ),
-  datetime: new CelFormat(
-    'datetime',
-    100,
-    unless((text) => parseTimestamp(text) !== undefined, 'invalid datetime'),
-  ),
+  uuid: new CelFormat('uuid', 100, (text) => (uuid.test(text) ? [] : ['does not match the UUID format'])),
+  byte: new CelFormat('byte', 80, (text) => (isBase64(text) ? [] : ['invalid base64'])),
+  date: new CelFormat('date', 100, (text) => (parseDate(text) ? [] : ['invalid date'])),
+  datetime: new CelFormat('datetime', 100, (text) => (parseTimestamp(text) ? [] : ['invalid datetime'])),
 };
 
 export const namedFormats: readonly Overload[] = [

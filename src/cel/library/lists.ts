@@ -1,10 +1,12 @@
 /** List functions: Kubernetes' own (isSorted, sum, min, max, indexOf), the general library (slice, sort …), and sets. */
+
 import { canonicalForm, compare, equals } from '../comparison.ts';
 import { evaluationError, noSuchOverload } from '../errors.ts';
 import { type Overload, type OverloadCall, overload } from '../functions.ts';
 import { CelList } from '../lists.ts';
 import { durationOf } from '../time.ts';
-import { CelDuration, CelOptional, CelUint, type CelValue, intMax, intMin, uintMax } from '../values.ts';
+import { type CelDuration, CelOptional, type CelUint, type CelValue, kindOf } from '../values.ts';
+import { int, uint } from './operators.ts';
 
 const comparable = ['int', 'uint', 'double', 'bool', 'duration', 'timestamp', 'string', 'bytes'];
 
@@ -20,21 +22,9 @@ function extreme({ items }: CelList, name: string, better: (order: number) => bo
   return items.reduce((best, item) => (better(compare(item, best)) ? item : best));
 }
 
-function sumOfInts({ items }: CelList): bigint {
-  const sum = (items as bigint[]).reduce((total, item) => total + item, 0n);
-  if (sum > intMax || sum < intMin) throw evaluationError('integer overflow');
-  return sum;
-}
-
-function sumOfUints({ items }: CelList): CelUint {
-  const sum = (items as CelUint[]).reduce((total, { value }) => total + value, 0n);
-  if (sum > uintMax) throw evaluationError('unsigned integer overflow');
-  return new CelUint(sum);
-}
-
 const sums: [string, OverloadCall][] = [
-  ['int', sumOfInts],
-  ['uint', sumOfUints],
+  ['int', ({ items }: CelList) => int((items as bigint[]).reduce((total, item) => total + item, 0n))],
+  ['uint', ({ items }: CelList) => uint((items as CelUint[]).reduce((total, { value }) => total + value, 0n))],
   ['double', ({ items }: CelList) => (items as number[]).reduce((total, item) => total + item, 0)],
   ['duration', ({ items }: CelList) => durationOf((items as CelDuration[]).reduce((total, { nanos }) => total + nanos, 0n))],
 ];
@@ -98,7 +88,7 @@ export const lists: readonly Overload[] = [
     overload(`list_${type}_sum_${type}`, `list(${type}).sum(): ${type}`, (list: CelList) => {
       // A list of dyn matches all overloads. Its elements decide how they are added.
       const [first] = list.items;
-      const fitting = first === undefined ? sum : sums.find(([name]) => kinds[name]?.(first))?.[1];
+      const fitting = first === undefined ? sum : sums.find(([name]) => name === kindOf(first))?.[1];
       if (!fitting) throw noSuchOverload();
       return fitting(list as never);
     }),
@@ -130,10 +120,3 @@ export const lists: readonly Overload[] = [
     (a: CelList, b: CelList) => contains(a, b) && contains(b, a),
   ),
 ];
-
-const kinds: Record<string, ((value: CelValue) => boolean) | undefined> = {
-  int: (value) => typeof value === 'bigint',
-  uint: (value) => value instanceof CelUint,
-  double: (value) => typeof value === 'number',
-  duration: (value) => value instanceof CelDuration,
-};

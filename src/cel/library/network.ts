@@ -93,35 +93,20 @@ function orThrow<T>(parsed: T | string): T {
   return parsed;
 }
 
-const kind = (ip: CelIp, v4: (bytes: number[]) => boolean, v6: (bytes: number[]) => boolean) =>
-  ip.bytes.length === 4 ? v4(ip.bytes) : v6(ip.bytes);
 const all = (bytes: number[], value: number) => bytes.every((byte) => byte === value);
 
 const unspecified = (ip: CelIp) => all(ip.bytes, 0);
-const loopback = (ip: CelIp) =>
-  kind(
-    ip,
-    ([a]) => a === 127,
-    (bytes) => all(bytes.slice(0, 15), 0) && bytes[15] === 1,
-  );
-const multicast = (ip: CelIp) =>
-  kind(
-    ip,
-    ([a = 0]) => a >= 224 && a < 240,
-    ([a]) => a === 255,
-  );
-const linkLocalMulticast = (ip: CelIp) =>
-  kind(
-    ip,
-    ([a, b, c]) => a === 224 && b === 0 && c === 0,
-    ([a, b = 0]) => a === 255 && (b & 15) === 2,
-  );
-const linkLocalUnicast = (ip: CelIp) =>
-  kind(
-    ip,
-    ([a, b]) => a === 169 && b === 254,
-    ([a, b = 0]) => a === 254 && (b & 192) === 128,
-  );
+const loopback = ({ bytes }: CelIp) => (bytes.length === 4 ? bytes[0] === 127 : all(bytes.slice(0, 15), 0) && bytes[15] === 1);
+const multicast = ({ bytes }: CelIp) => (bytes.length === 4 ? bytes[0]! >= 224 && bytes[0]! < 240 : bytes[0] === 255);
+function linkLocalMulticast({ bytes }: CelIp): boolean {
+  const [a, b = 0, c] = bytes;
+  return bytes.length === 4 ? a === 224 && b === 0 && c === 0 : a === 255 && (b & 15) === 2;
+}
+function linkLocalUnicast({ bytes }: CelIp): boolean {
+  const [a, b = 0] = bytes;
+  return bytes.length === 4 ? a === 169 && b === 254 : a === 254 && (b & 192) === 128;
+}
+const containsCidr = (cidr: CelCidr, other: CelCidr) => other.bits >= cidr.bits && cidr.contains(other.ip);
 const broadcast = (ip: CelIp) => ip.bytes.length === 4 && all(ip.bytes, 255);
 const globalUnicast = (ip: CelIp) =>
   !unspecified(ip) && !loopback(ip) && !multicast(ip) && !linkLocalUnicast(ip) && !broadcast(ip);
@@ -144,15 +129,10 @@ const addresses: readonly Overload[] = [
   overload('cidr_contains_ip_string', 'CIDR.containsIP(string): bool', (cidr: CelCidr, text: string) =>
     cidr.contains(orThrow(parseAddress(text))),
   ),
-  overload(
-    'cidr_contains_cidr',
-    'CIDR.containsCIDR(CIDR): bool',
-    (cidr: CelCidr, other: CelCidr) => other.bits >= cidr.bits && cidr.contains(other.ip),
+  overload('cidr_contains_cidr', 'CIDR.containsCIDR(CIDR): bool', containsCidr),
+  overload('cidr_contains_cidr_string', 'CIDR.containsCIDR(string): bool', (cidr: CelCidr, text: string) =>
+    containsCidr(cidr, orThrow(parseCidr(text))),
   ),
-  overload('cidr_contains_cidr_string', 'CIDR.containsCIDR(string): bool', (cidr: CelCidr, text: string) => {
-    const other = orThrow(parseCidr(text));
-    return other.bits >= cidr.bits && cidr.contains(other.ip);
-  }),
   overload('cidr_ip', 'CIDR.ip(): IP', (cidr: CelCidr) => cidr.ip),
   overload('cidr_masked', 'CIDR.masked(): CIDR', (cidr: CelCidr) => cidr.masked()),
   overload('cidr_prefix_length', 'CIDR.prefixLength(): int', (cidr: CelCidr) => BigInt(cidr.bits)),

@@ -107,26 +107,20 @@ const asciiLower = (text: string) => text.replaceAll(/[A-Z]+/g, (letters) => let
 
 export const strings: readonly Overload[] = [
   overload('string_char_at_int', 'string.charAt(int): string', charAt),
-  overload('string_index_of_string', 'string.indexOf(string): int', (text: string, part: string) => indexOf(text, part)),
+  overload('string_index_of_string', 'string.indexOf(string): int', indexOf),
   overload('string_index_of_string_int', 'string.indexOf(string, int): int', indexOf),
-  overload('string_last_index_of_string', 'string.lastIndexOf(string): int', (text: string, part: string) =>
-    lastIndexOf(text, part),
-  ),
+  overload('string_last_index_of_string', 'string.lastIndexOf(string): int', lastIndexOf),
   overload('string_last_index_of_string_int', 'string.lastIndexOf(string, int): int', lastIndexOf),
   overload('string_lower_ascii', 'string.lowerAscii(): string', asciiLower),
   overload('string_upper_ascii', 'string.upperAscii(): string', asciiUpper),
-  overload('string_replace_string_string', 'string.replace(string, string): string', (text: string, old: string, by: string) =>
-    replace(text, old, by),
-  ),
+  overload('string_replace_string_string', 'string.replace(string, string): string', replace),
   overload('string_replace_string_string_int', 'string.replace(string, string, int): string', replace),
-  overload('string_split_string', 'string.split(string): list(string)', (text: string, separator: string) =>
-    split(text, separator),
-  ),
+  overload('string_split_string', 'string.split(string): list(string)', split),
   overload('string_split_string_int', 'string.split(string, int): list(string)', split),
-  overload('string_substring_int', 'string.substring(int): string', (text: string, start: bigint) => substring(text, start)),
+  overload('string_substring_int', 'string.substring(int): string', substring),
   overload('string_substring_int_int', 'string.substring(int, int): string', substring),
   overload('string_trim', 'string.trim(): string', trim),
-  overload('list_join', 'list(string).join(): string', (list: CelList) => join(list)),
+  overload('list_join', 'list(string).join(): string', join),
   overload('list_join_string', 'list(string).join(string): string', join),
   overload('string_format', 'string.format(list(dyn)): string', (text: string, list: CelList) => formatted(text, list.items)),
   overload('strings_quote', 'strings.quote(string): string', quote),
