@@ -53,7 +53,8 @@ interface Probed {
 }
 
 /** The limit on concurrent exec probes per node, since each starts a process in a container. */
-const execSlots = new Semaphore(8);
+const execAtOnceMax = 8;
+const execSlots = new Semaphore(execAtOnceMax);
 
 export class PodProbes {
   readonly #options: PodProbesOptions;
