@@ -15,17 +15,21 @@ import { join, resolve } from 'node:path';
 
 const released = join(import.meta.dirname, '../system/released');
 const archiveOf = (release: string) => join(released, release, 'program.tar.zst');
-/**
- * The releases whose build is available. That of e16c4e04 includes a fix without which new kernels reject its Service rules
- * (e0efc524).
- */
+/** The releases whose build is available. */
 export const releases = readdirSync(released).filter((name) => existsSync(archiveOf(name)));
 
 /** Unpacks a release into the new directory `targetDir`, and returns its launcher. */
 export function unpackRelease(release: string, targetDir: string): string {
   mkdirSync(join(targetDir, 'dist'), { recursive: true });
   execFileSync('tar', ['-C', join(targetDir, 'dist'), '--zstd', '-xf', archiveOf(release)]);
+  if (release === '1061250c') fixServiceRule(join(targetDir, 'dist/agent.js'));
   return addLauncher(targetDir);
+}
+
+/** Linux 7 rejects this IPv4 rule, so no node would become Ready. The archive of e16c4e04 already has the fix (e0efc524). */
+function fixServiceRule(agentFile: string): void {
+  const rejected = /\$\{service\} \. ip saddr(?= != @guarded_for)/;
+  writeFileSync(agentFile, readFileSync(agentFile, 'utf8').replace(rejected, 'ip daddr . ip protocol . th dport . ip saddr'));
 }
 
 /** Copies the build into the new directory `targetDir`, where it reports `otherVersion`, and returns its launcher. */
