@@ -39,7 +39,7 @@ export async function rollOverReplicas(onStep: (step: string) => void): Promise<
     await cluster.delete(deleted, two);
 
     // The old mirror process keeps running under the new daemon.
-    await anchor.start();
+    await cluster.startOnFirst(anchor);
     await cluster.replace(spare, 'new');
     await cluster.replace(one, 'new');
     await cluster.moveTo(two);
@@ -54,7 +54,7 @@ export async function rollOverReplicas(onStep: (step: string) => void): Promise<
     await cluster.moveTo(two);
     await cluster.replace(one, 'old');
     await cluster.moveTo(one);
-    await anchor.start();
+    await cluster.startOnFirst(anchor);
     await cluster.replace(one, 'new');
     await cluster.moveTo(two);
     await cluster.moveTo(one);
@@ -114,6 +114,13 @@ class MixedCluster extends Cluster {
     this.#writer = node;
     await this.#check();
     await this.#cordon(from, false);
+  }
+
+  /** The pod only prefers the first node, which counts for less than that node's taint after repeated failures. */
+  async startOnFirst(database: Database): Promise<void> {
+    await this.#cordon(two, true);
+    await database.start();
+    await this.#cordon(two, false);
   }
 
   async failOverTo(node: Node): Promise<void> {
