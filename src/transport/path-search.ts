@@ -2,6 +2,7 @@
  * Decides when to search for a better path to one member: for a relay while there is no link, and for a direct connection while
  * the link is relayed. The link takes whichever connection opens. While it is direct, nothing runs here.
  */
+import { Backoff } from '../lib/backoff.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -35,7 +36,7 @@ export class PathSearch {
   readonly #stopped = new AbortController();
   #path: PathKind = 'none';
   #attempts = 0;
-  #retryMs = retryMinMs;
+  readonly #backoff = new Backoff(retryMinMs, retryMaxMs);
   #timer: Timer | undefined;
   #isDialing = false;
 
@@ -50,14 +51,14 @@ export class PathSearch {
     const headStartMs = this.#path === 'relayed' ? 0 : relayAfterMs;
     this.#path = path;
     this.#attempts = 0;
-    this.#retryMs = retryMinMs;
+    this.#backoff.reset();
     this.#schedule(path === 'none' ? headStartMs + this.#courtesyMs : retryMinMs);
   }
 
   /** Call when another member's link has come up: it may be the missing relay. */
   relayAppeared(): void {
     if (this.#path !== 'none' || this.#attempts === 0) return;
-    this.#retryMs = retryMinMs;
+    this.#backoff.reset();
     this.#schedule(this.#courtesyMs);
   }
 
@@ -92,7 +93,6 @@ export class PathSearch {
     }
     if (!isDirect) this.#isDialing = false;
     if (this.#timer) return;
-    this.#schedule(this.#retryMs * (1 - random.float() / 4));
-    this.#retryMs = Math.min(2 * this.#retryMs, retryMaxMs);
+    this.#schedule(this.#backoff.nextMs() * (1 - random.float() / 4));
   }
 }
