@@ -42,6 +42,8 @@ export interface Project {
 }
 
 const known = new Set<string>([...sections, 'include', 'name', 'version']);
+/** Compose refuses an empty project name, but earlier releases have deployed such projects under this one. */
+const fallbackName = 'compose';
 
 export function readProject(options: ProjectOptions, sources: Sources, report: ReportNote): Project {
   const { files, profiles = [], envFiles, services: named = [] } = options;
@@ -49,7 +51,13 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   const loader = new Loader(root, sources, report);
   const given = loader.variables(root, envFiles, (name) => ownProperty(sources.environment, name) ?? options.variables?.(name));
   const [written, fromVariable] = [loader.name(files, given), given('COMPOSE_PROJECT_NAME')];
-  const prefix = normalized(options.name || fromVariable || wordOf(written) || basename(root));
+  const wantedName = options.name || fromVariable || wordOf(written) || basename(root);
+  const prefix = normalized(wantedName) || fallbackName;
+  const file = loader.shown(files[0] ?? '');
+  if (normalized(wantedName) === '') {
+    const text = `"${wantedName}" has no ASCII letter or digit, so the project is named "${fallbackName}"; choose a name with -p`;
+    report({ location: { file }, of: 'name', text });
+  }
   if (written && fromVariable && !options.name && normalized(stringOf(written)) !== prefix) {
     const text = `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}`;
     report({ location: written.location, of: 'name', text });
@@ -61,7 +69,6 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   }
   const of = (section: (typeof sections)[number]) => fieldsOf(whole.get(section));
   const all = new Map([...of('services')].filter((entry): entry is [string, Fields] => isFields(entry[1])));
-  const file = loader.shown(files[0] ?? '');
   if (all.size === 0) throw new ComposeError({ file }, 'no services are defined');
   const unknown = named.find((service) => !all.has(service));
   if (unknown !== undefined)
@@ -76,7 +83,7 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
     throw new ComposeError({ file }, 'all services belong to profiles, and none of these profiles is enabled');
   const hosts = hostsOf(services);
   return {
-    name: prefix.slice(0, 63).replace(/[-_]+$/, '') || 'compose',
+    name: prefix.slice(0, 63).replace(/[-_]+$/, ''),
     prefix,
     services,
     inactiveServices: [...all.keys()].filter((service) => !services.has(service)),

@@ -9,6 +9,15 @@ const one = (fields: string, rest = '', given?: Given) =>
   converted(`services:\n  a: {image: x, ${fields}}\n${rest}`.replaceAll('§', '$'), given);
 const volumesOf = (found: ReturnType<typeof one>) => podOf(found, 'Deployment/a').spec!.volumes;
 
+test('a project name without a valid character gets a warning and a valid name', () => {
+  const found = one('', 'name: магазин');
+  assert.equal(
+    found.notes.map(({ of }) => of),
+    ['name'],
+  );
+  assert.is(objectOf(found, 'Service/a').metadata.annotations?.['kontiki.io/dns-aliases'], 'compose-a-1');
+});
+
 test('forms that Compose takes are accepted', () => {
   assert.is(objectOf<Service>(one('ports: ["§{BIND:-}:443:443"]'), 'Service/a-published').spec?.ports?.[0]?.port, 443);
   assert.ok(objectOf(one('ports: ["0:80"]'), 'Service/a-node-port'));
