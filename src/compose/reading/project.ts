@@ -56,7 +56,7 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   const file = loader.shown(files[0] ?? '');
   if (normalized(wantedName) === '') {
     const text = `"${wantedName}" has no ASCII letter or digit, so the project is named "${fallbackName}"; choose a name with -p`;
-    report({ location: { file }, of: 'name', text });
+    report({ location: written?.location ?? { file, line: 1, dir: root }, of: 'name', text });
   }
   if (written && fromVariable && !options.name && normalized(stringOf(written)) !== prefix) {
     const text = `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}`;

@@ -11,10 +11,7 @@ const volumesOf = (found: ReturnType<typeof one>) => podOf(found, 'Deployment/a'
 
 test('a project name without a valid character gets a warning and a valid name', () => {
   const found = one('', 'name: магазин');
-  assert.equal(
-    found.notes.map(({ of }) => of),
-    ['name'],
-  );
+  assert.equal(notesOf(found), ['3 name']);
   assert.is(objectOf(found, 'Service/a').metadata.annotations?.['kontiki.io/dns-aliases'], 'compose-a-1');
 });
 
