@@ -9,8 +9,8 @@ import { descriptors } from './kernel/file-system.ts';
 import { type LogLine, Violation, World } from './kernel/index.ts';
 import type { Plan } from './plan.ts';
 
-/** After the last action. The longest wait of the product is that of a restart backoff, 300 s. */
-export const convergenceMs = 420_000;
+/** After the last action. The longest wait: a node keeps DiskPressure for 300 s, while a DaemonSet's backoff grows as long. */
+export const convergenceMs = 720_000;
 /** A converged cluster must write nothing for this long. */
 const quietMs = 15_000;
 const formingMs = 60_000;
@@ -50,6 +50,7 @@ export async function simulate(seed: number, script: (cluster: SimCluster) => Pr
   const digest = `${(world.digest >>> 0).toString(16).padStart(8, '0')}-${store?.stateHash().slice(0, 8)}`;
   for (const host of world.hosts.values()) host.powerOff();
   descriptors.clear();
+  for (const release of world.onEnd) release();
   return { violation, digest, virtualMs: world.nowMs, events: world.events, reached: world.reached };
 }
 

@@ -2,16 +2,18 @@
 import type { Duplex } from 'node:stream';
 import { delay } from '../../../src/lib/clock.ts';
 import { abortable } from '../../../src/lib/deferred.ts';
+import { dialAny } from '../../../src/transport/dialer.ts';
 import { TransportError } from '../../../src/transport/errors.ts';
 import type * as t from '../../../src/transport/types.ts';
 import { type SimProcess, SimSocket } from '../kernel/index.ts';
 import { Flow, type Network } from './network.ts';
 
-/** As in src/transport: frame-stream.ts, link.ts and libp2p-node.ts. */
+/** As in src/transport: frame-stream.ts, link.ts, paths.ts and libp2p-node.ts. */
 const tickMs = 1_000;
 const silentTicksMax = { usual: 2, long: 5 };
 const redialMs = { min: 100, max: 3_000 };
 const dialTimeoutMs = 3_000;
+const staggerMs = 300;
 const handshakeTrips = 4;
 
 const reset = () => new TransportError('StreamReset', 'the stream was reset');
@@ -189,16 +191,26 @@ export class SimTransport implements t.Transport {
     return responds() ? network.listeners.get(address) : undefined;
   }
 
+  /** Undefined if the member is at none of its addresses. */
+  async #find({ id, addresses }: t.TransportMember): Promise<SimTransport | undefined> {
+    const dial = async (address: string) => {
+      const other = await this.#reach(address);
+      return other?.id === id ? other : Promise.reject(new TransportError('NotConnected', address));
+    };
+    if (addresses.length === 0) return undefined;
+    return dialAny(addresses, dial, this.#process.host.clock, staggerMs).catch(() => undefined);
+  }
+
   async #dial(peer: string): Promise<void> {
     if (this.#dialing.has(peer)) return;
     this.#dialing.add(peer);
     const isWanted = () => !this.#isClosed && this.#members.has(peer) && !this.#links.has(peer);
     for (let waitMs = redialMs.min; isWanted(); waitMs = Math.min(2 * waitMs, redialMs.max)) {
-      const other = await this.#reach(this.#members.get(peer)!.addresses[0] ?? '');
+      const other = await this.#find(this.#members.get(peer)!);
       if (!isWanted()) break;
-      if (other?.id === peer && other.#members.has(this.id)) this.#connect(other);
+      if (other && other.#members.has(this.id)) this.#connect(other);
       else {
-        if (other?.id === peer) this.#refusedBy.add(peer);
+        if (other) this.#refusedBy.add(peer);
         await delay(this.#process.host.clock, waitMs * (0.5 + this.#process.random.float() / 2));
       }
     }

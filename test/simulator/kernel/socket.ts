@@ -22,12 +22,18 @@ export class SimSocket extends Duplex {
   #activeAtMs = 0;
   #idleTimer: SimEvent | undefined;
   readonly #ownerEnded = (isSilent: boolean) => void (isSilent || this.#close());
+  readonly #freeParser = () => {
+    const parser = Reflect.get(this, 'parser');
+    parser?.remove();
+    parser?.close();
+  };
 
   constructor(owner: SimProcess, carry: Carrier) {
     super({ allowHalfOpen: true });
     this.owner = owner;
     this.#carry = carry;
     owner.onEnd.add(this.#ownerEnded);
+    owner.world.onEnd.add(this.#freeParser);
   }
 
   static connect(one: SimSocket, other: SimSocket): void {
@@ -58,6 +64,7 @@ export class SimSocket extends Duplex {
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.owner.onEnd.delete(this.#ownerEnded);
+    this.owner.world.onEnd.delete(this.#freeParser);
     this.#idleTimer?.cancel();
     const { resetError } = this;
     if (resetError && !(this.#hasSentEnd && this.#hasReceivedEnd)) this.#carry(() => this.#other?.destroy(resetError()));

@@ -58,6 +58,8 @@ export class World {
   /** How often each fault, action and log code was reached. */
   readonly reached = new Map<string, number>();
   readonly onLog: ((line: LogLine) => void)[] = [];
+  /** These release what Node.js holds globally, which would keep each world in memory. */
+  readonly onEnd = new Set<() => void>();
   nowMs = 0;
   events = 0;
   /** A hash of when each event ran, and in which process. */

@@ -20,14 +20,21 @@ replace(net.Server.prototype, 'listen', function (this: net.Server, process, pat
     this.emit('connection', socket);
   });
   servers.set(this, { close, sockets });
-  process.post(() => {
-    this.emit('listening');
-    // An HTTP server has just started a real timer for slow clients.
-    const timer = Object.getOwnPropertySymbols(this).find(({ description }) => description?.includes('CheckingInterval'));
-    if (timer) clearInterval(Reflect.get(this, timer));
-  });
+  process.post(() => this.emit('listening'));
   return this;
 });
+
+// On this event an HTTP server starts a real timer for slow clients.
+replace(
+  http.Server.prototype,
+  'emit',
+  function (this: http.Server) {
+    EventEmitter.prototype.emit.call(this, 'listening');
+    const timer = Object.getOwnPropertySymbols(this).find(({ description }) => description?.includes('CheckingInterval'));
+    if (timer) clearInterval(Reflect.get(this, timer));
+  },
+  (event) => event === 'listening',
+);
 
 replace(net.Server.prototype, 'close', function (this: net.Server, _, done?: () => void) {
   const server = servers.get(this);

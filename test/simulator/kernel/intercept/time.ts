@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events';
 import { current } from '../current.ts';
 import type { SimProcess } from '../process.ts';
 import type { SimEvent } from '../world.ts';
@@ -54,6 +55,15 @@ replace(AbortSignal, 'timeout', (process, ms: number) => {
   const controller = new AbortController();
   timer(process, ms, () => controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError')));
   return controller.signal;
+});
+const { any } = AbortSignal;
+replace(AbortSignal, 'any', ({ world }, sources: AbortSignal[]) => {
+  const signal = any.call(AbortSignal, sources);
+  // Node.js keeps such a signal while it has a listener.
+  world.onEnd.add(() => {
+    for (const listener of getEventListeners(signal, 'abort')) signal.removeEventListener('abort', listener as () => void);
+  });
+  return signal;
 });
 replace(Date, 'now', ({ host }) => host.clock.wallMs());
 const realNow = performance.now.bind(performance);
