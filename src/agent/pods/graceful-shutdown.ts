@@ -108,10 +108,12 @@ export class GracefulShutdown {
   }
 
   /** False when the API does not accept it. */
-  async #move({ metadata }: Pod, gracePeriodSeconds: number, seconds: number): Promise<boolean> {
+  async #move({ metadata }: Pod, graceSeconds: number, seconds: number): Promise<boolean> {
     const { client, logger } = this.#parts;
     const { name, namespace, uid } = metadata;
     const signal = timeoutSignal(this.#parts.clock, seconds * 1_000);
+    // Zero would force the deletion, and the replacement could start while this pod still runs.
+    const gracePeriodSeconds = Math.max(1, graceSeconds);
     try {
       await client.delete(pods, name, { namespace, gracePeriodSeconds, preconditions: { uid: uid! }, signal });
       return true;

@@ -23,7 +23,7 @@ export class SimSocket extends Duplex {
   #idleTimer: SimEvent | undefined;
   readonly #ownerEnded = (isSilent: boolean) => void (isSilent || this.#close());
   readonly #freeParser = () => {
-    const parser = Reflect.get(this, 'parser');
+    const { parser } = this as { parser?: { remove(): void; close(): void } };
     parser?.remove();
     parser?.close();
   };

@@ -1,4 +1,4 @@
-/** Faults of the agent that the simulator has found, each reduced to one node and one pod. */
+/** Faults of the agent that the simulator has found, each reduced to what it needs. */
 import '../../simulator/kernel/index.ts';
 import { mkdirSync, rmdirSync } from 'node:fs';
 import { test } from 'uvu';
@@ -6,12 +6,14 @@ import * as assert from 'uvu/assert';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { isReady } from '../../../src/machinery/conditions.ts';
-import { pods } from '../../../src/machinery/resources.ts';
+import { pods, statefulSets } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { containerHooks, containerSpec, heldBy, runningContainers } from '../../simulator/agent/index.ts';
+import { watchContainers } from '../../simulator/aspects/invariants/containers.ts';
 import { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { World } from '../../simulator/kernel/index.ts';
+import { eventually, withCluster } from './story.ts';
 
 const timeoutMs = 30_000;
 
@@ -54,6 +56,22 @@ test('the IP address of a pod is released although it ended before the pod netwo
     assert.ok(await cluster.until(() => pod().status?.phase === 'Succeeded', timeoutMs));
     await cluster.until(() => heldBy(host).length === 0, timeoutMs);
     assert.equal(heldBy(host), []);
+  }));
+
+test('a node that shuts down stops a StatefulSet pod without a grace period before its replacement starts', () =>
+  withCluster(2, async (cluster) => {
+    const { state, world } = cluster;
+    watchContainers(cluster, new Set());
+    const labels = { app: 'db' };
+    const containers = [containerSpec({ stopSeconds: 12 })];
+    const template = { metadata: { labels }, spec: { terminationGracePeriodSeconds: 0, containers } };
+    const spec = { replicas: 2, serviceName: 'db', selector: { matchLabels: labels }, template };
+    const [first, second] = cluster.nodes as [SimNode, SimNode];
+    await cluster.client(first).create(statefulSets, { metadata: { name: 'db', namespace: 'default' }, spec });
+    await eventually(cluster, () => state.get(statefulSets, 'default/db')?.status?.readyReplicas === 2);
+    assert.ok(runningContainers(world).some(({ host }) => host === second.host));
+    await second.shutDownHost();
+    await eventually(cluster, () => runningContainers(world).filter(({ host }) => host === first.host).length === 2);
   }));
 
 test.run();

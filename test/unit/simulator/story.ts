@@ -1,0 +1,28 @@
+import '../../simulator/kernel/index.ts';
+import type { SimCluster } from '../../simulator/cluster/cluster.ts';
+import { form, simulate } from '../../simulator/run.ts';
+
+export const timeoutMs = 60_000;
+
+/** Runs `story` as the user of a cluster that has just formed. Throws what it throws, or the first broken invariant. */
+export async function withCluster(nodes: number, story: (cluster: SimCluster) => Promise<void>, seed = 1): Promise<void> {
+  const { violation } = await simulate(seed, async (cluster) => {
+    await form(cluster, { nodes });
+    await story(cluster);
+  });
+  if (violation) throw violation;
+}
+
+/** Waits until `holds`, and throws otherwise. */
+export async function eventually(cluster: SimCluster, holds: () => unknown, withinMs = timeoutMs): Promise<void> {
+  if (!(await cluster.until(holds, withinMs))) throw new Error(`not within ${withinMs} ms: ${holds}`);
+}
+
+/** Cuts all links of a node, until the returned function is called. */
+export function isolate({ network, nodes }: SimCluster, { host }: SimCluster['nodes'][number]): () => void {
+  const others = nodes.map((node) => node.host).filter((other) => other !== host);
+  const heals = others.flatMap((other) => [network.cut(host, other), network.cut(other, host)]);
+  return () => {
+    for (const heal of heals) heal();
+  };
+}
