@@ -6,6 +6,8 @@ export type ConsensusErrorCode =
   | 'NoLeader'
   /** Only the leader can do this. Nothing was written. */
   | 'NotLeader'
+  /** The proposal was only for a term that this peer no longer leads. Nothing was written. */
+  | 'TermEnded'
   /** A limit is reached. Nothing was written: retry later. */
   | 'Busy'
   /** The proposal is not in the log and never will be: safe to retry. */

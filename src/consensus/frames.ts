@@ -12,7 +12,8 @@ import type { Entry, MembershipChange, PeerId, SnapshotMeta } from './types.ts';
 
 /** A request that a peer forwards to the leader for its callers. */
 export type LeaderRequest =
-  | { type: 'propose'; data: Uint8Array }
+  /** With `leaderTerm` it is never forwarded. */
+  | { type: 'propose'; data: Uint8Array; leaderTerm?: number }
   | { type: 'read' }
   | { type: 'change'; change: MembershipChange }
   | { type: 'transfer'; to: PeerId };

@@ -85,6 +85,12 @@ export class LeaderRequests {
   #attempt(request: LeaderRequest, deadlineMs: number): Promise<number> {
     const core = this.#options.core();
     const { leader } = core;
+    if (
+      request.type === 'propose' &&
+      request.leaderTerm !== undefined &&
+      (leader !== core.id || core.term !== request.leaderTerm)
+    )
+      throw new ConsensusError('TermEnded', `this node is no longer the leader of term ${request.leaderTerm}`);
     if (leader === undefined) throw noLeader();
     if (request.type !== 'read')
       return leader === core.id ? this.#handleAsLeader(core, request, deadlineMs) : this.#forward(leader, request, deadlineMs);

@@ -167,9 +167,9 @@ export class ConsensusNode {
   /**
    * Passes `data` to the leader. Resolves with the entry's index when it is committed. Rejects with ConsensusError 'NoLeader',
    * 'Busy', 'ProposalDropped' (not in the log: safe to retry) or 'ProposalUnknown' (may still be committed: retry only what is
-   * idempotent).
+   * idempotent). With `leaderTerm`, the entry gets that term, or it rejects with 'TermEnded'.
    */
-  async propose(data: Uint8Array, signal?: AbortSignal): Promise<{ index: number }> {
+  async propose(data: Uint8Array, leaderTerm?: number): Promise<{ index: number }> {
     const { proposalBytesMax } = this.#options;
     if (data.byteLength > proposalBytesMax) {
       throw new ConsensusError(
@@ -180,7 +180,7 @@ export class ConsensusNode {
         },
       );
     }
-    return { index: await this.#ask({ type: 'propose', data }, signal) };
+    return { index: await this.#ask({ type: 'propose', data, ...(leaderTerm !== undefined && { leaderTerm }) }) };
   }
 
   /** Returns an index. A state applied up to it reflects every write acknowledged before the call. */
@@ -252,7 +252,7 @@ export class ConsensusNode {
     this.#listeners.push(listener);
   }
 
-  async #ask(request: LeaderRequest, signal: AbortSignal | undefined): Promise<number> {
+  async #ask(request: LeaderRequest, signal?: AbortSignal): Promise<number> {
     signal?.throwIfAborted();
     if (this.#isLent && request.type !== 'read') throw new ConsensusError('Busy', 'the log is lent');
     return abortable(this.#requests.submit(request), signal);

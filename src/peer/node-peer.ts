@@ -83,9 +83,9 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
         system.onStarted?.();
       },
       addresses: async () => transport.addresses(),
-      propose: (data) => consensus().propose(data),
-      async proposeAndLend(data) {
-        const proposed = consensus().propose(data);
+      propose: ([data, leaderTerm]) => consensus().propose(data, leaderTerm),
+      async proposeAndLend([data, leaderTerm]) {
+        const proposed = consensus().propose(data, leaderTerm);
         const loan = await lender?.lend(proposed);
         // Only a loan is worth waking the main thread.
         if (loan) host.immediate(() => port.flush());

@@ -62,14 +62,17 @@ export interface StartOptions extends Pick<ConsensusNodeOptions, 'bootstrap' | '
   members: Member[];
 }
 
+/** The arguments of `ConsensusNode.propose`. */
+export type Proposal = [data: Uint8Array, leaderTerm: number | undefined];
+
 /** Calls from the main thread. */
 export interface PeerCalls {
   /** Connects to the members and starts consensus. Only `ask` works before this. */
   start(argument: StartOptions): Promise<void>;
   addresses(argument: null): Promise<string[]>;
-  propose(data: Uint8Array): Promise<{ index: number }>;
+  propose(proposal: Proposal): Promise<{ index: number }>;
   /** Proposes, and requests the end of the log: see log-loan.ts. */
-  proposeAndLend(data: Uint8Array): Promise<LogLoan | undefined>;
+  proposeAndLend(proposal: Proposal): Promise<LogLoan | undefined>;
   readIndex(argument: null): Promise<number>;
   changeMembership(change: MembershipChange): Promise<void>;
   transferLeadership(to: string): Promise<void>;

@@ -20,6 +20,7 @@ import type {
   PeerRunner,
   PeerThreadOptions,
   Port,
+  Proposal,
   RunningPeer,
 } from './peer-protocol.ts';
 import { SolePeriod } from './sole-leader.ts';
@@ -55,6 +56,11 @@ export class PeerThread {
   readonly #sole = new SolePeriod();
   #stopping = false;
   #changes = 0;
+  /**
+   * The term that this node leads, as far as this thread knows. Proposals are only for that term, so that a decision of its
+   * controllers never follows those of the next leader's.
+   */
+  #leaderTerm: number | undefined;
 
   constructor(options: PeerThreadOptions, store: Store | undefined, events: PeerThreadEvents, clock: Clock, runner: PeerRunner) {
     this.#heldStore = store;
@@ -81,6 +87,7 @@ export class PeerThread {
       alive: async () => undefined,
       changed: (status) => {
         this.#changes++;
+        this.#leaderTerm = status.role === 'leader' ? status.term : undefined;
         events.onChanged(status);
       },
       health: events.onHealth,
@@ -142,7 +149,7 @@ export class PeerThread {
   }
 
   #send<T>(method: 'propose' | 'proposeAndLend', data: Uint8Array, signal?: AbortSignal): Promise<T> {
-    const answer = this.#rpc.call<T>(method, ownBytes(data), signal);
+    const answer = this.#rpc.call<T>(method, [ownBytes(data), this.#leaderTerm] satisfies Proposal, signal);
     this.#rpc.flush();
     return answer;
   }

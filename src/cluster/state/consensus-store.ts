@@ -78,8 +78,8 @@ interface Waiter {
 
 /** Writes that will share one log entry. */
 interface Proposal {
-  requestIds: string[];
-  transactions: Uint8Array[];
+  /** By request ID. */
+  transactions: Map<string, Uint8Array>;
   bytes: number;
 }
 
@@ -205,37 +205,42 @@ export class ConsensusStore implements ClusterStore {
   #gather(requestId: string, data: Uint8Array): void {
     if (this.#gathering && this.#gathering.bytes + data.length > proposalBytesMax) this.#send();
     if (!this.#gathering) {
-      const proposal: Proposal = { requestIds: [], transactions: [], bytes: 0 };
+      const proposal: Proposal = { transactions: new Map(), bytes: 0 };
       this.#gathering = proposal;
       this.#options.immediate(() => this.#gathering === proposal && this.#send());
     }
-    this.#gathering.requestIds.push(requestId);
-    this.#gathering.transactions.push(data);
+    this.#gathering.transactions.set(requestId, data);
     this.#gathering.bytes += data.length;
   }
 
   /** The store has the results by request ID, whatever happens to the proposal's own response. */
   #send(): void {
-    const { requestIds, transactions } = this.#gathering as Proposal;
+    const { transactions } = this.#gathering as Proposal;
     this.#gathering = undefined;
-    this.#propose(requestIds, joinTransactions(transactions)).catch((error: unknown) => {
-      for (const requestId of requestIds) this.#writes.get(requestId)?.reject(error);
+    this.#propose(transactions).catch((error: unknown) => {
+      for (const requestId of transactions.keys()) this.#writes.get(requestId)?.reject(error);
     });
   }
 
   /**
-   * Proposes until the entry is known to be in the log, or has no waiter left. Before a retry this peer applies all committed
-   * entries, because the store remembers only so many requests. There is no AbortSignal here because signals are expensive.
+   * Proposes until the entry is known to be in the log. Each attempt leaves out the writes that nobody awaits, such as those of a
+   * term that has ended. Before a retry this peer applies all committed entries, because the store remembers only so many
+   * requests. There is no AbortSignal here because signals are expensive.
    */
-  async #propose(requestIds: readonly string[], data: Uint8Array): Promise<void> {
+  async #propose(transactions: Proposal['transactions']): Promise<void> {
     const { consensus } = this.#options;
-    const awaited = () => requestIds.some((requestId) => this.#writes.has(requestId));
+    const awaited = () => {
+      for (const requestId of transactions.keys()) if (!this.#writes.has(requestId)) transactions.delete(requestId);
+      return transactions.size > 0;
+    };
     let uncertain = false;
     for (let retries = 0; awaited(); retries++) {
       try {
         if (uncertain) await this.#confirmRead();
+        if (!awaited()) return;
+        const data = joinTransactions([...transactions.values()]);
         const isLone = this.#loneWrites > loneWritesMin;
-        if (awaited()) await (isLone && consensus.proposeOnly ? consensus.proposeOnly(data) : consensus.propose(data));
+        await (isLone && consensus.proposeOnly ? consensus.proposeOnly(data) : consensus.propose(data));
         return;
       } catch (error) {
         const code = errorCode(error) ?? '';
@@ -330,6 +335,7 @@ export class ConsensusStore implements ClusterStore {
 const retryable: ReadonlySet<string> = new Set([
   'NoLeader',
   'NotLeader',
+  'TermEnded',
   'Busy',
   'ProposalDropped',
   'ProposalUnknown',

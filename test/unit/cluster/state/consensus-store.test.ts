@@ -59,6 +59,16 @@ test('a write is answered with the result that the store gave', async () => {
   assert.ok(clusterStore.get('/a'));
 });
 
+test('a retry leaves out a write that was aborted meanwhile', async () => {
+  const term = new AbortController();
+  const { clusterStore, store } = await replicated((attempt) => {
+    term.abort(new Error('leadership lost'));
+    return attempt === 1 ? 'drop' : 'commit';
+  });
+  await Promise.allSettled([clusterStore.write(put('/controller', 0), term.signal), clusterStore.write(put('/user', 0))]);
+  assert.equal([store.get('/controller') !== undefined, store.get('/user') !== undefined], [false, true]);
+});
+
 test('writes count as alone only after a few in a row, so the first of a wave of many does not', async () => {
   const { clusterStore, consensus } = await replicated(() => 'commit');
   let [lone, number] = [0, 0];

@@ -1,0 +1,30 @@
+/** What a leader that has lost its term may no longer do. */
+import '../../simulator/kernel/index.ts';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { pods, replicaSets } from '../../../src/machinery/resources.ts';
+import { containerSpec } from '../../simulator/agent/index.ts';
+import { eventually, isolate, withCluster } from './story.ts';
+
+test('a pod that the controllers of a former leader wanted to create is not created in the next term', () =>
+  withCluster(3, async (cluster) => {
+    const { state } = cluster;
+    const former = cluster.leader!;
+    const labels = { app: 'web' };
+    const template = { metadata: { labels }, spec: { containers: [containerSpec()] } };
+    const spec = { replicas: 1, selector: { matchLabels: labels }, template };
+    const created: string[] = [];
+    state.onChange(pods, ({ key, before }) => void (before || created.push(key)));
+    // The followers have the ReplicaSet, but will not get the pod.
+    let heal = () => {};
+    state.onChange(replicaSets, ({ before }) => {
+      if (!before) heal = isolate(cluster, former);
+    });
+    await cluster.client(former).create(replicaSets, { metadata: { name: 'web', namespace: 'default' }, spec });
+    await eventually(cluster, () => created.length > 0);
+    heal();
+    await cluster.sleep(20_000);
+    assert.is(created.length, 1);
+  }));
+
+test.run();
