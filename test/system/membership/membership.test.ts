@@ -1,6 +1,6 @@
 /** Member administration on a real cluster: voters, removal, a node that lost its data, and a change of all addresses. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PeerRow } from '../../../src/cli/dev/dev-commands.ts';
@@ -100,22 +100,6 @@ test('four nodes make three voters and a worker, and every peer reports the same
   );
 });
 
-test('a voter that dies is replaced by the worker, and returns as a worker', async () => {
-  const before = await members(1);
-  const dead = aFollower(before, [1]);
-  const worker = before.find(({ role }) => role === 'client')?.name ?? '';
-  await lab.dev('kill', String(dead));
-  const after = await membersWhen(`${worker} in the place of peer-${dead}`, (by) => by[`peer-${dead}`]?.role === 'client');
-  assert.ok(votersOf(after).includes(worker));
-  assert.is(votersOf(after).length, 3);
-  await lab.startPeer(String(dead));
-  const back = await membersWhen('the dead one alive', (by) => {
-    const member = by[`peer-${dead}`];
-    return member?.verdict === 'alive' && (member.incarnation ?? 0) > 1;
-  });
-  assert.equal(votersOf(back), votersOf(after));
-});
-
 addStolenTests(test, lab);
 
 /** A node that was explicitly promoted. */
@@ -190,27 +174,6 @@ test('tokens are listed and revoked, and a revoked one is worth nothing', async 
   assert.match(await ok(3, 'token', 'revoke', id), `revoked ${id}`);
   assert.not.match(await ok(3, 'token', 'list'), new RegExp(id));
   assert.match(await refusal(2, 'token', 'revoke', id), `join token ${id} not found`);
-});
-
-test('nodes whose data directories were wiped rejoin by themselves, a voter as well as a worker', async () => {
-  const found = await membersWhen('three voters', (by) => Object.values(by).filter(votes).length === 3);
-  const worker = numberOf(found.find(({ role }) => role === 'client')!.name);
-  const wiped = [aFollower(found, [1]), worker];
-  await Promise.all(
-    wiped.map(async (peer) => {
-      await lab.dev('kill', String(peer));
-      await ok(peer, 'reset', '--yes', '--keep-data');
-      rmSync((lab.state.peers[peer - 1] as LabPeer).dataDir, { recursive: true });
-      await lab.startPeer(String(peer));
-    }),
-  );
-  const idOf = (name: string) => found.find((member) => member.name === name)?.id;
-  await membersWhen('both with new identities, in the places that there are', (by) => {
-    const all = Object.values(by);
-    const isBack = wiped.every((peer) => by[`peer-${peer}`] && by[`peer-${peer}`]?.id !== idOf(`peer-${peer}`));
-    return isBack && all.length === 4 && all.filter(votes).length === 3 && all.every(({ verdict }) => verdict === 'alive');
-  });
-  for (const peer of wiped) await allAlive(peer);
 });
 
 test('a node that lost its data is rejected under its name until the old member is removed; the old identity is invalid', async () => {

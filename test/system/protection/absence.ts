@@ -1,4 +1,4 @@
-/** Measures how fast a killed or paused node is declared dead, and alive again. */
+/** Measures how fast a killed node is declared dead, and alive again. */
 import * as assert from 'uvu/assert';
 import { nodes } from '../../../src/machinery/resources.ts';
 import type { Lab } from '../../support/lab.ts';
@@ -17,7 +17,6 @@ export const figures: string[] = [];
 export class NodeOutage {
   readonly peer: number;
   readonly #lab: Lab;
-  readonly #how: 'kill' | 'pause';
   readonly #others: number[];
   /** How many verdicts each other peer had logged before. */
   readonly #offsets: Map<number, number>;
@@ -26,17 +25,16 @@ export class NodeOutage {
   /** The leader during the outage. */
   #leader = 0;
 
-  private constructor(lab: Lab, how: 'kill' | 'pause', peer: number) {
+  private constructor(lab: Lab, peer: number) {
     this.#lab = lab;
-    this.#how = how;
     this.peer = peer;
     this.#others = [1, 2, 3].filter((other) => other !== peer);
     this.#offsets = new Map(this.#others.map((other) => [other, lab.logged(other, 'LivenessChanged').length]));
   }
 
-  static async begin(lab: Lab, how: 'kill' | 'pause', peer: number): Promise<NodeOutage> {
-    const absence = new NodeOutage(lab, how, peer);
-    await lab.dev(how, String(peer));
+  static async begin(lab: Lab, peer: number): Promise<NodeOutage> {
+    const absence = new NodeOutage(lab, peer);
+    await lab.dev('kill', String(peer));
     absence.#doneMs = Date.now();
     return absence;
   }
@@ -52,7 +50,7 @@ export class NodeOutage {
     const dead = await this.#lab.eventually('the verdict', async () => this.#verdicts().find(({ to }) => to === 'dead'));
     const atMs = Date.parse(dead.time);
     const took = `dead ${atMs - this.#doneMs} to ${atMs - this.#startedMs} ms later, silence ${Math.round(dead.silenceMs)} ms`;
-    figures.push(`${this.#how} of ${name}, leader peer-${leader}: ${took}`);
+    figures.push(`kill of ${name}, leader peer-${leader}: ${took}`);
     // The silence is measured on the leader's own monotonic clock, so this holds under any host load.
     assert.ok(dead.silenceMs > 1_500 && dead.monotonicMs > 0);
     await this.#lab.eventually('a node that is not ready', async () => {
@@ -62,7 +60,7 @@ export class NodeOutage {
     });
   }
 
-  /** Call after the node was started or resumed. Resolves when it is declared alive and is ready. */
+  /** Call after the node was started. Resolves when it is declared alive and is ready. */
   async isOver(): Promise<void> {
     await this.#lab.eventually('life', async () => this.#verdicts().some(({ to }) => to === 'alive') || undefined);
     await this.#lab.ok(['wait', '--for=condition=Ready', `node/peer-${this.peer}`, '--timeout=180s']);

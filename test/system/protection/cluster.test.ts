@@ -7,7 +7,7 @@ import { figures } from './absence.ts';
 import { addCorruptionTests } from './corruption.ts';
 import { addFaultTests } from './faults.ts';
 import { addGossipTests } from './gossip.ts';
-import { addHurtLeaderTests } from './hurt-leader.ts';
+import { addPausedLeaderTests } from './paused-leader.ts';
 import { makeSettings } from './settings.ts';
 
 const test = suite('a cluster of three');
@@ -21,7 +21,7 @@ test.before(async () => {
 });
 test.after(() => void process.stdout.write(`${figures.join('\n')}\n`));
 
-addHurtLeaderTests(test, lab);
+addPausedLeaderTests(test, lab);
 addGossipTests(test, lab);
 addCorruptionTests(test, lab);
 addFaultTests(test, lab);

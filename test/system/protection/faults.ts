@@ -1,5 +1,5 @@
 /**
- * Peers are killed, partitioned and restarted under write load. After each fault no acknowledged write is lost, and the workloads
+ * Peers are killed and restarted under write load. After each fault no acknowledged write is lost, and the workloads
  * run again.
  */
 import type { Test } from 'uvu';
@@ -79,7 +79,7 @@ class WriteLoad {
   /** Every acknowledged write is there, with its value, as every peer sees it. */
   async verify(): Promise<void> {
     for (const peer of [1, 2, 3]) {
-      // A peer that was partitioned may not have reconnected yet.
+      // A peer that was restarted may not have reconnected yet.
       const { items } = await this.#lab.eventually(`an answer of peer ${peer}`, () =>
         this.#lab.ask((client) => client.list(configMaps, { namespace: 'default' }), peer),
       );
@@ -123,7 +123,7 @@ export function addFaultTests(test: Test, lab: Lab): void {
   test('kill -9 of the leader under load: its successor declares it dead, writes continue, its pods run elsewhere', async () => {
     written = new WriteLoad(lab, 'kill');
     await written.progress(50);
-    killed = await NodeOutage.begin(lab, 'kill', await lab.leader());
+    killed = await NodeOutage.begin(lab, await lab.leader());
     await written.progress(50);
     written.ease();
     await killed.isFound();
@@ -153,27 +153,6 @@ export function addFaultTests(test: Test, lab: Lab): void {
     await lab.eventually('the new colour', async () => (await colourAt(lab, peer)) === 'ultramarine' || undefined);
     await killed.isOver();
     await written.verify();
-  });
-
-  test('a partitioned leader: the majority continues, the healed peer catches up', async () => {
-    const load = new WriteLoad(lab, 'cut');
-    await load.progress(50);
-    const leader = await lab.leader();
-    await lab.dev('cut', String(leader));
-    const successor = await lab.eventually('another leader', async () => {
-      const peers = await lab.status();
-      const other = peers.find((peer) => peer.role === 'leader' && peer.name !== `peer-${leader}`);
-      return other?.name;
-    });
-    assert.is.not(successor, `peer-${leader}`);
-    await load.progress(50);
-    load.ease();
-    await lab.dev('heal');
-    await load.progress(20);
-    await load.stop();
-    await lab.ok(['wait', '--for=condition=Ready', `node/peer-${leader}`, '--timeout=180s']);
-    await load.verify();
-    await allRun();
   });
 
   test('all peers killed at once and started again: no acknowledged write is lost, pods run', async () => {

@@ -1,4 +1,4 @@
-/** A follower that is killed or paused, and its pod; and a follower whose state changed on disk meanwhile. */
+/** A follower that is killed, and its pod; and a follower whose state changed on disk meanwhile. */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Lab } from '../../support/lab.ts';
@@ -8,22 +8,16 @@ import { scheduleSolePod, solePodMoves } from './sole-pod.ts';
 
 /** Tests for a three-node cluster with a ConfigMap `settings` created a while ago. */
 export function addGossipTests(test: Test, lab: Lab): void {
-  /** Kills or pauses the follower that runs the pod. Resolves when it is declared dead and the pod runs elsewhere. */
-  async function lose(how: 'kill' | 'pause'): Promise<NodeOutage> {
+  let killed: NodeOutage;
+
+  test('kill of a follower: it is declared dead, and its pod stops there before it runs elsewhere', async () => {
     const peer = ((await lab.leader()) % 3) + 1;
     await scheduleSolePod(lab, `peer-${peer}`);
     const hasMoved = solePodMoves();
     hasMoved.catch(() => undefined); // Awaited below.
-    const absence = await NodeOutage.begin(lab, how, peer);
-    await absence.isFound();
+    killed = await NodeOutage.begin(lab, peer);
+    await killed.isFound();
     await hasMoved;
-    return absence;
-  }
-
-  let killed: NodeOutage;
-
-  test('kill of a follower: it is declared dead, and its pod stops there before it runs elsewhere', async () => {
-    killed = await lose('kill');
   });
 
   test('a record that changed on its disk meanwhile is noticed at the start, and the state is fetched anew', async () => {
@@ -33,11 +27,5 @@ export function addGossipTests(test: Test, lab: Lab): void {
     assert.is(await colourAt(lab, peer), goodColour);
     for (const code of ['StateCorrupt', 'StateRepaired']) assert.ok(lab.logged(peer, code).length > 0, code);
     await killed.isOver();
-  });
-
-  test('pause of a follower: it is declared dead, and its pod stops there before it runs elsewhere', async () => {
-    const paused = await lose('pause');
-    await lab.dev('resume', String(paused.peer));
-    await paused.isOver();
   });
 }

@@ -1,7 +1,53 @@
-/** Shrunk runs that found faults in how nodes join and leave. */
+/** How nodes join, leave and change their role, and shrunk runs that found faults in that. */
 import '../../simulator/kernel/index.ts';
 import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { MemberView } from '../../../src/rpc/messages/membership.ts';
+import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import { passes } from './passes.ts';
+import { eventually, withCluster } from './story.ts';
+
+const votes = ({ role }: MemberView) => role === 'voter' || role === 'leader';
+const votersOf = (members: MemberView[]) => members.filter(votes).map(({ name }) => name);
+const nodeOf = ({ nodes }: SimCluster, members: MemberView[], role: string) =>
+  nodes.find(({ name }) => members.some((member) => member.name === name && member.role === role))!;
+const isWhole = (members: MemberView[]) =>
+  members.length === 4 && votersOf(members).length === 3 && members.every(({ verdict }) => verdict === 'alive');
+
+async function membersWhen(cluster: SimCluster, holds: (members: MemberView[]) => boolean): Promise<MemberView[]> {
+  let members: MemberView[] = [];
+  await eventually(cluster, async () => {
+    members = (await cluster.call(cluster.leader, 'GET /members', undefined)) ?? [];
+    return holds(members);
+  });
+  return members;
+}
+
+test('a voter that dies is replaced by the worker, and returns as a worker', () =>
+  withCluster(4, async (cluster) => {
+    const before = await membersWhen(cluster, isWhole);
+    const [dead, worker] = [nodeOf(cluster, before, 'voter'), nodeOf(cluster, before, 'client')];
+    dead.host.powerOff();
+    const after = votersOf(await membersWhen(cluster, (members) => nodeOf(cluster, members, 'client') === dead));
+    assert.equal([after.length, after.includes(worker.name)], [3, true]);
+    dead.boot();
+    assert.equal(votersOf(await membersWhen(cluster, isWhole)), after);
+  }));
+
+test('nodes whose data directories were wiped rejoin by themselves, a voter as well as a worker', () =>
+  withCluster(4, async (cluster) => {
+    const before = await membersWhen(cluster, isWhole);
+    const wiped = [nodeOf(cluster, before, 'voter'), nodeOf(cluster, before, 'client')];
+    for (const node of wiped) {
+      node.host.powerOff();
+      node.host.disk.root.delete('kontiki');
+      // The join token is used up.
+      node.join = undefined;
+      node.boot();
+    }
+    const isNew = ({ id }: MemberView) => !before.some((member) => member.id === id);
+    await membersWhen(cluster, (members) => isWhole(members) && members.filter(isNew).length === wiped.length);
+  }));
 
 test('a witness that lost its data rejoins, although its service still has --join', () =>
   passes({ seed: 1, nodes: 2, witness: true, steps: [[0, 'lost disk', 2]] }));

@@ -1,12 +1,13 @@
 import '../../simulator/kernel/index.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
+import type { SimNode } from '../../simulator/cluster/node.ts';
 import { form, simulate } from '../../simulator/run.ts';
 
-export const timeoutMs = 60_000;
+const timeoutMs = 60_000;
 
 /** Runs `story` as the user of a cluster that has just formed. Throws what it throws, or the first broken invariant. */
-export async function withCluster(nodes: number, story: (cluster: SimCluster) => Promise<void>, seed = 1): Promise<void> {
-  const { violation } = await simulate(seed, async (cluster) => {
+export async function withCluster(nodes: number, story: (cluster: SimCluster) => Promise<void>): Promise<void> {
+  const { violation } = await simulate(1, async (cluster) => {
     await form(cluster, { nodes });
     await story(cluster);
   });
@@ -18,8 +19,15 @@ export async function eventually(cluster: SimCluster, holds: () => unknown, with
   if (!(await cluster.until(holds, withinMs))) throw new Error(`not within ${withinMs} ms: ${holds}`);
 }
 
+/** The codes that a node's daemon logs from now on. */
+export function logged({ world }: SimCluster, { name }: SimNode): unknown[] {
+  const codes: unknown[] = [];
+  world.onLog.push(({ source, fields }) => source.startsWith(`${name}/`) && codes.push(fields.code));
+  return codes;
+}
+
 /** Cuts all links of a node, until the returned function is called. */
-export function isolate({ network, nodes }: SimCluster, { host }: SimCluster['nodes'][number]): () => void {
+export function isolate({ network, nodes }: SimCluster, { host }: SimNode): () => void {
   const others = nodes.map((node) => node.host).filter((other) => other !== host);
   const heals = others.flatMap((other) => [network.cut(host, other), network.cut(other, host)]);
   return () => {
