@@ -208,11 +208,12 @@ export class SimTransport implements t.Transport {
     for (let waitMs = redialMs.min; isWanted(); waitMs = Math.min(2 * waitMs, redialMs.max)) {
       const other = await this.#find(this.#members.get(peer)!);
       if (!isWanted()) break;
-      if (other !== undefined && other.#members.has(this.id)) this.#connect(other);
-      else {
-        if (other) this.#refusedBy.add(peer);
-        await delay(this.#process.host.clock, waitMs * (0.5 + this.#process.random.float() / 2));
+      if (other && !other.#members.has(this.id)) this.#refusedBy.add(peer);
+      else if (other) {
+        this.#connect(other);
+        continue;
       }
+      await delay(this.#process.host.clock, waitMs * (0.5 + this.#process.random.float() / 2));
     }
     this.#dialing.delete(peer);
   }
