@@ -83,11 +83,10 @@ export const faults = defineAspect(weights, (cluster) => {
       'lost link': lasting('lost link', ({ host }, random) => cut(bothWays([host], [pick(random, besides(host)) ?? host]))),
       'loss and delay': lasting('loss and delay', ({ host }, random) => {
         const [loss, delayMs] = [random.float() * 0.2, random.int(200)];
+        // Not those of a node that joins meanwhile.
+        const paths = bothWays([host], besides(host)).map(([from, to]) => network.path(from, to));
         const change = (sign: number) => {
-          for (const [from, to] of bothWays([host], besides(host))) {
-            const path = network.path(from, to);
-            Object.assign(path, { loss: sign > 0 ? loss : 0, delayMs: path.delayMs + sign * delayMs });
-          }
+          for (const path of paths) Object.assign(path, { loss: sign > 0 ? loss : 0, delayMs: path.delayMs + sign * delayMs });
         };
         change(1);
         return () => change(-1);
