@@ -2,15 +2,13 @@
 import './kernel/index.ts';
 
 import { seededRandom } from '../../src/lib/random.ts';
-import type { Aspect } from './aspects/aspect.ts';
+import { type Aspect, convergenceMs } from './aspects/aspect.ts';
 import { aspects } from './aspects/index.ts';
 import { SimCluster } from './cluster/cluster.ts';
 import { descriptors } from './kernel/file-system.ts';
 import { type LogLine, Violation, World } from './kernel/index.ts';
 import type { Plan } from './plan.ts';
 
-/** After the last action. The longest wait: a node keeps DiskPressure for 300 s, while a DaemonSet's backoff grows as long. */
-export const convergenceMs = 720_000;
 /** A converged cluster must write nothing for this long. */
 const quietMs = 15_000;
 const formingMs = 60_000;

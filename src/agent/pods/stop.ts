@@ -132,7 +132,7 @@ export class ContainerStopper {
     };
     pending.then(end, end);
     while (!done && !signal.aborted && killAtMs() > parts.clock.monotonicMs()) {
-      const leftMs = killAtMs() - parts.clock.monotonicMs();
+      const leftMs = Math.ceil(killAtMs() - parts.clock.monotonicMs());
       await waker.sleep(waker.count, parts.clock.wallMs() + leftMs, signal);
     }
   }
@@ -143,7 +143,8 @@ export class ContainerStopper {
     for (;;) {
       const seen = waker.count;
       await observe(container, run);
-      const leftMs = untilMs() - clock.monotonicMs();
+      // A tiny fraction would be lost in the wall time, and the sleep would end at once.
+      const leftMs = Math.ceil(untilMs() - clock.monotonicMs());
       if (run.state === 'exited' || leftMs <= 0 || signal.aborted) return;
       await waker.sleep(seen, clock.wallMs() + Math.min(leftMs, pollIntervalMs), signal);
     }

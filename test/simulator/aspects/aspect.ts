@@ -1,6 +1,12 @@
 import type { Random } from '../../../src/lib/random.ts';
 import { isRefusal, type SimCluster } from '../cluster/cluster.ts';
 
+/**
+ * After the last action. The longest waits take 600 s: a node whose disk failed gets no new replica for that long, and a
+ * DaemonSet's backoff grows to 300 s during 300 s of DiskPressure.
+ */
+export const convergenceMs = 720_000;
+
 /** A fault, or something that a user or an operator does. A fault is over when its promise resolves. */
 export type Action = (random: Random) => Promise<unknown> | undefined;
 

@@ -8,7 +8,7 @@ import { lossOf } from '../../../src/machinery/volumes/lost.ts';
 import { moveOf, replicaMoveOf } from '../../../src/machinery/volumes/moving.ts';
 import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { differingReplicas, scrubRequest } from '../../../src/machinery/volumes/replica-status.ts';
-import { type Action, defineAspect, durationMs } from '../aspects/aspect.ts';
+import { type Action, convergenceMs, defineAspect, durationMs } from '../aspects/aspect.ts';
 import { pick } from '../cluster/cluster.ts';
 import type { SimHost, SimProcess } from '../kernel/index.ts';
 import { VolumeAudit } from './audit.ts';
@@ -34,8 +34,6 @@ const weights = {
 };
 const volumesMax = 3;
 const checkEveryMs = 5_000;
-/** A failed mount is retried after up to two minutes. */
-const convergenceMs = 420_000;
 
 export const volumes = defineAspect(weights, (cluster) => {
   const { world, state } = cluster;
