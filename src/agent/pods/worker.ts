@@ -94,6 +94,11 @@ export class PodWorker implements PodContext, EvictablePod {
   readonly #ended = Promise.withResolvers<void>();
   #objectsChanged = false;
   #taken = false;
+  /**
+   * A record from the disk may be outdated after a power failure, so it is compared with the API. 'finished': the pod has reached
+   * a final phase that the record does not have.
+   */
+  #recordCheck: 'pending' | 'passed' | 'finished';
   /** The grace period during a node shutdown. */
   #shutdownGraceSeconds: number | undefined;
   readonly #seenMs: number;
@@ -118,6 +123,8 @@ export class PodWorker implements PodContext, EvictablePod {
     this.waker = new Waker(parts.clock);
     this.#deletion = new Deletion(parts);
     this.#target = new StatusTarget(parts, this.#stop.signal, this.record.static ? undefined : pod);
+    this.#recordCheck = record && !record.static ? 'pending' : 'passed';
+    this.#target.pause(this.#recordCheck === 'pending');
     if (this.record.static && this.record.status) this.#target.set(this.record.status);
     this.#objects = parts.objects.hold(pod, () => {
       this.#objectsChanged = true;
@@ -243,7 +250,9 @@ export class PodWorker implements PodContext, EvictablePod {
     const before = description(this.#pod);
     this.#pod = this.#isReserved ? this.#resizer.hold(pod, this.#pod) : pod;
     this.#objects.extend(pod);
+    if (this.#recordCheck === 'pending') this.#checkRecord(pod);
     const isForeignChange = this.#target.observe(pod);
+    this.#target.pause(false);
     // The previous agent may have died before it reported the pod's end.
     if (this.#adopted && this.record.ended && !hasFinalPhase(pod)) this.publish();
     if (this.terminating) this.#work.end(new Error('the pod is being deleted'));
@@ -254,6 +263,13 @@ export class PodWorker implements PodContext, EvictablePod {
     const isGated = (pod.spec?.readinessGates?.length ?? 0) > 0;
     // Most updates echo this agent's own status, and need no action.
     if (isForeignChange || isOther || isGated || this.terminating) this.waker.wake();
+  }
+
+  #checkRecord(pod: Pod): void {
+    const phase = this.record.failed ? 'Failed' : this.record.status?.phase;
+    this.#recordCheck = hasFinalPhase(pod) && pod.status?.phase !== phase ? 'finished' : 'passed';
+    if (this.#recordCheck === 'finished') this.#target.forget();
+    this.waker.wake();
   }
 
   /** The pod is deleted from the API, so it must be torn down. */
@@ -321,6 +337,7 @@ export class PodWorker implements PodContext, EvictablePod {
     if (!this.#taken) await this.#admitOrAdopt();
     if (this.terminating) return this.#terminate();
     if (this.record.ended) return never;
+    if (this.#recordCheck === 'finished') return this.#stopFinished();
     const work = this.#work.signal;
     const { clock, gate } = this.#parts;
     if (gate.over && this.#setup.needsLease && !this.record.failed) return this.#stopForLease();
@@ -341,6 +358,9 @@ export class PodWorker implements PodContext, EvictablePod {
     if (!gate.held && this.#setup.needsLease) {
       withoutStarts(plan, { reason: 'LeaseLost', message: 'this node has lost contact with the control-plane quorum' });
     }
+    // The host has rebooted, and the pod may have finished before.
+    if (this.#recordCheck !== 'passed' && !this.#setup.ready && (this.#pod.spec?.restartPolicy ?? 'Always') !== 'Always')
+      withoutStarts(plan, { reason: 'ContainerCreating' });
     if (this.#parts.switchedOff()) withoutStarts(plan, { reason: 'NodeShutdown', message: 'node is shutting down' });
     const objectsChanged = this.#objectsChanged;
     this.#objectsChanged = false;
@@ -372,6 +392,12 @@ export class PodWorker implements PodContext, EvictablePod {
     } finally {
       await roots;
     }
+  }
+
+  async #stopFinished(): Promise<number> {
+    await this.#runs.stopAll({ graceSeconds: 0 });
+    await this.#end();
+    return never;
   }
 
   /** Stops the pod at once, since other nodes may start it. The gate wakes this worker when the lease is back. */

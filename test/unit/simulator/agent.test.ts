@@ -58,6 +58,28 @@ test('the IP address of a pod is released although it ended before the pod netwo
     assert.equal(heldBy(host), []);
   }));
 
+for (const restartPolicy of ['OnFailure', 'Never'] as const) {
+  test(`a finished pod (${restartPolicy}) keeps its phase and does not run again when its node's disk is rolled back`, () =>
+    withCluster(3, async (cluster) => {
+      const { state, world } = cluster;
+      watchContainers(cluster, new Set());
+      const node = cluster.nodes[2]!;
+      const containers = [containerSpec({ runSeconds: 5 })];
+      const spec = { nodeName: node.name, restartPolicy, automountServiceAccountToken: false, containers };
+      await cluster.client(cluster.leader!).create(pods, { metadata: { name: 'once', namespace: 'default' }, spec });
+      const phase = () => state.get(pods, 'default/once')?.status?.phase;
+      await eventually(cluster, () => phase() === 'Running');
+      const image = node.host.disk.takeImage();
+      await eventually(cluster, () => phase() === 'Succeeded');
+      containerHooks(world).onStart.add(({ podName }) => world.fail('a finished pod stays finished', podName));
+      node.host.powerOff();
+      node.host.disk.putBack(image);
+      node.boot();
+      await cluster.sleep(30_000);
+      assert.equal([phase(), heldBy(node.host)], ['Succeeded', []]);
+    }));
+}
+
 test('a node that shuts down stops a StatefulSet pod without a grace period before its replacement starts', () =>
   withCluster(2, async (cluster) => {
     const { state, world } = cluster;

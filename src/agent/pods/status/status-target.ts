@@ -44,6 +44,10 @@ export class StatusTarget {
     if (mirror) this.#direct(mirror);
   }
 
+  pause(isPaused: boolean): void {
+    this.#writer?.pause(isPaused);
+  }
+
   /** Stops writing. */
   forget(): void {
     this.#writer?.forget();

@@ -68,6 +68,7 @@ export class StatusWriter {
   #stored: PodStatus | undefined;
   #storedVersion = 0n;
   #gone = false;
+  #isPaused = false;
   /** While it runs, a transient status is held back. */
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
@@ -116,6 +117,12 @@ export class StatusWriter {
     return true;
   }
 
+  /** While it is paused, nothing is written. */
+  pause(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#kick();
+  }
+
   /** The pod is no longer in the API, so nothing is written. */
   forget(): void {
     this.#gone = true;
@@ -140,7 +147,7 @@ export class StatusWriter {
   }
 
   #kick(): void {
-    if (this.#writing || this.#timer || this.#options.signal.aborted) return;
+    if (this.#writing || this.#timer || this.#isPaused || this.#options.signal.aborted) return;
     this.#settle();
     if (this.#settled()) return;
     this.#writing = this.#write().finally(() => {
