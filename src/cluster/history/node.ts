@@ -17,6 +17,8 @@ import type { Logger } from '../../lib/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { SettledClock } from '../../lib/settled-clock.ts';
+import { isWitness } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
 import type { Store } from '../../store/store.ts';
 import { Reconciler } from '../part.ts';
 
@@ -181,7 +183,9 @@ export class HistoryReconciler {
     const status = this.#options.status();
     if (!status || !this.#limits() || this.#toAsk?.length === 0) return;
     const { voters, learners } = status.membership;
-    this.#toAsk ??= [...voters, ...learners].filter((peer) => peer !== status.id);
+    const witnesses = membersIn(this.#options.store).flatMap((member) => (isWitness(member) ? member.id : []));
+    const others = [...voters, ...learners].filter((peer) => peer !== status.id && !witnesses.includes(peer));
+    this.#toAsk = others.filter((peer) => this.#toAsk?.includes(peer) ?? true);
     for (const peer of this.#toAsk) {
       try {
         await this.#copyFrom(this.#options.open(peer), signal);

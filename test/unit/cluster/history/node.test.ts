@@ -6,6 +6,7 @@ import { HistoryReconciler, type RemoteHistory } from '../../../../src/cluster/h
 import type { ConsensusStatus } from '../../../../src/consensus/types.ts';
 import { Archive, parseName } from '../../../../src/history/archive.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
+import { memberKey } from '../../../../src/records/cluster-records.ts';
 import { Store } from '../../../../src/store/store.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { MemoryDirectory } from '../../history/memory-directory.ts';
@@ -53,6 +54,19 @@ test('a node that joined later gets the earlier history', async () => {
     const [there, here] = [await a.reconciler.reader.stateAt(revision), await b.reconciler.reader.stateAt(revision)];
     assert.equal(here.list('').records, there.list('').records);
   }
+});
+
+test('a witness is not asked for history', async () => {
+  const asked: string[] = [];
+  const c = await node('c', (peer) => {
+    asked.push(peer);
+    return noOther();
+  });
+  write(c.store, [put(memberKey('a'), JSON.stringify({ id: 'a', nodeName: 'a', addresses: [], log: 'witness' }))]);
+  c.reconciler.start();
+  while (!asked.includes('b')) await settle();
+  await c.reconciler.close();
+  assert.equal(asked, ['b']);
 });
 
 test('locally corrupt history is fetched from another node during a read', async () => {
