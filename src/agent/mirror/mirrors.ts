@@ -53,6 +53,8 @@ const [openRetryMs, openTriesMax] = [50, 100];
 export class Mirrors {
   readonly #options: MirrorsOptions;
   readonly #serial = new KeyedMutex();
+  /** The served files that this agent has fenced. Their pods' workers unmount them. */
+  readonly #fenced = new Set<string>();
   readonly #records: VolumeRecords;
   readonly #replicas: Replicas;
   readonly #start: TermStartOptions;
@@ -171,7 +173,11 @@ export class Mirrors {
   /** Fails the pod's volumes, so that it does not block on unreachable replicas and can be stopped. */
   async fail(pod: Pod): Promise<void> {
     const { process } = this.#options;
-    if (process.hasReplicas) for (const volume of this.#usedBy(pod)) await process.call('fail', fileOf(volume));
+    if (!process.hasReplicas) return;
+    for (const file of this.#usedBy(pod).map(fileOf)) {
+      this.#fenced.add(file);
+      await process.call('fail', file);
+    }
   }
 
   /** The endpoint at which this term's writer reaches the local replica. The API has verified that the caller is the writer. */
@@ -250,19 +256,19 @@ export class Mirrors {
     return process.hasReplicas ? (await process.call('served', undefined)).find((each) => each.file === file) : undefined;
   }
 
-  /** Pods must not stay on a volume whose writer has stopped. Those of a fenced node are stopped and restarted by their worker. */
+  /** Pods must not stay on a volume whose writer has stopped, as when the agent that fenced it died before unmounting it. */
   async #checkWriter(volume: PersistentVolume, known: ReplicaRecord): Promise<void> {
     const { process, nodeName } = this.#options;
     const { name } = volume.metadata;
     const served = await this.#served(fileOf(volume));
-    if (!served) return;
+    if (!served) return void this.#fenced.delete(fileOf(volume));
     const { term, step } = served.copies;
     if (!served.isStopped) {
       // Either the informer lags, or the cluster was restored under a running writer.
       const isUpToDate = (record: ReplicaRecord) => record.step > step || sameJson(record, served.copies);
       if (isUpToDate(known) || isUpToDate(await this.#records.read(name))) return;
       await process.call('fail', served.file);
-    } else if (!served.hasFailed && !served.isDeposed) return;
+    } else if (!served.hasFailed && !served.isDeposed && this.#fenced.has(served.file)) return;
     this.onLost?.(volume, served.hasFailed ? 'disk' : 'process');
     if (known.writer !== nodeName) return;
     await this.#records.change(name, served.hasFailed ? { type: 'fail', term } : { type: 'end', term, equal: false });

@@ -46,6 +46,7 @@ export const volumes = defineAspect(weights, (cluster) => {
   /** The volumes that were deleted in a healthy cluster, so that no node has missed it. */
   let cleared: VolumeAudit[] | undefined;
   let isEnding = false;
+  const rolledBack = new Set<SimHost>();
 
   const auditOf = ({ metadata }: PersistentVolume) => audits.get(metadata.name)!;
   const isOnMember = ({ host }: DataFile) => cluster.members.some((node) => node.host === host);
@@ -79,6 +80,7 @@ export const volumes = defineAspect(weights, (cluster) => {
       if (watched.has(host)) continue;
       watched.add(host);
       const putBack = () => {
+        rolledBack.add(host);
         for (const audit of audits.values()) audit.onPutBack(host);
       };
       host.disk.devices.add({ losePower: () => undefined, takeImage: () => undefined, putBack });
@@ -169,7 +171,10 @@ export const volumes = defineAspect(weights, (cluster) => {
 
   function problems(): string[] {
     const claims = state.list(r.persistentVolumeClaims, namespace).filter(({ status }) => status?.phase !== 'Bound');
-    const leaked = (cleared ?? []).flatMap((audit) => audit.files()).filter((file) => isLive(file) && isOnMember(file));
+    // An old image may bring back a file from before the volume was replicated. Nothing proves that it is unwanted.
+    const isFromImage = ({ kind, host }: DataFile) => kind !== 'replica' && rolledBack.has(host);
+    const left = (cleared ?? []).flatMap((audit) => audit.files());
+    const leaked = left.filter((file) => isLive(file) && isOnMember(file) && !isFromImage(file));
     return [
       ...claims.map(({ metadata, status }) => `PVC ${metadata.name} is ${status?.phase}`),
       ...users.volumes.flatMap((volume) => problemsOf(volume).map((text) => `the volume of ${claimOf(volume)} ${text}`)),
