@@ -1,11 +1,11 @@
 /** What an operator does to the cluster, by the manual and one thing at a time. Faults go on meanwhile. */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { recover } from '../../../src/cluster/backup/recovery/linux/recover.ts';
 import { restoreSnapshot } from '../../../src/cluster/backup/recovery/linux/restore.ts';
-import { recordReset } from '../../../src/cluster/membership/membership-file.ts';
+import { removeNodeData } from '../../../src/cluster/membership/linux/reset.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { timeoutSignal } from '../../../src/lib/clock.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
@@ -92,7 +92,7 @@ export const operators = defineAspect(weights, (cluster) => {
     });
   }
 
-  /** As `resetNode`, which needs the kernel: volumes stay. */
+  /** As `resetNode`, whose first half needs the kernel. Volumes stay. */
   async function reset(node: SimNode): Promise<void> {
     const { config } = node;
     await node.stop();
@@ -100,13 +100,7 @@ export const operators = defineAspect(weights, (cluster) => {
     await command(node, 'kontiki reset', () => {
       endContainers(node.host);
       endVolumes(node.host);
-      recordReset(user.host.files, config);
-      const clear = (dir: string, kept: string) => {
-        const names = existsSync(dir) ? readdirSync(dir).filter((name) => !name.startsWith(kept)) : [];
-        for (const name of names) rmSync(`${dir}/${name}`, { recursive: true });
-      };
-      clear(config.dataDir, 'agent');
-      clear(pathsOf(config.dataDir).agent, 'volume');
+      removeNodeData(config, 'keep', user.logger);
     });
   }
 

@@ -1,7 +1,9 @@
 /** How nodes join, leave and change their role, and shrunk runs that found faults in that. */
 import '../../simulator/kernel/index.ts';
+import { existsSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { removeNodeData } from '../../../src/cluster/membership/linux/reset.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import { passes } from './passes.ts';
@@ -51,5 +53,15 @@ test('nodes whose data directories were wiped rejoin by themselves, a voter as w
 
 test('a witness that lost its data rejoins, although its service still has --join', () =>
   passes({ seed: 1, nodes: 2, witness: true, steps: [[0, 'lost disk', 2]] }));
+
+test('a reset survives a power failure right after it', () =>
+  withCluster(1, async (cluster) => {
+    const node = cluster.nodes[0]!;
+    const { config, host, daemon } = node;
+    await node.stop();
+    await host.spawn('cli').run(() => removeNodeData(config, 'keep', daemon!.logger));
+    host.powerOff();
+    assert.not.ok(existsSync(config.dataDir));
+  }));
 
 test.run();

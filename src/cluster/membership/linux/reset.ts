@@ -23,6 +23,7 @@ import { createLogger } from '../../../lib/logger.ts';
 import { mountsAt } from '../../../lib/mount-table.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { destroy, type Removal, removeScratchSync } from '../../../lib/removal.ts';
+import { syncNow } from '../../../lib/sync.ts';
 import { recordReset } from '../membership-file.ts';
 
 const cgroupMount = '/sys/fs/cgroup';
@@ -42,6 +43,11 @@ export async function resetNode(
   logger: Removal['logger'] = createLogger('node', 'info'),
 ): Promise<void> {
   await clearNode(config);
+  removeNodeData(config, volumes, logger);
+}
+
+/** The second half of `resetNode`, when nothing of the node runs any more. */
+export function removeNodeData(config: NodeConfig, volumes: 'keep' | 'delete', logger: Removal['logger']): void {
   recordReset(linuxFiles, config);
   const { agent } = pathsOf(config.dataDir);
   if (volumes === 'delete') rmSync(config.backupTargetFile, { force: true });
@@ -52,6 +58,8 @@ export async function resetNode(
     removeDir(ofAgent.path, [...ofAgent.foreign, ...kept]);
     removeDir(ofNode.path, kept.length > 0 ? [...ofNode.foreign, basename(agent)] : ofNode.foreign);
   });
+  // Otherwise a power failure could bring back the old cluster's state, or a part of it.
+  for (const dir of [ofAgent.path, ofNode.path, dirname(ofNode.path)]) if (existsSync(dir)) syncNow(dir);
 }
 
 interface Directory {
