@@ -43,6 +43,8 @@ export interface LeaseWatchOptions {
   logger: Logger;
   /** The lease has expired: whatever must not run twice has to stop here. */
   onLeaseLost?: () => void;
+  /** The lease is valid after a stall of this process. It may have lapsed meanwhile, and pods may have been replaced. */
+  onLeaseResumed?: () => void;
   onLeaseRegained?: () => void;
   /** Called for the first lease since the agent started. */
   onFirstLease?: () => void;
@@ -102,7 +104,9 @@ export class LeaseWatch {
     const remainingMs = await ask();
     if (remainingMs === undefined) return;
     if (askedMs >= (this.#resumedMs ?? 0) && clock.monotonicMs() - askedMs <= stallMs) this.#resumedMs = undefined;
+    const hasLapsed = this.#held === true && !this.held;
     this.#untilMs = Math.max(this.#untilMs, askedMs + remainingMs);
+    if (hasLapsed && this.held) this.#options.onLeaseResumed?.();
     this.#judge();
   }
 

@@ -36,7 +36,9 @@ export function composeLease(
 ) {
   const { options, events, executor, clock, aligned, logger, signal } = basis;
   const { leaseSocket, awayFile, aloneFile, dataDir, stopAfterLeaseLossMs: stopAfterMs = 0 } = options;
-  const leaseGate = new LeaseGate({ clock, watched: leaseSocket !== undefined, stopAfterMs });
+  const isAlone = () => aloneFile !== undefined && existsSync(aloneFile);
+  const hasExpired = (): boolean => leaseWatch?.held === false && !isAlone();
+  const leaseGate = new LeaseGate({ clock, watched: leaseSocket !== undefined, hasExpired, stopAfterMs });
   const leaseGuard =
     leaseSocket === undefined || awayFile === undefined
       ? undefined
@@ -58,7 +60,7 @@ export function composeLease(
       ? undefined
       : new LeaseWatch({
           ask: leaseReader(system.sockets, leaseSocket, aligned),
-          isAlone: () => aloneFile !== undefined && existsSync(aloneFile),
+          isAlone,
           events,
           node,
           clock: system.bootClock,
@@ -69,6 +71,7 @@ export function composeLease(
             localNames.setLeased(false);
             leaseGate.lost();
           },
+          onLeaseResumed: () => leaseGate.resumed(),
           onLeaseRegained: regained,
           onFirstLease: regained,
         });

@@ -326,7 +326,8 @@ export class ContainerRuns {
       this.waits.begin(container.name);
       const { volumes, cgroupParent } = setup;
       const ofPod = { pod: this.#context.pod(), record, paths, volumes, objects, values: this.#context.values(), cgroupParent };
-      await launchContainer({ ...ofPod, parts, puller: this.#puller, save, signal }, container, attempt);
+      const mayStart = () => setup.mayStart;
+      await launchContainer({ ...ofPod, parts, puller: this.#puller, mayStart, save, signal }, container, attempt);
     } catch (error) {
       if (!(error instanceof ContainerWaiting)) throw error;
       this.waits.delay(container.name, error);

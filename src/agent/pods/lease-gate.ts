@@ -8,6 +8,8 @@ export interface LeaseGateOptions {
   clock: Clock;
   /** False if there is no lease to watch; then it counts as held. */
   watched: boolean;
+  /** Reads the clock: after a stall, the timer that reports the loss may come second. */
+  hasExpired?: () => boolean;
   /** How long pods continue after the loss. */
   stopAfterMs: number;
 }
@@ -21,6 +23,9 @@ export interface GatedPods {
 
 /** A new agent finds running pods before it knows the lease, and waits this long for it. */
 const firstLeaseMs = 15_000;
+
+/** Why a container waits. */
+export const noLease = { reason: 'LeaseLost', message: 'this node has lost contact with the control-plane quorum' };
 
 export class LeaseGate {
   readonly #options: LeaseGateOptions;
@@ -37,7 +42,7 @@ export class LeaseGate {
 
   /** True when pods that need the lease may start. */
   get held(): boolean {
-    return this.#held;
+    return this.#held && !this.#options.hasExpired?.();
   }
 
   /** True when pods that need the lease must stop. */
@@ -52,6 +57,13 @@ export class LeaseGate {
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  /** For a lease that may have lapsed unnoticed. Running pods continue. */
+  resumed(): void {
+    this.#losses++;
+    this.#held = false;
+    this.regained();
   }
 
   lost(): void {

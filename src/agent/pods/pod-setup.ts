@@ -245,6 +245,10 @@ export class PodSetup {
     return needsLease(pod, driverVolumes.hasAttached(this.#context.uid) || mirrors?.isNeededBy(pod) === true);
   }
 
+  get mayStart(): boolean {
+    return this.#parts.gate.held || !this.needsLease;
+  }
+
   /** Whether the containers just killed were stopped for loss of the lease, by this agent or without it. */
   async wasStoppedForLease(): Promise<boolean> {
     const { gate, leaseGuard } = this.#parts;

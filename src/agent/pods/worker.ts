@@ -29,7 +29,7 @@ import { podLabel } from './containers/container-launch.ts';
 import { Deletion } from './deletion.ts';
 import { Evictor } from './eviction.ts';
 import { Interruption } from './interruption.ts';
-import type { LeaseGate } from './lease-gate.ts';
+import { type LeaseGate, noLease } from './lease-gate.ts';
 import { repeatSteps } from './pod-loop.ts';
 import { PodSetup, type SetupParts } from './pod-setup.ts';
 import { RecordFile, type WriteRecord } from './record-file.ts';
@@ -355,9 +355,7 @@ export class PodWorker implements PodContext, EvictablePod {
       staysExited: (name) => staysExited(this.#pod, name, this.record.containers[name]?.current),
     });
     if (blocked(this.#pod.spec!)) withoutStarts(plan, { reason: 'Blocked' });
-    if (!gate.held && this.#setup.needsLease) {
-      withoutStarts(plan, { reason: 'LeaseLost', message: 'this node has lost contact with the control-plane quorum' });
-    }
+    if (!this.#setup.mayStart) withoutStarts(plan, noLease);
     // The host has rebooted, and the pod may have finished before.
     if (this.#recordCheck !== 'passed' && !this.#setup.ready && (this.#pod.spec?.restartPolicy ?? 'Always') !== 'Always')
       withoutStarts(plan, { reason: 'ContainerCreating' });

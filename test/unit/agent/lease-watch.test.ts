@@ -17,6 +17,7 @@ function watch(answer: () => number | undefined | Promise<number | undefined>, i
     logger: silentLogger,
     onLeaseLost: () => void seen.push('lost'),
     onLeaseRegained: () => void seen.push('regained'),
+    onLeaseResumed: () => void first.push('resumed'),
     onFirstLease: () => void first.push('first'),
   });
   lease.start();
@@ -137,12 +138,13 @@ async function stalled(atMs: number, after: number | undefined) {
 
 for (const [when, atMs] of Object.entries({ 'between two polls': 500, 'during a poll': 1_060 })) {
   test(`an agent that stalls ${when} keeps a lease that the daemon has renewed meanwhile`, async () => {
-    const { clock, seen, lease } = await stalled(atMs, 5_000);
+    const { clock, seen, first, lease } = await stalled(atMs, 5_000);
     assert.not(lease.held, 'no pod starts before that is known');
     await clock.advance(10_000);
     clock.stall(10_000);
     await clock.advance(1_000);
     assert.equal([seen, lease.held], [[], true]);
+    assert.equal(first, ['first', 'resumed', 'resumed']);
   });
 
   test(`an agent that stalls ${when} loses the lease with the next answer, or 200 ms later without one`, async () => {

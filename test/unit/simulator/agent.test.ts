@@ -8,12 +8,12 @@ import { pathsOf } from '../../../src/config/config.ts';
 import { isReady } from '../../../src/machinery/conditions.ts';
 import { pods, statefulSets } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
-import { containerHooks, containerSpec, heldBy, runningContainers } from '../../simulator/agent/index.ts';
+import { containerHooks, containerSpec, heldBy, nodeOf, runningContainers } from '../../simulator/agent/index.ts';
 import { watchContainers } from '../../simulator/aspects/invariants/containers.ts';
 import { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { World } from '../../simulator/kernel/index.ts';
-import { eventually, withCluster } from './story.ts';
+import { eventually, isolate, withCluster } from './story.ts';
 
 const timeoutMs = 30_000;
 
@@ -94,6 +94,26 @@ test('a node that shuts down stops a StatefulSet pod without a grace period befo
     assert.ok(runningContainers(world).some(({ host }) => host === second.host));
     await second.shutDownHost();
     await eventually(cluster, () => runningContainers(world).filter(({ host }) => host === first.host).length === 2);
+  }));
+
+test('an agent that stalls past its lease does not start the container that it was creating', () =>
+  withCluster(3, async (cluster) => {
+    const { world } = cluster;
+    watchContainers(cluster, new Set());
+    const labels = { app: 'db' };
+    const template = { metadata: { labels }, spec: { containers: [containerSpec()] } };
+    const spec = { replicas: 1, serviceName: 'db', selector: { matchLabels: labels }, template };
+    await cluster.client(cluster.leader!).create(statefulSets, { metadata: { name: 'db', namespace: 'default' }, spec });
+    const creating = () => cluster.nodes.find(({ host }) => nodeOf(host).created.size > 0);
+    while (!creating()) await cluster.sleep(5);
+    const node = creating()!;
+    [...node.host.processes].find(({ name }) => name.endsWith('/agent'))!.pause(20_000);
+    const heal = isolate(cluster, node);
+    await eventually(cluster, () => runningContainers(world).length > 0, 15_000);
+    // The lease is back when the agent resumes, but the agent has not heard of the deletion.
+    heal();
+    await cluster.sleep(30_000);
+    assert.equal(heldBy(node.host), []);
   }));
 
 test.run();

@@ -30,6 +30,7 @@ import type { PodRuntime, SandboxRequest, StartedContainer } from '../../runtime
 import type { PodVolumes } from '../../volumes/pod-volumes.ts';
 import type { CpuManager } from '../admission/cpu-manager.ts';
 import { answerInspection, awaitDependencies } from './compose-waits.ts';
+import { noLease } from '../lease-gate.ts';
 import { ContainerWaiting } from './container-waiting.ts';
 import type { ImagePuller } from './image-puller.ts';
 import { mountImageVolumes } from './image-volumes.ts';
@@ -75,12 +76,15 @@ export interface LaunchContext extends Omit<SandboxRequest, 'hostname'> {
   objects: PodObjects;
   puller: ImagePuller;
   values: FieldValues;
+  /** False while the pod needs the node's lease, and that is not certain. */
+  mayStart(): boolean;
   /** Writes the record to disk. */
   save(): Promise<void>;
   signal: AbortSignal;
 }
 
 const configRetryMs = 10_000;
+const leaseRetryMs = 500;
 const startErrorCode = 128;
 
 /** `spec.containers{name}`, for events. */
@@ -160,6 +164,8 @@ export async function launchContainer(context: LaunchContext, container: Contain
     const created = await runtimeOperation('create_container', () => runtime.create(wanted));
     await parts.cpuManager.created(podUid, container.name, created.id);
     events.record(pod, 'Normal', 'Created', `Created container: ${container.name}`, fieldPath);
+    // The steps before may have outlasted the lease. The next launch replaces this run.
+    if (!context.mayStart()) throw new ContainerWaiting(noLease.reason, noLease.message, clock.wallMs() + leaseRetryMs);
     const started = await runtimeOperation('start_container', () => created.start());
     noteStart(run, started);
     run.startedAtMs = clock.wallMs();
