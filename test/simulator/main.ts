@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util';
 import { type BadConditionName, badConditions } from './bad-conditions.ts';
 import { problems, simulateDegraded } from './degraded.ts';
 import type { LogLine } from './kernel/index.ts';
+import { loadNames, type OverloadOptions, simulateOverload } from './overload.ts';
 import { type Plan, planOf, weights } from './plan.ts';
 import { runPlan } from './run.ts';
 import { asTest, lineText, shrink, timeline } from './shrink.ts';
@@ -22,7 +23,9 @@ const { values } = parseArgs({
     shrink: { type: 'string' },
     reached: { type: 'boolean' },
     bad: { type: 'string' },
-    minutes: { type: 'string', default: '60' },
+    overload: { type: 'string' },
+    upgrade: { type: 'boolean', default: false },
+    minutes: { type: 'string' },
   },
 });
 
@@ -58,7 +61,7 @@ async function runSeed(seed: number): Promise<void> {
 }
 
 async function runDegraded(seed: number, condition: BadConditionName): Promise<void> {
-  const minutes = wholeNumber('minutes');
+  const minutes = values.minutes === undefined ? 60 : wholeNumber('minutes');
   const result = await simulateDegraded(seed, badConditions[condition], minutes, values.log ? print : undefined);
   const found = problems(condition, minutes, result);
   const figures = `${result.writes} writes, at most ${Math.round(result.gapMs)} ms without one, ${result.leaders.length} elections`;
@@ -66,12 +69,30 @@ async function runDegraded(seed: number, condition: BadConditionName): Promise<v
   if (found.length > 0) failed++;
 }
 
-if (values.bad !== undefined) {
-  const names = Object.keys(badConditions).filter((name) => values.bad === 'all' || values.bad === name) as BadConditionName[];
-  if (names.length === 0) console.error(`--bad is all, or one of: ${Object.keys(badConditions).join(', ')}`);
-  for (let seed = first; seed < first + count; seed++) for (const name of names) await runDegraded(seed, name);
+async function runOverloaded(seed: number, load: OverloadOptions['load']): Promise<void> {
+  const seconds = 60 * (values.minutes === undefined ? 5 : wholeNumber('minutes'));
+  const result = await simulateOverload(seed, { load, seconds, withUpgrade: values.upgrade }, values.log ? print : undefined);
+  const { beforeMs, duringMs, afterMs, foundMs, violation } = result;
+  const flood = [...result.reached].flatMap(([what, times]) => (what.startsWith('flood') ? `, ${what} × ${times}` : []));
+  const figures = `a get takes ${beforeMs}, ${duringMs}, then ${afterMs} ms; a dead node is found in ${foundMs} ms${flood.join('')}`;
+  console.log(`seed ${seed}, ${load}: ${figures}: ${violation ? `FAIL ${violation.message}` : 'PASS'}`);
+  if (violation) failed++;
+}
+
+/** Runs the scenario that the option names, or all of them, and exits. */
+async function runNamed<Name extends string>(
+  option: 'bad' | 'overload',
+  known: Name[],
+  run: (seed: number, name: Name) => Promise<void>,
+): Promise<never> {
+  const names = known.filter((name) => values[option] === 'all' || values[option] === name);
+  if (names.length === 0) console.error(`--${option} is all, or one of: ${known.join(', ')}`);
+  for (let seed = first; seed < first + count; seed++) for (const name of names) await run(seed, name);
   process.exit(names.length === 0 ? 2 : Math.min(failed, 1));
 }
+
+if (values.overload !== undefined) await runNamed('overload', loadNames, runOverloaded);
+if (values.bad !== undefined) await runNamed('bad', Object.keys(badConditions) as BadConditionName[], runDegraded);
 
 for (let seed = first; seed < first + count; seed++) await runSeed(seed);
 const never = [...reached].flatMap(([what, times]) => (times === 0 ? what.slice('step: '.length) : []));

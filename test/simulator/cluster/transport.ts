@@ -73,6 +73,11 @@ export class SimTransport implements t.Transport {
   readonly connectedGuests = () => [];
   readonly callGuest = () => undefined;
 
+  /** Resets all connections, as a restart of a NAT gateway does. */
+  dropLinks(): void {
+    this.#process.post(() => this.connected().forEach(this.reconnect));
+  }
+
   onAsk(handler: t.AskHandler): void {
     this.#onAsk = handler;
   }

@@ -23,6 +23,9 @@ export class SimHost {
   skewMs = 0;
   /** How long each event takes a thread, while the CPU is starved. */
   eventCostMs = 0;
+  /** One core for all processes, and what an event costs on it. Unset: events take no time. */
+  cpuBudget: { eventMs: number; realTimeEventMs: number } | undefined;
+  #cpuFreeAtMs = 0;
   readonly #starts = new Map<string, number>();
 
   constructor(world: World, name: string, ip: string) {
@@ -42,6 +45,15 @@ export class SimHost {
     this.processes.add(process);
     process.onEnd.add(() => this.processes.delete(process));
     return process;
+  }
+
+  /** Returns when an event that starts now will have ended. A real-time thread does not wait for the others. */
+  useCpu(isRealTime: boolean): number {
+    const { nowMs } = this.world;
+    if (!this.cpuBudget) return nowMs + this.eventCostMs;
+    const costMs = isRealTime ? this.cpuBudget.realTimeEventMs : this.cpuBudget.eventMs;
+    this.#cpuFreeAtMs = Math.max(this.#cpuFreeAtMs, nowMs) + costMs;
+    return isRealTime ? nowMs + costMs : this.#cpuFreeAtMs;
   }
 
   /** How often a process of this name was started. */

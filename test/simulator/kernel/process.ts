@@ -23,6 +23,7 @@ export class SimProcess {
   isAlive = true;
   readonly #ended = new AbortController();
   readonly #threads = new Set<SimProcess>();
+  readonly #isRealTime: boolean;
   #blockedUntilMs = 0;
   /** Events that came due while it was blocked. */
   #backlog: SimEvent[] = [];
@@ -31,6 +32,7 @@ export class SimProcess {
     this.computer = computer;
     this.world = computer.world;
     this.name = `${computer.name}/${name}`;
+    this.#isRealTime = name === 'peer' || name === 'lease-guard';
     this.pid = this.world.nextPid();
     this.random = this.world.random(`${this.name} ${computer.starts(name)}`);
     this.signal = this.#ended.signal;
@@ -89,7 +91,7 @@ export class SimProcess {
 
   #execute({ callback }: SimEvent): void {
     if (!callback) return;
-    if (this.computer.eventCostMs > 0) this.block(this.computer.eventCostMs);
+    this.#blockedUntilMs = this.computer.useCpu(this.#isRealTime);
     try {
       current.run(this, callback);
     } catch (error) {
