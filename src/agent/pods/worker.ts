@@ -32,6 +32,7 @@ import { Interruption } from './interruption.ts';
 import { type LeaseGate, noLease } from './lease-gate.ts';
 import { repeatSteps } from './pod-loop.ts';
 import { PodSetup, type SetupParts } from './pod-setup.ts';
+import { checkRecord, mayHaveFinished, type RecordCheck } from './record-check.ts';
 import { RecordFile, type WriteRecord } from './record-file.ts';
 import { PodResizer, type ResizeParts } from './resizer.ts';
 import { type StatusParts, StatusTarget } from './status/status-target.ts';
@@ -94,11 +95,7 @@ export class PodWorker implements PodContext, EvictablePod {
   readonly #ended = Promise.withResolvers<void>();
   #objectsChanged = false;
   #taken = false;
-  /**
-   * A record from the disk may be outdated after a power failure, so it is compared with the API. 'finished': the pod has reached
-   * a final phase that the record does not have.
-   */
-  #recordCheck: 'pending' | 'passed' | 'finished';
+  #recordCheck: RecordCheck;
   /** The grace period during a node shutdown. */
   #shutdownGraceSeconds: number | undefined;
   readonly #seenMs: number;
@@ -213,12 +210,8 @@ export class PodWorker implements PodContext, EvictablePod {
   readonly evict = async ({ reason, message, graceSeconds, disruption }: Eviction): Promise<boolean> => {
     if (!this.evictable) return false;
     this.#parts.events.record(this.#pod, 'Warning', reason, message);
-    this.#own.failed = {
-      reason,
-      message,
-      ...(graceSeconds === undefined ? {} : { graceSeconds }),
-      ...(disruption ? { disruption } : {}),
-    };
+    const grace = graceSeconds === undefined ? {} : { graceSeconds };
+    this.#own.failed = { reason, message, ...grace, ...(disruption && { disruption }) };
     this.#restartStep('the pod was evicted');
     await this.save();
     this.publish();
@@ -250,7 +243,9 @@ export class PodWorker implements PodContext, EvictablePod {
     const before = description(this.#pod);
     this.#pod = this.#isReserved ? this.#resizer.hold(pod, this.#pod) : pod;
     this.#objects.extend(pod);
-    if (this.#recordCheck === 'pending') this.#checkRecord(pod);
+    const isFirst = this.#recordCheck === 'pending';
+    if (isFirst) this.#recordCheck = checkRecord(this.record, pod);
+    if (this.#recordCheck === 'finished') this.#target.forget();
     const isForeignChange = this.#target.observe(pod);
     this.#target.pause(false);
     // The previous agent may have died before it reported the pod's end.
@@ -262,14 +257,7 @@ export class PodWorker implements PodContext, EvictablePod {
     // Other components write readiness gate conditions, possibly concurrently with this agent's writes.
     const isGated = (pod.spec?.readinessGates?.length ?? 0) > 0;
     // Most updates echo this agent's own status, and need no action.
-    if (isForeignChange || isOther || isGated || this.terminating) this.waker.wake();
-  }
-
-  #checkRecord(pod: Pod): void {
-    const phase = this.record.failed ? 'Failed' : this.record.status?.phase;
-    this.#recordCheck = hasFinalPhase(pod) && pod.status?.phase !== phase ? 'finished' : 'passed';
-    if (this.#recordCheck === 'finished') this.#target.forget();
-    this.waker.wake();
+    if (isFirst || isForeignChange || isOther || isGated || this.terminating) this.waker.wake();
   }
 
   /** The pod is deleted from the API, so it must be torn down. */
@@ -356,9 +344,7 @@ export class PodWorker implements PodContext, EvictablePod {
     });
     if (blocked(this.#pod.spec!)) withoutStarts(plan, { reason: 'Blocked' });
     if (!this.#setup.mayStart) withoutStarts(plan, noLease);
-    // The host has rebooted, and the pod may have finished before.
-    if (this.#recordCheck !== 'passed' && !this.#setup.ready && (this.#pod.spec?.restartPolicy ?? 'Always') !== 'Always')
-      withoutStarts(plan, { reason: 'ContainerCreating' });
+    if (!this.#setup.ready && mayHaveFinished(this.#recordCheck, this.#pod)) withoutStarts(plan, { reason: 'ContainerCreating' });
     if (this.#parts.switchedOff()) withoutStarts(plan, { reason: 'NodeShutdown', message: 'node is shutting down' });
     const objectsChanged = this.#objectsChanged;
     this.#objectsChanged = false;

@@ -1,0 +1,16 @@
+/** A pod's record is not synced, so it may be outdated after a power failure. The first version from the API decides. */
+import type { Pod } from '../../machinery/types.ts';
+import type { PodRecord } from '../pod-facts/record.ts';
+import { hasFinalPhase } from '../pod-facts/status.ts';
+
+/** 'finished': the pod has reached a final phase that the record does not have. */
+export type RecordCheck = 'pending' | 'passed' | 'finished';
+
+export function checkRecord({ failed, status }: PodRecord, pod: Pod): RecordCheck {
+  const phase = failed ? 'Failed' : status?.phase;
+  return hasFinalPhase(pod) && pod.status?.phase !== phase ? 'finished' : 'passed';
+}
+
+/** Whether a start could run the pod a second time. */
+export const mayHaveFinished = (check: RecordCheck, { spec }: Pod): boolean =>
+  check !== 'passed' && (spec?.restartPolicy ?? 'Always') !== 'Always';
