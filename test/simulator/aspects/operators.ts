@@ -195,7 +195,8 @@ export const operators = defineAspect(weights, (cluster) => {
           random,
           cluster.servers.filter((one) => one !== node),
         );
-      await cluster.call(through(), 'POST /members/remove', { name: node.name });
+      const remove = () => cluster.call(through(), 'POST /members/remove', { name: node.name });
+      await remove();
       // The command may have failed halfway.
       await insist(
         'no leader responds',
@@ -203,6 +204,7 @@ export const operators = defineAspect(weights, (cluster) => {
       );
       await cluster.sleep(30_000);
       if (state.records.has(nodeNameKey(node.name))) return false;
+      await insist('the Node is not deleted', async () => !state.get(nodes, node.name) || (await remove()));
       await reset(node);
       return true;
     },

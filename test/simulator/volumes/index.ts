@@ -227,6 +227,8 @@ export const volumes = defineAspect(weights, (cluster) => {
       if (!(await cluster.until(isSettled, convergenceMs))) world.fail('convergence of volumes', problems().join('; '));
       for (const audit of audits.values()) audit.checkDisks();
       if (operator.int(2) === 0) return;
+      // An agent that is restarting would miss the deletion, and rightly keep its replica.
+      await cluster.sleep(15_000);
       cleared = users.volumes.map(auditOf);
       for (const volume of users.volumes) users.deleted.add(claimOf(volume));
       if (!(await cluster.until(isSettled, convergenceMs))) world.fail('no volume leaks', problems().join('; '));
