@@ -6,6 +6,7 @@ import type { EventRecorder } from '../machinery/client/events.ts';
 import { type Informer, keyOf } from '../machinery/client/informer.ts';
 import { selectorsIn } from '../machinery/client/label-index.ts';
 import type { WorkQueue } from '../machinery/client/work-queue.ts';
+import { isReady } from '../machinery/conditions.ts';
 import { copyJson } from '../machinery/copy.ts';
 import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
@@ -38,6 +39,8 @@ export interface OwnedPodsOptions<Owner extends KubeObject> {
   readonly selectorOf: (owner: Owner) => LabelSelector | undefined;
   /** Restricts which matching orphan pods are adopted. Default: all. */
   readonly mayAdopt?: (owner: Owner, pod: Pod) => boolean;
+  /** For rollouts that may delete any pod that is not ready: it must not have become ready since the cache saw it. */
+  readonly hasMaxUnavailable?: boolean;
   /** Added to pods when they are adopted. */
   readonly finalizer?: string;
   /** Event messages for created and deleted pods. Default: those of ReplicaSets, DaemonSets and Jobs. */
@@ -152,17 +155,20 @@ export class OwnedPods<Owner extends KubeObject> {
   }
 
   async delete(owner: Owner, pods: readonly Pod[], signal: AbortSignal): Promise<WriteFailure[]> {
-    const { recorder, words = usualWords } = this.#options;
+    const { recorder, words = usualWords, hasMaxUnavailable } = this.#options;
     const key = keyOf(owner);
     const uids = pods.map(({ metadata }) => metadata.uid ?? '');
     this.#expectations.expectDeletions(key, uids);
-    const errors = await writeAll(pods, async ({ metadata: { name, namespace = '', uid = '' } }) => {
+    const errors = await writeAll(pods, async (pod) => {
+      const { name, namespace = '', uid = '', resourceVersion } = pod.metadata;
+      const unchanged = hasMaxUnavailable && resourceVersion && !isReady(pod) ? { resourceVersion } : undefined;
       try {
-        await this.#context.client.delete(r.pods, name, { namespace, preconditions: { uid }, signal });
+        await this.#context.client.delete(r.pods, name, { namespace, preconditions: { uid, ...unchanged }, signal });
         recorder.record(owner, 'Normal', 'SuccessfulDelete', words.deleted(owner, name));
       } catch (error) {
         this.#expectations.deletionSeen(key, uid);
-        if (isReason(error, 'NotFound')) return;
+        // The change that caused the conflict queues the owner again.
+        if (isReason(error, 'NotFound') || (unchanged && isReason(error, 'Conflict'))) return;
         recorder.record(owner, 'Warning', 'FailedDelete', words.notDeleted(owner, name, errorMessage(error)));
         throw error;
       }

@@ -26,6 +26,7 @@ export function daemonSetController(context: ControllerContext): Controller {
   const delays = new ReplacementDelays(clock);
   const owned = new OwnedPods(context, {
     resource: r.daemonSets,
+    hasMaxUnavailable: true,
     owners: daemonSets,
     recorder,
     selectorOf: ({ spec }) => spec?.selector,

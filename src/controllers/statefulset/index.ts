@@ -39,6 +39,7 @@ export function statefulSetController(context: ControllerContext): Controller {
     owners: sets,
     recorder,
     words,
+    hasMaxUnavailable: true,
     selectorOf: ({ spec }) => spec?.selector,
     mayAdopt: (set, pod) => ordinalOf(set, pod) !== undefined,
   });

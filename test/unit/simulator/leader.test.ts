@@ -1,9 +1,10 @@
-/** What a leader that has lost its term may no longer do. */
+/** Controllers whose leader has lost its term, or whose caches are behind. */
 import '../../simulator/kernel/index.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pods, replicaSets } from '../../../src/machinery/resources.ts';
 import { containerSpec } from '../../simulator/agent/index.ts';
+import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
 test('a pod that the controllers of a former leader wanted to create is not created in the next term', () =>
@@ -25,6 +26,16 @@ test('a pod that the controllers of a former leader wanted to create is not crea
     heal();
     await cluster.sleep(20_000);
     assert.is(created.length, 1);
+  }));
+
+test('a rollout does not delete pods that became ready while the leader stalled', () =>
+  passes({
+    seed: 2007049,
+    nodes: 3,
+    steps: [
+      [0, 'main thread stall', 318558],
+      [2466, 'roll', 41302],
+    ],
   }));
 
 test.run();
