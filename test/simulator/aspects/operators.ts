@@ -125,10 +125,15 @@ export const operators = defineAspect(weights, (cluster) => {
   async function replaceDisk(random: Random, isImage: boolean): Promise<boolean> {
     const views = (await cluster.call(cluster.leader, 'GET /members', undefined)) ?? [];
     const node = pick(random, cluster.members)!;
-    if (views.filter(({ role }) => role === 'leader' || role === 'voter').length < 3 || !node.host.isOn) return false;
+    const voters = views.filter(({ role }) => role === 'leader' || role === 'voter').length;
+    if (voters < 3 || !node.host.isOn) return false;
     const image = node.host.disk.takeImage();
     if (isImage) await cluster.sleep(durationMs(random));
-    if (!node.host.isOn) return false;
+    // Raft cannot know that a voter has forgotten a write, so the others must have all of them.
+    const current = [...state.stores].filter(
+      ([{ computer }, { revision }]) => computer !== node.host && revision === state.revision,
+    );
+    if (!node.host.isOn || (isImage && current.length <= voters / 2)) return false;
     cluster.note(`${node.name}: ${isImage ? 'its disk is put back from an image' : 'its data directory is lost'}`);
     node.host.powerOff();
     if (!isImage) image.root.delete('kontiki');
