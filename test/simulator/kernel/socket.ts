@@ -24,8 +24,11 @@ export class SimSocket extends Duplex {
   readonly #ownerEnded = (isSilent: boolean) => void (isSilent || this.#close());
   readonly #freeParser = () => {
     const { parser } = this as { parser?: { remove(): void; close(): void } };
-    parser?.remove();
-    parser?.close();
+    if (!parser) return;
+    parser.remove();
+    parser.close();
+    // Sockets of earlier worlds still refer to a parser that was reused.
+    for (const key of Reflect.ownKeys(parser)) Reflect.deleteProperty(parser, key);
   };
 
   constructor(owner: SimProcess, carry: Carrier) {
