@@ -3,6 +3,7 @@
  * node's name to the PVC. Remembers for a while which nodes failed to provision.
  */
 
+import { abortable } from '../lib/deferred.ts';
 import { SetMap } from '../lib/set-map.ts';
 import { Informer, keyOf } from '../machinery/client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../machinery/kind-types.ts';
@@ -124,7 +125,7 @@ export class VolumeBinder extends DriverStorage implements Storage {
     const stop = new AbortController();
     const failed = (why: string) => new Error(`binding volumes: ${why} for PVC "${name}"`);
     let wasNamed = false;
-    return new Promise<void>((resolve, reject) => {
+    const done = new Promise<void>((resolve, reject) => {
       const wake = () => {
         const claim = this.#claims.get(namespace, name);
         if (claim?.metadata.uid !== uid) return reject(failed('the claim no longer exists'));
@@ -142,15 +143,14 @@ export class VolumeBinder extends DriverStorage implements Storage {
         wasNamed ||= named === nodeName;
       };
       const timer = clock.setTimer(bindMsMax, () => reject(failed('timed out waiting')));
-      signal.addEventListener('abort', () => reject(signal.reason), { once: true, signal: stop.signal });
       stop.signal.addEventListener('abort', () => {
         timer.cancel();
         this.#waiting.remove(`${namespace}/${name}`, wake);
       });
       this.#waiting.add(`${namespace}/${name}`, wake);
-      if (signal.aborted) reject(signal.reason);
-      else wake();
-    }).finally(() => stop.abort());
+      wake();
+    });
+    return abortable(done, signal).finally(() => stop.abort());
   }
 }
 

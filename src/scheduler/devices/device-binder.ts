@@ -3,6 +3,7 @@
  * at once, before the API shows them.
  */
 
+import { abortable } from '../../lib/deferred.ts';
 import type { Random } from '../../lib/random.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import type { DeviceClass, ResourceClaim } from '../../machinery/device-types.ts';
@@ -224,7 +225,7 @@ export class DeviceBinder implements Devices {
   #prepared({ metadata }: ResourceClaim, signal: AbortSignal): Promise<void> {
     const stop = new AbortController();
     const failed = (why: string) => new Error(`preparing the devices of resourceclaim "${metadata.name}": ${why}`);
-    return new Promise<void>((resolve, reject) => {
+    const done = new Promise<void>((resolve, reject) => {
       const wake = () => {
         const claim = this.claim(metadata.namespace ?? '', metadata.name);
         if (claim?.metadata.uid !== metadata.uid) return reject(failed('it was deleted'));
@@ -233,15 +234,14 @@ export class DeviceBinder implements Devices {
         else if (state !== 'waiting') reject(failed(state.failed));
       };
       const timer = this.#options.clock.setTimer(prepareMsMax, () => reject(failed('timed out waiting')));
-      signal.addEventListener('abort', () => reject(signal.reason), { once: true, signal: stop.signal });
       stop.signal.addEventListener('abort', () => {
         timer.cancel();
         this.#waiting.delete(wake);
       });
       this.#waiting.add(wake);
-      if (signal.aborted) reject(signal.reason);
-      else wake();
-    }).finally(() => stop.abort());
+      wake();
+    });
+    return abortable(done, signal).finally(() => stop.abort());
   }
 
   /** The pod was not bound: its claims are free again, unless other pods use them. */
