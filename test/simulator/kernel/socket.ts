@@ -22,21 +22,13 @@ export class SimSocket extends Duplex {
   #activeAtMs = 0;
   #idleTimer: SimEvent | undefined;
   readonly #ownerEnded = (isSilent: boolean) => void (isSilent || this.#close());
-  readonly #freeParser = () => {
-    const { parser } = this as { parser?: { remove(): void; close(): void } };
-    if (!parser) return;
-    parser.remove();
-    parser.close();
-    // Sockets of earlier worlds still refer to a parser that was reused.
-    for (const key of Reflect.ownKeys(parser)) Reflect.deleteProperty(parser, key);
-  };
 
   constructor(owner: SimProcess, carry: Carrier) {
     super({ allowHalfOpen: true });
     this.owner = owner;
     this.#carry = carry;
     owner.onEnd.add(this.#ownerEnded);
-    owner.world.onEnd.add(this.#freeParser);
+    owner.world.onEnd.add(() => this.#freeParser());
   }
 
   static connect(one: SimSocket, other: SimSocket): void {
@@ -67,7 +59,6 @@ export class SimSocket extends Duplex {
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.owner.onEnd.delete(this.#ownerEnded);
-    this.owner.world.onEnd.delete(this.#freeParser);
     this.#idleTimer?.cancel();
     const { resetError } = this;
     if (resetError && !(this.#hasSentEnd && this.#hasReceivedEnd)) this.#carry(() => this.#other?.destroy(resetError()));
@@ -106,6 +97,14 @@ export class SimSocket extends Duplex {
     };
     this.#idleTimer?.cancel();
     this.#idleTimer = world.scheduleAt(this.#activeAtMs + this.timeout, check, this.owner, true);
+  }
+
+  /** Node.js holds open HTTP parsers, and reuses the others in later worlds. */
+  #freeParser(): void {
+    const { parser } = this as { parser?: { remove(): void; close(): void } };
+    parser?.remove();
+    parser?.close();
+    this.removeAllListeners();
   }
 
   destroySoon(): void {
