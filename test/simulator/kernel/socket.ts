@@ -104,7 +104,8 @@ export class SimSocket extends Duplex {
     const { parser } = this as { parser?: { remove(): void; close(): void } };
     parser?.remove();
     parser?.close();
-    this.removeAllListeners();
+    // A reader of the killed process may still destroy it.
+    this.removeAllListeners().on('error', () => undefined);
   }
 
   destroySoon(): void {
