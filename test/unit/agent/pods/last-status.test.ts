@@ -104,6 +104,7 @@ test("a pod's final status is reported although releasing its ports failed at fi
     if (refusals-- > 0) throw new Error('the executor process ended');
   };
   void worker.start();
+  worker.update(pod);
   await success(api);
   await worker.shutDown();
 });
