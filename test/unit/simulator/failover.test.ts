@@ -1,4 +1,4 @@
-/** Failovers with their time limits, which only virtual time can assert. test/system has a real case of each kind. */
+/** Failovers with their time limits, which only virtual time can assert. test/system kills real nodes. */
 import '../../simulator/kernel/index.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
