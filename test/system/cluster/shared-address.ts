@@ -1,4 +1,4 @@
-/** The API server's virtual IP (VIP), while its holder is killed. */
+/** The API server's virtual IP (VIP), while its holder is killed and paused. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -72,7 +72,7 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
     assert.is(only, 'peer-1', 'kontiki kubeconfig says that it depends on this node');
   });
 
-  test('the VIP moves when its node is killed, and no two nodes ever hold it', async () => {
+  test('the VIP moves when its node is killed or paused, and no two nodes ever hold it', async () => {
     const { stop, writes, spans } = await watch(lab);
     try {
       assert.is((await set({ sharedAddress: address })).code, 0);
@@ -80,27 +80,34 @@ export function addSharedAddressTests(test: AddTest, lab: Lab): void {
         lab.eventually('a write through the address', async () =>
           writes.find(({ began, node }) => began >= sinceMs && node !== former),
         );
-      const holder = (await next(undefined, Date.now())).node;
+      let holder = (await next(undefined, Date.now())).node;
       const { kubeconfig, only } = await newKubeconfig(1);
       assert.match(kubeconfig, `server: https://${address}:6443\n`);
       assert.is(only, undefined);
       const { dataDir } = lab.state.peers[0]!;
       const { sharedAddress } = await callDaemon(pathsOf(dataDir).controlSocket, 'GET /status');
       assert.equal(sharedAddress, { address, machine: holder });
-      const number = holder.replace('peer-', '');
-      const killedMs = Date.now();
-      await lab.dev('kill', number);
-      await next(holder, killedMs);
-      await lab.startPeer(number);
-      await lab.eventually('all nodes ready', async () =>
-        (await lab.status()).every(({ alive, role }) => alive && role !== undefined) ? true : undefined,
-      );
+      const number = () => holder.replace('peer-', '');
+      for (const [fault, fix] of [
+        [() => lab.dev('kill', number()), () => lab.startPeer(number())],
+        [() => lab.dev('pause', number()), () => lab.dev('resume', number())],
+      ] as const) {
+        const former = holder;
+        const brokenMs = Date.now();
+        await fault();
+        const { node } = await next(former, brokenMs);
+        await fix();
+        await lab.eventually('all nodes ready', async () =>
+          (await lab.status()).every(({ alive, role }) => alive && role !== undefined) ? true : undefined,
+        );
+        holder = node;
+      }
     } finally {
       await set({ sharedAddress: null });
       await stop();
     }
     const ordered = spans().sort((a, b) => a.from - b.from);
-    assert.ok(ordered.length > 1, JSON.stringify(ordered));
+    assert.ok(ordered.length > 2, JSON.stringify(ordered));
     for (const [index, { node, from }] of ordered.entries()) {
       const before = ordered[index - 1];
       assert.ok(!before || before.to <= from, `${before?.node} had it until ${before?.to}, ${node} from ${from}`);

@@ -5,9 +5,9 @@ import { Lab } from '../../support/lab.ts';
 import { addRecoveryTests } from '../recovery/peers.ts';
 import { figures } from './absence.ts';
 import { addCorruptionTests } from './corruption.ts';
+import { addDegradedLeaderTests } from './degraded-leader.ts';
 import { addFaultTests } from './faults.ts';
 import { addGossipTests } from './gossip.ts';
-import { addPausedLeaderTests } from './paused-leader.ts';
 import { makeSettings } from './settings.ts';
 
 const test = suite('a cluster of three');
@@ -21,7 +21,7 @@ test.before(async () => {
 });
 test.after(() => void process.stdout.write(`${figures.join('\n')}\n`));
 
-addPausedLeaderTests(test, lab);
+addDegradedLeaderTests(test, lab);
 addGossipTests(test, lab);
 addCorruptionTests(test, lab);
 addFaultTests(test, lab);

@@ -1,11 +1,11 @@
 /**
- * Peers are killed and restarted under write load. After each fault no acknowledged write is lost, and the workloads
+ * Peers are killed, partitioned and restarted under write load. After each fault no acknowledged write is lost, and the workloads
  * run again.
  */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
-import { configMaps, pods } from '../../../src/machinery/resources.ts';
+import { configMaps, events, pods } from '../../../src/machinery/resources.ts';
 import { StatusError } from '../../../src/machinery/status.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import type { Lab } from '../../support/lab.ts';
@@ -79,7 +79,7 @@ class WriteLoad {
   /** Every acknowledged write is there, with its value, as every peer sees it. */
   async verify(): Promise<void> {
     for (const peer of [1, 2, 3]) {
-      // A peer that was restarted may not have reconnected yet.
+      // A peer that was partitioned or restarted may not have reconnected yet.
       const { items } = await this.#lab.eventually(`an answer of peer ${peer}`, () =>
         this.#lab.ask((client) => client.list(configMaps, { namespace: 'default' }), peer),
       );
@@ -153,6 +153,32 @@ export function addFaultTests(test: Test, lab: Lab): void {
     await lab.eventually('the new colour', async () => (await colourAt(lab, peer)) === 'ultramarine' || undefined);
     await killed.isOver();
     await written.verify();
+  });
+
+  test('a partitioned leader: the majority continues, its agent loses the lease, and the healed peer catches up', async () => {
+    const load = new WriteLoad(lab, 'cut');
+    await load.progress(50);
+    const leader = await lab.leader();
+    const name = `peer-${leader}`;
+    const losses = () => lab.logged(leader, 'NodeLeaseLost').length;
+    const lossesBefore = losses();
+    await lab.dev('cut', String(leader));
+    await lab.eventually('another leader', async () =>
+      (await lab.status()).find((peer) => peer.role === 'leader' && peer.name !== name),
+    );
+    await load.progress(50);
+    load.ease();
+    await lab.eventually('the loss of the lease', async () => losses() > lossesBefore || undefined);
+    await lab.dev('heal');
+    await load.progress(20);
+    await load.stop();
+    await lab.ok(['wait', '--for=condition=Ready', `node/${name}`, '--timeout=180s']);
+    await lab.eventually('an Event about the regained lease', async () => {
+      const fieldSelector = `reason=NodeLeaseRegained,involvedObject.name=${name}`;
+      return (await lab.ask((client) => client.list(events, { fieldSelector }))).items[0];
+    });
+    await load.verify();
+    await allRun();
   });
 
   test('all peers killed at once and started again: no acknowledged write is lost, pods run', async () => {

@@ -1,8 +1,8 @@
-/** A leader that is paused for longer than its lease. */
+/** A leader that is paused for longer than its lease, or has a slow disk. */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
-import { configMaps, events } from '../../../src/machinery/resources.ts';
+import { configMaps } from '../../../src/machinery/resources.ts';
 import type { Lab } from '../../support/lab.ts';
 
 const pauseMs = 6_000;
@@ -10,8 +10,8 @@ const pauseMs = 6_000;
 const readsWaiting = 4;
 const readsAfter = 4;
 
-/** Tests for a new three-node cluster. */
-export function addPausedLeaderTests(test: Test, lab: Lab): void {
+/** Tests for a new three-node cluster with in-memory disks, so that the host's disk speed does not matter. */
+export function addDegradedLeaderTests(test: Test, lab: Lab): void {
   const namespace = 'default';
 
   /** Reads through a separate connection. Undefined for an error or no response. */
@@ -42,11 +42,31 @@ export function addPausedLeaderTests(test: Test, lab: Lab): void {
     assert.equal([...new Set(answers)], [value]);
   });
 
-  test('paused: its agent noticed that the lease was over, and that it came back', async () => {
-    assert.ok([1, 2, 3].some((peer) => lab.logged(peer, 'NodeLeaseLost').length > 0));
-    await lab.eventually('the event', async () => {
-      const { items } = await lab.ask((client) => client.list(events, { fieldSelector: 'reason=NodeLeaseRegained' }));
-      return items.length > 0 || undefined;
-    });
+  /** Twice the median that makes a disk slow; src/peer/leader-transfer/slow-disk.ts has the thresholds. */
+  const syncMs = 500;
+  /** On an overloaded host an election may come first; then the test repeats with the next leader. */
+  const slowRoundsMax = 4;
+
+  test('with a slow disk: transfers leadership while writes continue, and accepts writes once its disk has recovered', async () => {
+    let writes = 0;
+    const write = (peer: number) => lab.createConfigMap(`slow-${++writes}`, peer);
+
+    for (let round = 1; ; round++) {
+      const old = await lab.leader();
+      const other = (old % 3) + 1;
+      await lab.dev('slow-disk', String(old), '--ms', String(syncMs));
+      await lab.eventually('another leader', async () => {
+        await write(other);
+        return (await lab.leader()) === old ? undefined : true;
+      });
+      const hasTransferred = lab.logged(old, 'LeaderDiskSlow').length > 0;
+      await write(other);
+      await lab.dev('heal');
+      await write(old);
+      if (hasTransferred) break;
+      assert.ok(round < slowRoundsMax, `peer-${old} lost leadership in round ${round}, but not because of its disk`);
+    }
+    const listed = await lab.ok(['get', 'configmaps', '-o', 'name']);
+    assert.is(listed.split('\n').filter((line) => line.includes('slow-')).length, writes);
   });
 }
