@@ -69,12 +69,14 @@ export class FamilyNetwork {
   #knowsPeers = false;
   /** The node IP of each pod CIDR that answered the last check of direct routes. */
   #answering: ReadonlyMap<string, string> = new Map();
-  #otherNodes: readonly string[] = [];
+  #otherNodes: ReadonlySet<string> = new Set();
   /** The destinations of UDP traffic when flows were last checked. */
   #udpTargets: string | undefined;
   /** Undefined until they are set, which a new agent does last. Before that no flow can be recognized as stale. */
   #forwards: readonly HostPortForward[] | undefined;
   #frontends: readonly ServiceFrontend[] = [];
+  /** Until then the Services of the previous agent must stay. */
+  #knowsServices = false;
   /** The Service CIDRs that have a route. */
   #serviceRanges: readonly string[] = [];
   readonly #services = new ServiceRules();
@@ -120,6 +122,7 @@ export class FamilyNetwork {
     if (!this.#pluginRanges) await this.#directRoutes.start({ podCidr: range.cidr });
     this.#peers = [];
     this.#knowsPeers = false;
+    this.#knowsServices = false;
     this.#services.forget();
     this.#policies.forget();
     this.#serviceRanges = [];
@@ -131,9 +134,10 @@ export class FamilyNetwork {
     const own = this.range;
     this.#peers = peers.filter(({ podCidr }) => podCidr !== own.cidr);
     this.#knowsPeers = true;
-    this.#otherNodes = [...new Set(addresses)];
+    this.#otherNodes = new Set(addresses);
     // Must precede the first tunnel packets from these nodes.
-    await this.#table.replace(this.#masquerade(this.#podRanges()), otherNodes(this.#otherNodes, this.#gateways()));
+    const parts = [this.#masquerade(this.#podRanges()), otherNodes([...this.#otherNodes], this.#gateways())];
+    await (this.#knowsServices ? this.#writeServices(...parts) : this.#table.replace(...parts));
     // Existing direct routes stay.
     if (!this.#pluginRanges) await this.#route((peer) => this.hasPlainRoute(peer));
   }
@@ -163,17 +167,14 @@ export class FamilyNetwork {
   }
 
   async setServices(frontends: readonly ServiceFrontend[], ranges: readonly string[]): Promise<void> {
-    const { part, done } = this.#services.change(frontends, ranges);
     // The node itself needs a route to Services even without a default route. The gateway is then the source address.
     if (ranges.join() !== this.#serviceRanges.join()) {
       await this.ip.batch(ranges.map((range) => this.#serviceRoute(range)));
       this.#serviceRanges = ranges;
     }
-    const changed = await this.#table.replace(part);
-    done();
-    if (!changed) return;
     this.#frontends = frontends;
-    await this.#forgetStaleFlows();
+    this.#knowsServices = true;
+    await this.#writeServices();
   }
 
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {
@@ -219,13 +220,13 @@ export class FamilyNetwork {
     if (!isChanged && (await this.#table.stands())) return;
     this.#table.discard();
     this.#services.forget();
-    const services = this.#services.change(this.#frontends, this.#serviceRanges);
+    const services = this.#services.change(this.#routedFrontends(), this.#serviceRanges);
     this.#policies.forget();
     const policies = this.#policies.change(this.#isolations, await this.#table.content());
     await this.#table.replace(
       { lines: this.#guards() },
       this.#masquerade(this.#podRanges()),
-      otherNodes(this.#otherNodes, this.#gateways()),
+      otherNodes([...this.#otherNodes], this.#gateways()),
       hostPortPart(this.#forwards ?? []),
       { lines: dnsRules(this.#dnsListener) },
       services.part,
@@ -267,6 +268,22 @@ export class FamilyNetwork {
     await this.#table.remove();
     await this.sysctls.restore();
     await this.allocator.remove();
+  }
+
+  /**
+   * Each node forwards the traffic to its own addresses. A LoadBalancer Service lists those of all nodes, which would cost an
+   * element for each node and pod.
+   */
+  #routedFrontends(): ServiceFrontend[] {
+    return this.#frontends.filter(({ ip }) => ip === undefined || !this.#otherNodes.has(ip));
+  }
+
+  /** `others` are written in the same transaction. */
+  async #writeServices(...others: readonly Part[]): Promise<void> {
+    const { part, done } = this.#services.change(this.#routedFrontends(), this.#serviceRanges);
+    const changed = await this.#table.replace(...others, part);
+    done();
+    if (changed) await this.#forgetStaleFlows();
   }
 
   #guards(): string[] {
@@ -394,7 +411,7 @@ export class FamilyNetwork {
 
   async #forgetStaleFlows(): Promise<void> {
     if (!this.#forwards) return;
-    const targets = udpTargets(this.#forwards, this.#frontends);
+    const targets = udpTargets(this.#forwards, this.#routedFrontends());
     const targetsKey = JSON.stringify(targets);
     if (targetsKey === this.#udpTargets) return;
     const links = await this.ip.links();

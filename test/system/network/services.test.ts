@@ -133,6 +133,26 @@ test("a node's address routes to pods on that node only, unless a host process l
   assert.is(names(await ask(outside!.netnsFile, one!.nodeIp, 22, 20)), 'ac', 'where nobody listens');
 });
 
+test("a node has no elements for another node's address, until that address is no longer a node's", async () => {
+  const nodeIp = '198.51.100.9';
+  const peers = [one!, two!].map(({ name, nodeIp, podCidr }) => ({ nodeName: name, nodeIp, podCidr }));
+  const third = { nodeName: 'third', nodeIp, podCidr: '10.42.200.0/24' };
+  const on = (ip: string) => ({ ip, protocol: 'tcp', port: 8080, public: true, backends: backends('ac') }) as const;
+  const routed = () => {
+    const slots = one!.run('nft', 'list', 'map', 'ip', 'kontiki', 'service_slots');
+    return [one!.nodeIp, two!.nodeIp, nodeIp].filter((ip) => slots.includes(`${ip} . tcp`));
+  };
+  await one!.network.setPeers([...peers, third]);
+  await setServices([on(one!.nodeIp), on(two!.nodeIp)]);
+  await setServices([on(one!.nodeIp), on(two!.nodeIp), on(nodeIp)]);
+  assert.equal(routed(), [one!.nodeIp]);
+  await one!.network.setPeers(peers);
+  assert.equal(routed(), [one!.nodeIp, nodeIp]);
+  await one!.network.setPeers([...peers, third]);
+  assert.equal(routed(), [one!.nodeIp]);
+  await one!.network.setPeers(peers);
+});
+
 test('one node answers for a pool address; when another takes it over, the neighbors learn that at once', async () => {
   const ips = ['10.99.0.200', 'fd99::200'];
   const pool = new AddressPool(['10.99.0.200-10.99.0.210', 'fd99::200/124']);
