@@ -9,9 +9,20 @@ import type { RoutingProblem } from './problems.ts';
 const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** Private key and certificate chain as PEM, or the reason why the Secret is not usable. */
-export function certificateIn(secret: Secret | undefined): { pem: string } | { why: string } {
+type Certificate = { pem: string } | { why: string };
+
+/** Each change of a route looks at all certificates, and parsing one takes over a millisecond. */
+const parsed = new WeakMap<Secret, Certificate>();
+
+/** The Secret must not be modified afterwards. */
+export function certificateIn(secret: Secret | undefined): Certificate {
   if (!secret) return { why: 'it does not exist' };
-  const { data = {} } = secret;
+  const certificate = parsed.get(secret) ?? parse(secret);
+  parsed.set(secret, certificate);
+  return certificate;
+}
+
+function parse({ data = {} }: Secret): Certificate {
   const text = (name: string) => Buffer.from(data[name] ?? '', 'base64').toString('latin1');
   const missing = ['tls.crt', 'tls.key'].filter((name) => !data[name]);
   if (missing.length > 0) return { why: `it has no ${missing.join(' and no ')}` };

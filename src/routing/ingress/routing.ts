@@ -64,6 +64,7 @@ class Table implements IngressRouting {
   readonly problems: Problem[] = [];
   readonly #owners = new Map<string, Ingress>();
   readonly #names = new Set<string>();
+  readonly #certificatesByName = new Map<string, RoutedCertificate[]>();
   readonly #certified = new Set<string>();
   readonly #clients = new HostClients();
   /** Ingresses whose client certificate requirement cannot be met. */
@@ -164,9 +165,14 @@ class Table implements IngressRouting {
       for (const host of free) {
         this.#certified.add(host);
         const checked = this.#clients.of(host);
-        const known = this.certificates.find((one) => one.name === name && one.clients === checked.clients);
+        const ofSecret = this.#certificatesByName.get(name) ?? [];
+        const known = ofSecret.find((one) => one.clients === checked.clients);
         if (known) known.hosts.push(host);
-        else this.certificates.push({ name, pem: found.pem, hosts: [host], ...checked });
+        else {
+          const certificate = { name, pem: found.pem, hosts: [host], ...checked };
+          this.#certificatesByName.set(name, [...ofSecret, certificate]);
+          this.certificates.push(certificate);
+        }
       }
     }
   }

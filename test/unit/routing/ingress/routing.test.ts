@@ -3,6 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Ingress, IngressClass } from '../../../../src/machinery/kind-types.ts';
 import type { Secret } from '../../../../src/machinery/types.ts';
+import { certificateIn } from '../../../../src/routing/certificate.ts';
 import { isServed } from '../../../../src/routing/ingress/classes.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 import { usersIn } from '../../../../src/routing/users.ts';
@@ -258,6 +259,7 @@ test('a certificate is served for the hosts it is meant for; a missing or broken
     else assert.equal([certificates[0]?.name, certificates[0]?.hosts, problems], ['default_cert', ['a.test'], []]);
     assert.not.match(certificates[0]?.pem ?? '', /\n\n|Bag/);
   }
+  assert.is(certificateIn(table[0]![0]), certificateIn(table[0]![0]), 'a Secret is parsed once');
   const forAll = ['a', 'bb'].map((name) =>
     ingressOf(name, [[undefined, `/${name}`, 'Prefix', name]], { tls: [{ secretName: name }] }),
   );
