@@ -22,8 +22,9 @@ const intervalMs = 300_000;
 
 /** These list the tables of legacy iptables. Each is missing until its kernel module is loaded. */
 export const legacyFiles = ['/proc/net/ip_tables_names', '/proc/net/ip6_tables_names'];
-/** Prints a line for each table in this network namespace. */
-const listTables = `grep -sHx filter ${legacyFiles.join(' ')}; nft list tables`;
+/** Prints a line for each table in this network namespace. `nft list tables` would read all elements of all maps, for seconds. */
+const listTables = `grep -sHx filter ${legacyFiles.join(' ')}
+chains=$(nft list chains) && printf '%s\\n' "$chains" | sed -nE 's/^(table [^ ]+ [^ ]+) .*/\\1/p'`;
 
 export interface HostFirewallOptions {
   executor: Executor;
