@@ -4,6 +4,7 @@ import './kernel/index.ts';
 import { seededRandom } from '../../src/lib/random.ts';
 import { type Aspect, convergenceMs } from './aspects/aspect.ts';
 import { aspects } from './aspects/index.ts';
+import { watchWriteLoops } from './aspects/invariants/write-loops.ts';
 import { SimCluster } from './cluster/cluster.ts';
 import { descriptors } from './kernel/file-system.ts';
 import { type LogLine, Violation, World } from './kernel/index.ts';
@@ -55,6 +56,7 @@ export async function simulate(seed: number, script: (cluster: SimCluster) => Pr
 async function play(cluster: SimCluster, plan: Plan): Promise<void> {
   const { world, state } = cluster;
   const all: Aspect[] = aspects.map(({ create }) => create(cluster));
+  watchWriteLoops(cluster);
   await form(cluster, plan);
   for (const aspect of all) await aspect.setUp?.(world.random('set up'));
   const running = plan.steps.map(async ([atMs, name, seed]) => {

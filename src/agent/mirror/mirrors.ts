@@ -21,7 +21,7 @@ import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import { type PodEvents, warnClaim } from '../pod-facts/pod-events.ts';
 import type { ReplicaState } from './history.ts';
-import type { AgentCalls, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
+import type { AgentCalls, ReplicaEndpoint } from './process-calls.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
 import { fileOf, Replicas } from './replicas.ts';
 import { Scrubber } from './scrubber.ts';
@@ -55,6 +55,8 @@ export class Mirrors {
   readonly #serial = new KeyedMutex();
   /** The served files that this agent has fenced. Their pods' workers unmount them. */
   readonly #fenced = new Set<string>();
+  /** The files for which a term without pods has failed to start since the last full reconciliation. */
+  readonly #failedStarts = new Set<string>();
   readonly #records: VolumeRecords;
   readonly #replicas: Replicas;
   readonly #start: TermStartOptions;
@@ -101,6 +103,7 @@ export class Mirrors {
     while (!signal.aborted) {
       await delay(clock, resyncMs, signal).catch(() => undefined);
       if (signal.aborted) break;
+      this.#failedStarts.clear();
       volumes.list().forEach(reconcile);
       await this.#report().catch((error) => logger.debug({ error }, 'failed to report replica status'));
     }
@@ -247,20 +250,26 @@ export class Mirrors {
     if (!record.current.includes(nodeName) || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
     await this.#serial.run(file, () => this.#checkReplica(volume, record));
     if (record.writer === undefined && record.current[0] === nodeName && (await this.#needsTerm(record))) {
-      await this.#serial.run(file, () => startTerm(this.#start, volume));
+      await this.#serial.run(file, () => this.#startUnlessFailed(volume));
     }
   }
 
-  async #served(file: string): Promise<ServedVolume | undefined> {
-    const { process } = this.#options;
-    return process.hasReplicas ? (await process.call('served', undefined)).find((each) => each.file === file) : undefined;
+  /** A start that fails changes the record twice, and each change would cause another attempt at once. */
+  async #startUnlessFailed(volume: PersistentVolume): Promise<void> {
+    if (this.#failedStarts.has(fileOf(volume))) return;
+    try {
+      await startTerm(this.#start, volume);
+    } catch (error) {
+      this.#failedStarts.add(fileOf(volume));
+      throw error;
+    }
   }
 
   /** Pods must not stay on a volume whose writer has stopped, as when the agent that fenced it died before unmounting it. */
   async #checkWriter(volume: PersistentVolume, known: ReplicaRecord): Promise<void> {
     const { process, nodeName } = this.#options;
     const { name } = volume.metadata;
-    const served = await this.#served(fileOf(volume));
+    const served = await this.#replicas.served(fileOf(volume));
     if (!served) return void this.#fenced.delete(fileOf(volume));
     const { term, step } = served.copies;
     if (!served.isStopped) {
@@ -276,7 +285,7 @@ export class Mirrors {
 
   /** The record may show an active term although nothing serves the volume here, as after a reboot. */
   async #endIfNotServed(volume: PersistentVolume, { term }: ReplicaRecord): Promise<void> {
-    if (await this.#served(fileOf(volume))) return;
+    if (await this.#replicas.served(fileOf(volume))) return;
     await this.#records.change(volume.metadata.name, { type: 'end', term, equal: false });
     this.onLost?.(volume, 'process');
   }

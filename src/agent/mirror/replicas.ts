@@ -9,6 +9,7 @@ import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts'
 import { replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import type { ReplicaState } from './history.ts';
+import type { ServedVolume } from './process-calls.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
 import { isAbandoned, planUnlisted } from './start-plan.ts';
 import type { VolumeRecords } from './volume-record.ts';
@@ -41,6 +42,12 @@ export class Replicas {
     return state && 'historyTerm' in state ? { term: state.term, line: state.line, common: state.common } : state;
   }
 
+  /** Undefined unless the volume is mounted on this node. */
+  async served(file: string): Promise<ServedVolume | undefined> {
+    const { process } = this.#options;
+    return process.hasReplicas ? (await process.call('served', undefined)).find((each) => each.file === file) : undefined;
+  }
+
   async hasData(file: string): Promise<boolean> {
     const { process, files } = this.#options;
     return ((await files.sizeOf(join(process.dir, file))) ?? 0) > 0;
@@ -71,27 +78,40 @@ export class Replicas {
 
   /** Keeps the replica as an orphaned volume, which is only deleted manually. `why` reads like "the replica …". */
   async orphan(volume: PersistentVolume, why: string): Promise<void> {
-    const { process, files, nodeName, warn, clock, logger } = this.#options;
     const file = fileOf(volume);
-    const time = new Date(clock.wallMs()).toISOString().replaceAll(/\D/g, '');
-    const target = join(process.mountsDir, file.replace(/\.[^.]+$/, `-orphan-${time}$&`));
     await this.remove(file, async (path) => {
-      if (!(await this.hasData(file))) return;
-      await files.move(path, target);
-      logger.warn({ volume: volume.metadata.name, file: target }, 'kept an orphaned replica');
-      const fix = 'run kontiki volume import to create a PVC from it, or kontiki volume purge to delete it';
-      warn(volume, 'ReplicaOrphaned', `The replica on ${nodeName} ${why}. It is kept as ${target}: ${fix}`);
+      if (await this.hasData(file)) await this.#keepAsOrphan(volume, path, why);
     });
+  }
+
+  async #keepAsOrphan(volume: PersistentVolume, path: string, why: string): Promise<void> {
+    const { process, files, nodeName, warn, clock, logger } = this.#options;
+    const targetAt = (ms: number) => {
+      const time = new Date(ms).toISOString().replaceAll(/\D/g, '');
+      return join(process.mountsDir, fileOf(volume).replace(/\.[^.]+$/, `-orphan-${time}$&`));
+    };
+    let ms = clock.wallMs();
+    // The move would overwrite an orphan of the same millisecond.
+    while ((await files.sizeOf(targetAt(ms))) !== undefined) ms++;
+    const target = targetAt(ms);
+    await files.move(path, target);
+    logger.warn({ volume: volume.metadata.name, file: target }, 'kept an orphaned replica');
+    const fix = 'run kontiki volume import to create a PVC from it, or kontiki volume purge to delete it';
+    warn(volume, 'ReplicaOrphaned', `The replica on ${nodeName} ${why}. It is kept as ${target}: ${fix}`);
   }
 
   /** Orphans data that a writer must not overwrite, before this node gets a new replica. */
   async protect(volume: PersistentVolume): Promise<void> {
-    const { nodeName } = this.#options;
+    const { nodeName, process } = this.#options;
     const file = fileOf(volume);
+    const record = replicaRecordOf(volume)!;
     const state = await this.stateOf(file);
     if (!state && (await this.hasData(file))) await this.orphan(volume, 'has lost its state file');
-    if (state && isAbandoned(nodeName, state, replicaRecordOf(volume)!))
-      await this.orphan(volume, 'was abandoned in favor of another replica');
+    if (state && isAbandoned(nodeName, state, record)) await this.orphan(volume, 'was abandoned in favor of another replica');
+    // A disk image may bring back the file from before the volume was replicated. In the mount point, it would block a failover.
+    const isWrittenElsewhere = record.writer !== undefined && record.writer !== nodeName;
+    if (isWrittenElsewhere && !(await this.served(file)) && (await this.hasPlainFile(file)))
+      await this.#keepAsOrphan(volume, join(process.mountsDir, file), 'is from before the volume was replicated');
   }
 
   /** Disposes of a replica that the volume's record does not list. */

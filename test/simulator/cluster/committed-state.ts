@@ -60,6 +60,11 @@ export class CommittedState {
     this.#listeners.push({ prefix: prefixOf(resource), listener: listener as (change: Change) => void });
   }
 
+  /** Like `onChange`, for all keys. */
+  onAnyChange(listener: (change: Change) => void): void {
+    this.#listeners.push({ prefix: '', listener });
+  }
+
   observe(daemon: SimProcess, store: Store): void {
     this.stores.set(daemon, store);
     daemon.onEnd.add(() => this.stores.delete(daemon));

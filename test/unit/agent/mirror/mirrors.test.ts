@@ -47,6 +47,39 @@ test('a writer is stopped when the cluster was restored under it, also if both r
   for (const record of [restored, { ...restored, step: 2 }]) assert.ok(await stops(record, record));
 });
 
+test('a term for a resync that fails to start is retried at the next full reconciliation, not at each change', async () => {
+  const [clock, stop] = [new ManualClock(), new AbortController()];
+  const volume = replicatedVolume('data', { ...struck, writer: undefined });
+  volume.metadata.creationTimestamp = new Date(clock.wallMs()).toISOString();
+  const ready = { status: { conditions: [{ type: 'Ready', status: 'True' }] } };
+  let starts = 0;
+  const call = async (name: string) => {
+    if (name === 'served') return [];
+    if (name === 'keep') throw new Error(`start ${++starts} fails`);
+  };
+  const mirrors = new Mirrors({
+    files: linuxReplicaFiles,
+    nodeName: 'a',
+    process: { hasReplicas: true, mountsDir: '/nonexistent', answer() {}, call, served: async () => [] },
+    client: { get: async () => ready },
+    ...{ clock, logger: silentLogger, signal: stop.signal },
+  } as never);
+  let onChange!: (change: object) => void;
+  const ended = mirrors.start(
+    { onChange: (listener: never) => (onChange = listener), list: () => [volume] } as never,
+    stop.signal,
+  );
+  for (let change = 0; change < 10; change++) {
+    onChange({ type: 'modified', object: volume });
+    await clock.advance(100);
+  }
+  const atFirst = starts;
+  await clock.advance(5_000);
+  stop.abort();
+  await ended;
+  assert.equal([atFirst, starts], [1, 2]);
+});
+
 test('other nodes learn that a replica is lost while only the writer has its deleted file open', async () => {
   const isOffered = async (size: number | undefined) => {
     const mirrors = new Mirrors({

@@ -1,6 +1,6 @@
 /** The start of a term on node a, with a real directory, and a record and a replica process in memory. */
 
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -86,6 +86,33 @@ test('an imported file replaces an older replica, also after a restore', async (
     writeFileSync(join(dir, 'places', file), 'imported');
     assert.equal(await start(dir, copies, older), { term: 4, line: 2, common: 1 });
   }
+});
+
+test('a file in the mount point is kept as an orphan when another node writes, unless it is the served volume', async ({
+  dir,
+}) => {
+  const [mountsDir, directory] = [join(dir, 'places'), join(dir, 'replicas')];
+  const record: ReplicaRecord = { wanted: 2, step: 5, term: 2, current: ['b'], behind: { a: { since: at } }, line: 1 };
+  const filesAfter = async (writer: string | undefined, served: object[]) => {
+    const call = async (name: string) => ({ served, rest: true })[name];
+    const process = { mountsDir, dir: directory, hasReplicas: true, call };
+    const options = {
+      nodeName: 'a',
+      process,
+      files: linuxReplicaFiles,
+      warn() {},
+      clock: new ManualClock(),
+      logger: silentLogger,
+    };
+    await new Replicas(options as never).protect(replicatedVolume('data', { ...record, writer }));
+    const described = (name: string) => `${name.includes('orphan') ? 'orphan' : name}: ${readFileSync(join(mountsDir, name))}`;
+    return readdirSync(mountsDir).map(described).sort();
+  };
+  writeFileSync(join(mountsDir, file), 'old');
+  assert.equal(await filesAfter(undefined, []), [`${file}: old`]);
+  assert.equal(await filesAfter('b', [{ file }]), [`${file}: old`]);
+  writeFileSync(join(directory, file), 'without state');
+  assert.equal(await filesAfter('b', []), ['orphan: old', 'orphan: without state']);
 });
 
 test.run();
