@@ -58,6 +58,12 @@ export async function rollOut(client: Client, app: number, day: number): Promise
   else await client.patch(deployments, name, 'merge', { spec }, { namespace });
 }
 
+/** Whether the Deployment controller has seen it. */
+export async function isObserved(client: Client, app: number): Promise<boolean> {
+  const { metadata, status } = await client.get(deployments, nameOf(app), { namespace });
+  return status?.observedGeneration === metadata.generation;
+}
+
 export async function isRolledOut(client: Client, app: number): Promise<boolean> {
   const { metadata, status } = await client.get(deployments, nameOf(app), { namespace });
   const counts = [status?.replicas, status?.updatedReplicas, status?.availableReplicas];

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- overload [--seconds N] [LOAD…]`: what a local cluster of three nodes suffers under each load, which lasts 300 s
- * by default. Then, still under load, a node is cut off. Exits with 1 if a live node was declared dead, a pod was replaced or
- * restarted, a daemon or agent exited, or the lost node was not found within 15 s.
+ * by default. Then, still under load, the daemons restart as in an upgrade, and a node is cut off. Exits with 1 if a live node was
+ * declared dead, a pod was replaced or restarted, a daemon or agent exited, or the lost node was not found within 15 s.
  */
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -14,6 +14,7 @@ import { isAlive, pidOf } from '../src/cli/lab-state/state.ts';
 import { isReady } from '../src/machinery/conditions.ts';
 import { configMaps, pods } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
+import { keepLogs } from '../test/system/released/rolling.ts';
 import { credentialsOf } from './credentials.ts';
 import { closedLoop, runConcurrently } from './measure.ts';
 import type { Flood } from './overload-flood.ts';
@@ -108,6 +109,21 @@ function latency(lab: Lab, ms: number): Promise<string> {
 const deaths = (lab: Lab, peer: number) => lab.logged(peer, 'LivenessChanged').filter(({ to }) => to === 'dead').length;
 const total = (count: (peer: number) => number) => peers.reduce((sum, peer) => sum + count(peer), 0);
 
+/** Restarts each daemon and its agent, the leader's last. Returns how often a node was declared dead while it restarted. */
+async function upgrade(lab: Lab): Promise<number> {
+  const leader = await lab.leader();
+  let expectedDeaths = 0;
+  for (const restarted of [...peers.filter((peer) => peer !== leader), leader]) {
+    const before = peers.map((peer) => deaths(lab, peer));
+    await lab.dev('stop', String(restarted));
+    await lab.startPeer(String(restarted));
+    await lab.eventually('its agent', () => lab.ok(['get', '--raw', `/api/v1/nodes/peer-${restarted}/proxy/healthz`]));
+    await running(lab, 'db');
+    expectedDeaths += total((peer) => (peer === restarted ? 0 : Math.min(1, deaths(lab, peer) - before[peer - 1]!)));
+  }
+  return expectedDeaths;
+}
+
 /** Cuts a follower off, and returns how long it takes until another node declares it dead. */
 async function loseNode(lab: Lab): Promise<number> {
   const lost = ((await lab.leader()) % 3) + 1;
@@ -127,21 +143,26 @@ async function measure(lab: Lab, load: Load, seconds: number): Promise<string[]>
   const deathsBefore = total((peer) => deaths(lab, peer));
   const stop = await load(lab);
   const during = await latency(lab, seconds * 1_000);
-  const falseDeaths = total((peer) => deaths(lab, peer)) - deathsBefore;
-  const replaced = (await running(lab, 'db')).filter((id) => !containers.includes(id)).length;
+  const harm = async (expectedDeaths: number) => [
+    total((peer) => deaths(lab, peer)) - deathsBefore - expectedDeaths,
+    (await running(lab, 'db')).filter((id) => !containers.includes(id)).length,
+  ];
+  const harmOfLoad = await harm(0);
+  const peakMb = Math.max(...lab.state.peers.filter(isAlive).map((peer) => memoryMb(pidOf(peer)!, 'most')));
+  const crashed = peers.length - lab.state.peers.filter(isAlive).length;
+  const harmOfBoth = await harm(await upgrade(lab));
   const foundMs = await loseNode(lab);
   const described = await stop();
   await wait(recoveryMs);
   const after = await latency(lab, 3_000);
-  const living = lab.state.peers.filter(isAlive);
-  const exits = peers.length - living.length + total((peer) => lab.logged(peer, 'AgentExited').length);
-  const peakMb = Math.max(...living.map((peer) => memoryMb(pidOf(peer)!, 'most')));
-  if (falseDeaths + replaced + exits > 0 || foundMs > foundMsMax) process.exitCode = 1;
+  const exits = crashed + total((peer) => Number(!isAlive(lab.state.peers[peer - 1]!)) + lab.logged(peer, 'AgentExited').length);
+  if ([...harmOfBoth, exits].some((count) => count > 0) || foundMs > foundMsMax) process.exitCode = 1;
   const found = `${(foundMs / 1_000).toFixed(1)} s`;
   return [
     described,
     `${before}; ${during}; ${after}`,
-    `${falseDeaths}, ${replaced}, ${exits}`,
+    `${harmOfLoad.join(', ')}; ${harmOfBoth.join(', ')}`,
+    String(exits),
     `${Math.round(peakMb)} MB`,
     found,
   ];
@@ -154,15 +175,16 @@ if (!(seconds > 0) || names.some((name) => !Object.hasOwn(loads, name)))
   throw new Error(`usage: npm run bench -- overload [--seconds N] [${Object.keys(loads).join('|')}]…`);
 
 console.log(
-  '| load | a get before; during; 30 s after, p50 / p99 | live nodes declared dead, pods replaced, exits | peak memory of a daemon | a lost node is found after |',
+  '| load | a get before; during; 30 s after, p50 / p99 | live nodes declared dead and pods replaced; the same after an upgrade | exits | peak memory of a daemon | a lost node is found after |',
 );
-console.log('|---|---|---|---|---|');
+console.log('|---|---|---|---|---|---|');
 for (const name of names) {
   const lab = new Lab();
   try {
     await prepare(lab);
     console.log(`| ${name}: ${(await measure(lab, loads[name]!, seconds)).join(' | ')} |`);
   } finally {
+    if (process.exitCode) console.error(`the daemons' logs are in ${keepLogs(lab)}`);
     await lab.down();
   }
 }
