@@ -18,6 +18,7 @@ export type SourceLookup = (file: string, line: number, column: number) => strin
 
 /** A longer name is cut. */
 const nameBytesMax = 256;
+const cachedMax = 1_000;
 
 /** `fd` is the open table of the bundles in the directory with this path and URL, both ending in a slash. */
 export function sourceLookup(fd: number, directory: { path: string; url: string }): SourceLookup {
@@ -30,7 +31,7 @@ export function sourceLookup(fd: number, directory: { path: string; url: string 
     const length = read(0, 4).readUInt32LE();
     return { header: JSON.parse(read(4, length).toString()) as SourceLinesHeader, body: 4 + length };
   };
-  return (file, line, column) => {
+  const search: SourceLookup = (file, line, column) => {
     const prefix = [directory.path, directory.url].find((one) => file.startsWith(one));
     if (!prefix) return undefined;
     table ??= readHeader();
@@ -47,6 +48,14 @@ export function sourceLookup(fd: number, directory: { path: string; url: string 
       .toString()
       .split('\n');
     return `${source}:${found.readUInt32LE(12)}`;
+  };
+  // Node reads the stack of each error that destroys a stream, and a search takes 15 reads. Lost connections cause thousands.
+  const cached = new Map<string, string | undefined>();
+  return (file, line, column) => {
+    const key = `${file}:${line}:${column}`;
+    if (cached.size >= cachedMax) cached.clear();
+    if (!cached.has(key)) cached.set(key, search(file, line, column));
+    return cached.get(key);
   };
 }
 
