@@ -12,6 +12,7 @@ import { memberFeed } from '../src/cluster/membership/workers/feed.ts';
 import type { Summary } from '../src/gossip/agent-summary.ts';
 import { linuxHost } from '../src/host/linux/index.ts';
 import { daemonClock } from '../src/lib/aligned-clock.ts';
+import { Backoff, jittered } from '../src/lib/backoff.ts';
 import { errorMessage } from '../src/lib/errors.ts';
 import { createLogger } from '../src/lib/logger.ts';
 import { systemRandom as random, systemRandom } from '../src/lib/random.ts';
@@ -39,6 +40,7 @@ export interface FleetOptions {
   token: string;
 }
 
+const retryMsMax = 5_000;
 const host = linuxHost();
 const amount = { cpuMilli: 64_000, memoryBytes: 256 * 2 ** 30, ephemeralStorageBytes: 2 ** 40, pods: 250 };
 const summary: Summary = {
@@ -215,16 +217,17 @@ export class FleetNode {
     await client.patch(r.nodes, this.name, 'strategic', { status }, { subresource: 'status' });
   }
 
-  /** Retries until it succeeds or the node stops. */
+  /** Retries until it succeeds or the node stops, at most as far apart as an informer does. */
   async #retry(attempt: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
+    const backoff = new Backoff(1_000, retryMsMax);
     for (let done = false; !done && !signal.aborted; ) {
       try {
         await attempt();
         done = true;
       } catch (error) {
         this.#logger.warn({ error: errorMessage(error) }, 'trying again');
-        await wait(500 + random.int(500));
+        await wait(jittered(backoff.nextMs(), random));
       }
     }
   }

@@ -2,7 +2,6 @@
  * One process with a subset of fleet.ts' simulated nodes: FIRST LAST ADDRESS JOIN TOKEN. Prints a line when all have joined. A
  * name on standard input stops that node, and EOF ends the process.
  */
-import { existsSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
 import { FleetNode } from './fleet-node.ts';
@@ -13,10 +12,6 @@ const nodes = new Map<string, FleetNode>();
 const atOnce = 2;
 /** Real nodes have their own CPUs. Here a joining node must not delay the others' heartbeats. */
 const lateMsMax = 50;
-const sessionNice = '/proc/self/autogroup';
-
-// Busy voters do not delay real nodes. Linux divides the CPU between sessions, and this process has its own.
-if (existsSync(sessionNice)) writeFileSync(sessionNice, '-12');
 
 let next = Number(first);
 async function joinSome(): Promise<void> {
