@@ -8,11 +8,9 @@ import type { Connection, Libp2p, Logger, PrivateKey, Stream, Topology, Upgrader
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { assert } from '../lib/assert.ts';
-import { systemClock } from '../lib/clock.ts';
 import { eagerTcp } from './eager-tcp.ts';
 import { envelopeId } from './envelope.ts';
 import { TransportError } from './errors.ts';
-import { HandshakeQueue } from './handshake-queue.ts';
 import { muxerFactory } from './muxer.ts';
 import { nativeTls } from './native-tls.ts';
 import { updateWindowByHalves } from './stream-window.ts';
@@ -26,8 +24,8 @@ export interface NodeOptions {
   isMember: (connection: Connection) => boolean;
   /** Whether to accept a connection from this peer at all. */
   admit: (peer: string) => boolean;
-  /** Whether a connection from this multiaddr skips the handshake queue. */
-  isUrgent?: (address: string) => boolean;
+  /** Resolves with whether the handshake of a connection from this multiaddr may begin. Default: at once. */
+  admitHandshake?: (address: string) => Promise<boolean>;
 }
 
 const nothing = () => undefined;
@@ -59,7 +57,6 @@ export const parallelDialsMax = 64;
 /** Does not start the node, so that handlers can be added first. */
 export async function createNode(options: NodeOptions): Promise<CreatedNode> {
   const gossipTopologies: Topology[] = [];
-  const handshakes = new HandshakeQueue(systemClock);
   let internals: Internals | undefined;
   const node = await createLibp2p({
     start: false,
@@ -91,7 +88,7 @@ export async function createNode(options: NodeOptions): Promise<CreatedNode> {
     connectionMonitor: { enabled: false },
     connectionGater: {
       denyDialMultiaddr: () => false,
-      denyInboundConnection: async ({ remoteAddr }) => !options.isUrgent?.(remoteAddr.toString()) && !(await handshakes.admit()),
+      denyInboundConnection: async ({ remoteAddr }) => (await options.admitHandshake?.(remoteAddr.toString())) === false,
       denyInboundEncryptedConnection: (peer) => !options.admit(peer.toString()),
     },
     services: {

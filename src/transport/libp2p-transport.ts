@@ -16,6 +16,7 @@ import { EnvelopeWriter, readEnvelope } from './envelope.ts';
 import { TransportError } from './errors.ts';
 import { type Keepalive, readFrames, refuseFrames } from './frame-stream.ts';
 import { dialTimeoutMs, Guests } from './guests.ts';
+import { HandshakeQueue } from './handshake-queue.ts';
 import { readIdentity } from './identity.ts';
 import { type CreatedNode, createNode, type Node } from './libp2p-node.ts';
 import { frameProtocol, Link, purposes } from './link.ts';
@@ -68,6 +69,8 @@ class Libp2pTransport implements Transport {
   /** The members whose links can send. */
   readonly #connected = new Set<PeerId>();
   readonly #connections: Connections;
+  /** Not on the aligned clock, whose timers are late on purpose. */
+  readonly #handshakes = new HandshakeQueue(systemClock);
   readonly #guests: Guests;
   readonly #services: Services;
   readonly #paths: Paths;
@@ -135,7 +138,7 @@ class Libp2pTransport implements Transport {
       listen,
       isMember: (connection) => this.#connections.isMembers(connection),
       admit: (peer) => !this.#closed && this.#connections.admits(peer),
-      isUrgent: (address) => this.#isOfMesh(address),
+      admitHandshake: async (address) => this.#isOfMesh(address) || this.#handshakes.admit(),
     });
     const { node } = this.#libp2p;
     node.addEventListener('connection:open', (event) => this.#connections.opened(event.detail));
@@ -330,6 +333,13 @@ class Libp2pTransport implements Transport {
     return this.#members.values().some(isThere);
   }
 
+  async #dial(peer: PeerId, signal: AbortSignal): Promise<Connection> {
+    if (!this.#members.get(peer)?.findsOwnRelay) return this.#paths.dialMember(peer, signal);
+    if (!(await this.#handshakes.admit())) throw new TransportError('NotConnected', 'this node is too busy to dial');
+    signal.throwIfAborted();
+    return this.#connections.preferred(peer) ?? this.#paths.dialMember(peer, signal);
+  }
+
   #linkTo(peer: PeerId): Connection | undefined {
     return this.#links.get(peer)?.connection;
   }
@@ -344,7 +354,7 @@ class Libp2pTransport implements Transport {
       lost: () => this.#links.size - this.#connected.size,
       allowsLongSilence: () => this.#allowsLongSilence(peer),
       existing: () => this.#connections.preferred(peer),
-      dial: (signal) => this.#paths.dialMember(peer, signal),
+      dial: (signal) => this.#dial(peer, signal),
       abortAll: (reason) => this.#connections.abortMember(peer, reason),
       onChange: (connected) => {
         // A removed member's link ends a moment later, when it may already have a new one.

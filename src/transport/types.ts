@@ -12,7 +12,7 @@ export interface PeerAddress {
 export interface TransportMember extends PeerAddress {
   /** It is asked to relay only when no other member can. */
   isLastResort?: boolean;
-  /** This peer does not search for a relay to it, and leaves that to the member. */
+  /** A worker of a large cluster. This peer leaves the search for a relay to it, and paces the handshakes with it. */
   findsOwnRelay?: boolean;
 }
 

@@ -3,6 +3,7 @@ import * as assert from 'uvu/assert';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { HandshakeQueue } from '../../../src/transport/handshake-queue.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { addressOf, connectedTo, startPeer } from './peers.ts';
 
 /** When each of `count` simultaneous connections is admitted, on a thread whose timers are `lateMs` late. */
 async function admitted(count: number, lateMs: number): Promise<(number | 'refused')[]> {
@@ -20,12 +21,25 @@ async function admitted(count: number, lateMs: number): Promise<(number | 'refus
   return Promise.all(outcomes);
 }
 
-test('the first handshake begins at once, and the others one after another', async () => {
-  assert.equal(await admitted(4, 0), [0, 10, 20, 30]);
+test('the first handshake begins at once, and the others one after another, the newest first', async () => {
+  assert.equal(await admitted(4, 0), [0, 30, 20, 10]);
 });
 
-test('a busy thread admits fewer, and refuses those whose dial would time out', async () => {
-  assert.equal(await admitted(6, 590), [0, 600, 1_200, 1_800, 'refused', 'refused']);
+test('a late thread pauses for longer than it is late, and refuses those whose dial would time out', async () => {
+  assert.equal(await admitted(6, 90), [0, 'refused', 'refused', 1_740, 920, 100]);
+});
+
+test('workers that cannot dial are still dialed, through the queue', async () => {
+  const [voter, ...workers] = await Promise.all([startPeer(), startPeer(), startPeer(), startPeer()]);
+  try {
+    for (const worker of workers) worker.setMembers([{ id: voter.id, addresses: [] }]);
+    voter.setMembers(workers.map((worker) => ({ ...addressOf(worker), findsOwnRelay: true })));
+    const ids = workers.map(({ id }) => id);
+    await connectedTo(voter, ids);
+    assert.equal(voter.connected().toSorted(), ids.toSorted());
+  } finally {
+    await Promise.all([voter, ...workers].map((peer) => peer.close()));
+  }
 });
 
 test.run();
