@@ -50,7 +50,7 @@ const excusedMs = 3_000;
 interface Judgement {
   verdict: Verdict;
   accusers: string[];
-  /** Since when it is expected to send heartbeats. This counts as the first heartbeat. */
+  /** Since when it is expected to send heartbeats. Until the first one, this counts as one. */
   expectedMs: number;
   /** When the verdict was reached. */
   decidedMs: number;
@@ -120,8 +120,10 @@ export class FailureDetector {
    */
   receive(heartbeat: Heartbeat, nowMs: number): { taken: boolean; changes: VerdictChange[] } {
     if (heartbeat.peer === this.#self) return { taken: false, changes: [] };
+    const isNew = this.table.get(heartbeat.peer) === undefined;
     const receipt = this.table.receive(heartbeat, nowMs);
     if (!receipt.taken) return { taken: false, changes: [] };
+    if (isNew) this.#awaitUnheard(nowMs);
     // Heartbeats that a dead peer did not send do not count as lost, nor do those that reached a paused peer late.
     const excused = heartbeat.answeredEveryMs !== undefined || this.verdict(heartbeat.peer) === 'dead' || this.#wasPaused(nowMs);
     this.#judgement(heartbeat.peer, nowMs).stalledMs = 0;
@@ -197,6 +199,17 @@ export class FailureDetector {
       const judgement = this.#judgements.get(peer);
       return { heartbeat, verdict: this.verdict(peer), lastHeardMs: heardMs, accusers: judgement?.accusers ?? [] };
     });
+  }
+
+  /**
+   * After this peer's restart, hundreds of others wait for their handshakes. While they keep arriving, the silence of those that
+   * it has not heard yet proves nothing.
+   */
+  #awaitUnheard(nowMs: number): void {
+    const unheard = [...this.#judgements].filter(([peer, { verdict }]) => verdict !== 'dead' && !this.table.get(peer));
+    if (unheard.length < manySilent) return;
+    for (const [, judgement] of unheard) judgement.expectedMs = nowMs;
+    this.#health.distrust();
   }
 
   /** Whether this peer was paused until a moment ago. After a pause, messages come before the tick that reveals it. */

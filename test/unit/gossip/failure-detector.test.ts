@@ -436,6 +436,21 @@ test('a punctual observer waits when most peers fall silent at once, but not bey
   );
 });
 
+test('a restarted observer waits for as long as hundreds of peers keep connecting, and then finds those that stay away', () => {
+  const detector = new FailureDetector({ self: 'self', heartbeatIntervalMs: heartbeatMs });
+  const peers = Array.from({ length: 300 }, (_, number) => `peer-${number}`);
+  const [connectEveryMs, living] = [250, 295];
+  detector.expect(peers, 0, () => []);
+  const deadAtMs = new Map<string, number>();
+  for (let nowMs = 0; nowMs < 100_000; nowMs += 250) {
+    for (const peer of peers.slice(0, Math.min(living, nowMs / connectEveryMs)))
+      detector.receive(heartbeat(peer, nowMs / 250), nowMs);
+    for (const { peer, to } of detector.tick(nowMs)) if (to === 'dead') deadAtMs.set(peer, nowMs);
+  }
+  assert.equal([...deadAtMs.keys()], peers.slice(living));
+  assert.ok(Math.max(...deadAtMs.values()) - living * connectEveryMs < 15_000);
+});
+
 test('a punctual observer finds a failed zone as fast as one failed peer', () => {
   assert.equal(
     deaths(8, punctual, (peer) => peer >= 3),
