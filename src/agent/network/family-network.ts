@@ -136,10 +136,10 @@ export class FamilyNetwork {
     this.#knowsPeers = true;
     this.#otherNodes = new Set(addresses);
     // Must precede the first tunnel packets from these nodes.
-    const parts = [this.#masquerade(this.#podRanges()), otherNodes([...this.#otherNodes], this.#gateways())];
-    await (this.#knowsServices ? this.#writeServices(...parts) : this.#table.replace(...parts));
+    await this.#table.replace(this.#masquerade(this.#podRanges()), otherNodes([...this.#otherNodes], this.#gateways()));
     // Existing direct routes stay.
     if (!this.#pluginRanges) await this.#route((peer) => this.hasPlainRoute(peer));
+    if (this.#knowsServices) await this.setServices(this.#frontends, this.#serviceRanges);
   }
 
   /** The peers whose pods can be reached without the tunnel. Takes up to two seconds, and changes nothing. Undefined: unknown. */
@@ -167,14 +167,17 @@ export class FamilyNetwork {
   }
 
   async setServices(frontends: readonly ServiceFrontend[], ranges: readonly string[]): Promise<void> {
+    const { part, done } = this.#services.change(this.#routed(frontends), ranges);
     // The node itself needs a route to Services even without a default route. The gateway is then the source address.
     if (ranges.join() !== this.#serviceRanges.join()) {
       await this.ip.batch(ranges.map((range) => this.#serviceRoute(range)));
       this.#serviceRanges = ranges;
     }
+    const changed = await this.#table.replace(part);
+    done();
     this.#frontends = frontends;
     this.#knowsServices = true;
-    await this.#writeServices();
+    if (changed) await this.#forgetStaleFlows();
   }
 
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {
@@ -220,7 +223,7 @@ export class FamilyNetwork {
     if (!isChanged && (await this.#table.stands())) return;
     this.#table.discard();
     this.#services.forget();
-    const services = this.#services.change(this.#routedFrontends(), this.#serviceRanges);
+    const services = this.#services.change(this.#routed(this.#frontends), this.#serviceRanges);
     this.#policies.forget();
     const policies = this.#policies.change(this.#isolations, await this.#table.content());
     await this.#table.replace(
@@ -274,16 +277,8 @@ export class FamilyNetwork {
    * Each node forwards the traffic to its own addresses. A LoadBalancer Service lists those of all nodes, which would cost an
    * element for each node and pod.
    */
-  #routedFrontends(): ServiceFrontend[] {
-    return this.#frontends.filter(({ ip }) => ip === undefined || !this.#otherNodes.has(ip));
-  }
-
-  /** `others` are written in the same transaction. */
-  async #writeServices(...others: readonly Part[]): Promise<void> {
-    const { part, done } = this.#services.change(this.#routedFrontends(), this.#serviceRanges);
-    const changed = await this.#table.replace(...others, part);
-    done();
-    if (changed) await this.#forgetStaleFlows();
+  #routed(frontends: readonly ServiceFrontend[]): ServiceFrontend[] {
+    return frontends.filter(({ ip }) => ip === undefined || !this.#otherNodes.has(ip));
   }
 
   #guards(): string[] {
@@ -411,7 +406,7 @@ export class FamilyNetwork {
 
   async #forgetStaleFlows(): Promise<void> {
     if (!this.#forwards) return;
-    const targets = udpTargets(this.#forwards, this.#routedFrontends());
+    const targets = udpTargets(this.#forwards, this.#routed(this.#frontends));
     const targetsKey = JSON.stringify(targets);
     if (targetsKey === this.#udpTargets) return;
     const links = await this.ip.links();
