@@ -29,7 +29,8 @@ export const isMounted = (path: string) => readFileSync('/proc/self/mountinfo', 
 
 /** Idempotent. */
 export async function unmountDisk(disk: string): Promise<void> {
-  if (isMounted(disk)) await run('umount', [disk]);
+  // The kernel may release a volume's loop device, and with it a file on this disk, some time after the volume's unmount.
+  if (isMounted(disk)) await run('umount', ['--lazy', disk]);
 }
 
 /** Leaves no byte free on the peer's disk. Throws CliError 'Usage' when the peer has no disk of its own. */
