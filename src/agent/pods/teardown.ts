@@ -60,6 +60,8 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
     await images.removeRoot(containerId(uid, name, next));
   }
   for (const { name } of imageVolumesOf(pod)) await images.removeRoot(imageVolumeId(uid, name));
+  // The next agent takes these files as proof of a complete sandbox. It may restart the pod: a full disk can lose an eviction.
+  await deleteAll(paths.files);
   // Detach before a container runtime removes the network namespace: NICs in it belong to the host.
   if (record.hadSandbox && !pod.spec?.hostNetwork) await network.detach(uid);
   await parts.sandboxes.remove(pod, paths, record);
@@ -68,7 +70,7 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
   await releaseIdleVolumes(parts);
   await parts.driverVolumes.release(uid);
-  for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths, paths.files]) await deleteAll(dir);
+  for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths]) await deleteAll(dir);
   const reason = { type: 'retention', setting: 'an emptyDir is deleted when its pod terminates' } as const;
   await destroy(paths.volumes, { reason, logger: routinely(parts.logger) }, () => deleteAll(paths.volumes));
   await cgroups.removePod(uid);

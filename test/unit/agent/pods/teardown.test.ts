@@ -1,30 +1,58 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
+import { podFilesExist } from '../../../../src/agent/pods/linux/pod-files.ts';
+import { lastFile } from '../../../../src/agent/pods/pod-files.ts';
 import { type TeardownParts, tearDownPod } from '../../../../src/agent/pods/teardown.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 
-test("a pod is detached from its networks before the runtime removes the namespace that holds the host's NICs", async () => {
-  const done: string[] = [];
-  const does = (what: string) => async () => void done.push(what);
-  const nothing = async () => undefined;
-  const parts = {
+const nothing = async () => undefined;
+const pod: Pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a', uid: 'u' }, spec: { containers: [{ name: 'main' }] } };
+const record = { version: 1, pod, startTime: '', hadSandbox: true, containers: {}, ended: false } as const;
+
+const partsWith = (parts: object) =>
+  ({
     logger: silentLogger,
     unmountBelow: nothing,
     deleteAll: nothing,
-    network: { detach: does('detach') },
-    sandboxes: { remove: does('remove the sandbox') },
+    sandboxes: { remove: nothing },
     images: { removeRoot: nothing },
     cgroups: { removePod: nothing },
     claims: { release: nothing },
     driverVolumes: { release: nothing },
     localDisk: { space: { release: nothing } },
-  } as unknown as TeardownParts;
-  const pod: Pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a', uid: 'u' }, spec: { containers: [{ name: 'main' }] } };
-  const record = { version: 1, pod, startTime: '', hadSandbox: true, containers: {}, ended: false } as const;
+    ...parts,
+  }) as unknown as TeardownParts;
+
+test("a pod is detached from its networks before the runtime removes the namespace that holds the host's NICs", async () => {
+  const done: string[] = [];
+  const does = (what: string) => async () => void done.push(what);
+  const parts = partsWith({ network: { detach: does('detach') }, sandboxes: { remove: does('remove the sandbox') } });
   await tearDownPod(parts, pod, podPaths('/nowhere', 'u'), record);
   assert.equal(done, ['detach', 'remove the sandbox']);
+});
+
+test('a sandbox no longer counts as complete once its network may be gone', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-teardown-'));
+  try {
+    const paths = podPaths(dataDir, 'u');
+    mkdirSync(paths.files, { recursive: true });
+    writeFileSync(join(paths.files, lastFile), '');
+    assert.ok(await podFilesExist(paths));
+    const full = new Error('no space left on device');
+    const parts = partsWith({
+      deleteAll: async (path: string) => rmSync(path, { recursive: true, force: true }),
+      network: { detach: () => Promise.reject(full) },
+    });
+    assert.is(await tearDownPod(parts, pod, paths, record).catch((error) => error), full);
+    assert.not.ok(await podFilesExist(paths));
+  } finally {
+    rmSync(dataDir, { recursive: true });
+  }
 });
 
 test.run();
