@@ -101,7 +101,13 @@ export class PodIpAllocator {
     const ip = formatAddress(address);
     this.#state.previous = typeof address === 'bigint' ? ip : address;
     this.#state.pods[podUid] = ip;
-    await this.#write();
+    try {
+      await this.#write();
+    } catch (error) {
+      // Otherwise a retry would return an address that the next agent does not know.
+      delete this.#state.pods[podUid];
+      throw error;
+    }
     return ip;
   }
 
