@@ -49,17 +49,20 @@ interface Encoding {
 
 /** Caches recent events, encoded once for all watchers of the same form. */
 export class EncodedEvents {
-  readonly #byEvent = new Map<StoreEvent, Encoding[]>();
+  readonly #recent = new Map<StoreEvent, Encoding[]>();
+  /** The network view is small, and hundreds of reconnecting nodes replay it. So it is kept as long as its event. */
+  readonly #network = new WeakMap<StoreEvent, Encoding[]>();
 
   /** `shape` names the form and the version. */
-  get(notice: ObjectNotice, shape: string, encode: (notice: ObjectNotice) => Buffer): Buffer {
+  get(notice: ObjectNotice, { view }: Form, shape: string, encode: (notice: ObjectNotice) => Buffer): Buffer {
     const { event, type } = notice;
     if (!event) return encode(notice);
-    let known = this.#byEvent.get(event);
+    const byEvent = view.type === 'network' ? this.#network : this.#recent;
+    let known = byEvent.get(event);
     if (!known) {
       known = [];
-      this.#byEvent.set(event, known);
-      if (this.#byEvent.size > encodingsMax) this.#byEvent.delete(this.#byEvent.keys().next().value as StoreEvent);
+      byEvent.set(event, known);
+      if (this.#recent.size > encodingsMax) this.#recent.delete(this.#recent.keys().next().value as StoreEvent);
     }
     for (const one of known) if (one.type === type && one.shape === shape) return one.bytes;
     const bytes = encode(notice);
@@ -216,7 +219,7 @@ function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | Boo
     if (notice.type === 'BOOKMARK')
       return eventBytes(options, 'BOOKMARK', Buffer.from(JSON.stringify(bookmark(options, notice))));
     // Cells contain ages, which differ for a later watcher of an old event.
-    return form.view.type === 'table' ? encode(notice) : encoded.get(notice, shape, encode);
+    return form.view.type === 'table' ? encode(notice) : encoded.get(notice, form, shape, encode);
   };
 }
 
