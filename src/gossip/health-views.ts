@@ -60,7 +60,7 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
         nodeName,
         ...(isWitness({ log }) && { isWitness: true }),
         verdict: detector.verdict(id),
-        agentReady: member?.heartbeat.agentReady ?? false,
+        agentReady: member?.heartbeat.agentReady,
         lastHeartbeatMs: Math.round(wallMs - silenceMs),
         ...(member ? { incarnation: member.heartbeat.incarnation } : {}),
         ...(member?.heartbeat.leaseMs === undefined ? {} : { leaseMs: member.heartbeat.leaseMs }),

@@ -6,11 +6,11 @@ export interface NodeHealthView {
   /** A witness's version, from its last heartbeat. */
   version?: string;
   verdict: 'alive' | 'suspect' | 'dead';
-  /** False when the node is alive but its agent is unresponsive. */
-  agentReady: boolean;
+  /** False when the node is alive but its agent is unresponsive. Undefined before its first heartbeat. */
+  agentReady: boolean | undefined;
   /** The daemon's last seen incarnation; later starts have higher numbers. */
   incarnation?: number;
-  /** The time of the last heartbeat in milliseconds (wall time). */
+  /** The time of the last heartbeat in milliseconds (wall time); 0 before the first one. */
   lastHeartbeatMs: number;
   /** The node's lease duration, from its last heartbeat. Until it expires, the node may assume contact with the quorum. */
   leaseMs?: number;
@@ -31,7 +31,7 @@ export interface NodeHealthView {
 }
 
 export interface NodeHealth {
-  /** Undefined when this peer has not heard of the node since it started. */
+  /** Undefined for a node that is not a member, and until the peer thread's first report. */
   get(nodeName: string): NodeHealthView | undefined;
   list(): NodeHealthView[];
   /** The listener is called after every change of a verdict, agentReady or fenced. Returns the unsubscribe function. */

@@ -59,7 +59,7 @@ export class HealthTable implements NodeHealth {
     const view = this.#reported.get(nodeName);
     const restart = this.#plannedRestartOf(nodeName, view?.incarnation);
     if (view?.verdict === 'dead' && (!restart || isBack(view, restart))) return 'lost';
-    return restart || view?.agentReady === false ? 'restarts' : undefined;
+    return restart || (view && !view.agentReady) ? 'restarts' : undefined;
   }
 
   list(): NodeHealthView[] {

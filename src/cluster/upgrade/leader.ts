@@ -77,7 +77,7 @@ export async function upgradeNodes(options: Pick<UpgradeReconcilerOptions, 'stor
       const view = health.get(name);
       // A witness has no agent and no Node. Its vote may be needed while another node upgrades.
       const witness = isWitness(member);
-      const isReady = witness || (ready.has(name) && view?.agentReady !== false);
+      const isReady = witness || (ready.has(name) && (!view || view.agentReady === true));
       const isAlive = view ? view.verdict === 'alive' : id === ownId;
       const inControlPlane = witness || holdsState(member);
       return { id, name, leads: id === ownId, inControlPlane, isReady: isAlive && isReady, program };

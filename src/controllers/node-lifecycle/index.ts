@@ -60,7 +60,9 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
       for (const node of nodes.list()) controller.queue.add(node.metadata.name);
       return nodeHealth.onChange(({ nodeName, agentReady, verdict }) => {
         const observations = observe(nodeName);
-        observations.agentSilentSinceMs = agentReady ? undefined : (observations.agentSilentSinceMs ?? clock.monotonicMs());
+        // The failure detector alone judges a node that has not been heard yet. It waits while hundreds reconnect.
+        const isSilent = agentReady === false;
+        observations.agentSilentSinceMs = isSilent ? (observations.agentSilentSinceMs ?? clock.monotonicMs()) : undefined;
         if (verdict !== 'dead') overruledMs.delete(nodeName);
         else if (!observations.isDead) observations.lossesMs = [...observations.lossesMs, clock.monotonicMs()].slice(-2);
         observations.isDead = verdict === 'dead';

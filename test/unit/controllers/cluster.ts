@@ -46,8 +46,10 @@ export class FakeHealth implements NodeHealth {
   readonly #listeners = new Set<(view: NodeHealthView) => void>();
 
   set(nodeName: string, verdict: NodeHealthView['verdict'], agentReady = true, fenced = false, fencedAtMs = 0): void {
-    const view = { nodeName, verdict, agentReady, fenced, fencedAtMs, lastHeartbeatMs: 0 };
-    this.#views.set(nodeName, view);
+    this.put({ nodeName, verdict, agentReady, fenced, fencedAtMs, lastHeartbeatMs: 0 });
+  }
+  put(view: NodeHealthView): void {
+    this.#views.set(view.nodeName, view);
     for (const listener of this.#listeners) listener(view);
   }
   get(nodeName: string): NodeHealthView | undefined {

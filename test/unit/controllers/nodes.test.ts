@@ -1,6 +1,8 @@
 /** What happens when nodes join, stop responding, return and leave. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FailureDetector } from '../../../src/gossip/failure-detector.ts';
+import { healthViews } from '../../../src/gossip/health-views.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import type { Node } from '../../../src/machinery/types.ts';
 import { Cluster, deploymentNamed, isReady, nodeNamed, serviceNamed } from './cluster.ts';
@@ -279,6 +281,27 @@ test('an agent that reports Ready although its node counts as dead is not overru
 test('a node whose agent is silent counts as lost after ten seconds, not before', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
+    health.set('two', 'alive', false);
+    await clock.advance(9_000);
+    assert.is(ready(client.find(r.nodes, 'two')), 'True');
+    await clock.advance(2_000);
+    assert.is(ready(client.find(r.nodes, 'two')), 'Unknown');
+  }));
+
+test('the agent of a node that a restarted leader has not heard yet does not count as silent', () =>
+  withCluster(async ({ client, clock, health }) => {
+    const views = healthViews({
+      own: { nodeName: 'one', agentReady: true, leaseMs: 0, diskLow: false, syncMs: 0 },
+      self: '1',
+      members: [{ id: '2', nodeName: 'two', addresses: [] }],
+      detector: new FailureDetector({ self: '1' }),
+      fencedAtMs: () => undefined,
+      nowMs: 0,
+      wallMs: clock.wallMs(),
+    });
+    for (const view of views) health.put(view);
+    await clock.advance(30_000);
+    assert.is(ready(client.find(r.nodes, 'two')), 'True');
     health.set('two', 'alive', false);
     await clock.advance(9_000);
     assert.is(ready(client.find(r.nodes, 'two')), 'True');
