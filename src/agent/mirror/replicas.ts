@@ -102,16 +102,23 @@ export class Replicas {
 
   /** Orphans data that a writer must not overwrite, before this node gets a new replica. */
   async protect(volume: PersistentVolume): Promise<void> {
-    const { nodeName, process } = this.#options;
+    const { nodeName } = this.#options;
     const file = fileOf(volume);
     const record = replicaRecordOf(volume)!;
     const state = await this.stateOf(file);
     if (!state && (await this.hasData(file))) await this.orphan(volume, 'has lost its state file');
     if (state && isAbandoned(nodeName, state, record)) await this.orphan(volume, 'was abandoned in favor of another replica');
-    // A disk image may bring back the file from before the volume was replicated. In the mount point, it would block a failover.
-    const isWrittenElsewhere = record.writer !== undefined && record.writer !== nodeName;
-    if (isWrittenElsewhere && !(await this.served(file)) && (await this.hasPlainFile(file)))
-      await this.#keepAsOrphan(volume, join(process.mountsDir, file), 'is from before the volume was replicated');
+    if (record.writer !== undefined && record.writer !== nodeName) await this.clearMountPoint(volume);
+  }
+
+  /**
+   * A disk image may bring back the file from before the volume was replicated, which keeps this node from serving the volume.
+   * Call only during a term: before its first one, that file is the volume.
+   */
+  async clearMountPoint(volume: PersistentVolume): Promise<void> {
+    const file = fileOf(volume);
+    if ((await this.served(file)) || !(await this.hasPlainFile(file))) return;
+    await this.#keepAsOrphan(volume, join(this.#options.process.mountsDir, file), 'is from before the volume was replicated');
   }
 
   /** Disposes of a replica that the volume's record does not list. */

@@ -58,6 +58,7 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
         `The only replica, on ${nodeName}, is outdated: its disk was restored to an earlier state. Later writes are lost`,
       );
     }
+    await replicas.clearMountPoint(volume);
     return process.call('serve', { file, copies: record });
   }
   throw new AgentError('Volume', "too many conflicts while updating the volume's replica record");

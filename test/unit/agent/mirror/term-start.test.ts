@@ -37,6 +37,7 @@ async function start(dir: string, copies: ReplicaRecord, state?: ReplicaState): 
   const calls: Record<string, (argument: ReplicaState) => unknown> = {
     keep: () => false,
     rest: () => true,
+    served: () => [],
     look: () => state,
     forget: () => (state = undefined),
     adopt: ({ term, line }) => (state = { term, line, common: 1 }),
@@ -86,6 +87,16 @@ test('an imported file replaces an older replica, also after a restore', async (
     writeFileSync(join(dir, 'places', file), 'imported');
     assert.equal(await start(dir, copies, older), { term: 4, line: 2, common: 1 });
   }
+});
+
+test('a file in the mount point is kept as an orphan when the only replica in sync is served', async ({ dir }) => {
+  writeFileSync(join(dir, 'replicas', file), 'in sync');
+  writeFileSync(join(dir, 'places', file), 'from a disk image');
+  const record: ReplicaRecord = { wanted: 2, step: 9, term: 3, current: ['a'], behind: { b: { since: at } }, line: 1 };
+  assert.equal(await start(dir, record, older), older);
+  const kept = readdirSync(join(dir, 'places')).map((name) => [name === file, readFileSync(join(dir, 'places', name), 'utf8')]);
+  assert.equal(kept, [[false, 'from a disk image']]);
+  assert.is(readFileSync(join(dir, 'replicas', file), 'utf8'), 'in sync');
 });
 
 test('a file in the mount point is kept as an orphan when another node writes, unless it is the served volume', async ({
