@@ -17,7 +17,7 @@ const topic = 'kontiki/heartbeats/1';
 export const heartbeatMs = 500;
 const slowHeartbeatMs = 2 * heartbeatMs;
 /** Workers send heartbeats every `slowHeartbeatMs` in a cluster with more members. */
-const slowAboveMembers = 200;
+const slowAboveMembers = 50;
 /** Workers that send within this time get their responses together. */
 const batchMs = 50;
 /** How long the responses wait for `prepareAnswers`. */

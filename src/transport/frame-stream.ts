@@ -21,7 +21,7 @@ const keepaliveIntervalMs = { along: 400, alone: 900, long: 1_900 } as const;
 /** The writer sends an empty frame after this many idle ticks. With one heartbeat per tick, a tick may fall between two. */
 const quietTicksMax = { usual: 1, long: 2 } as const;
 /**
- * The other side counts as dead after this many silent ticks. Longer among hundreds of nodes: when a busy one is late, all would
+ * The other side counts as dead after this many silent ticks. Longer in a large cluster: when a busy one is late, all would
  * reconnect to it, which costs far more than the delay.
  */
 const silentTicksMax = { usual: 2, long: 5 } as const;

@@ -25,7 +25,7 @@ const backoffMaxMs = 3000;
 /** The overall dial rate limit when many links are lost at once. Otherwise a busy node would do nothing but handshakes. */
 const dialEveryMs = 10;
 /**
- * The rate limit for the workers of a cluster of hundreds, from the first retry on. Each has few links and dials by itself, while
+ * The rate limit for the workers of a large cluster, from the first retry on. Each has few links and dials by itself, while
  * a node that has lost them all needs its time for those that reconnect.
  */
 const slowDialEveryMs = 50;

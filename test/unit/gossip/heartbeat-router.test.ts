@@ -55,9 +55,9 @@ test('heartbeats go over links, unless a living member has none or a release tha
   assert.equal(sent, ['b 3']);
 });
 
-test('in a large cluster workers are answered by members that hold the log, and speak half as often when they are hundreds', async () => {
+test('in a large cluster workers are answered by members that hold the log, and speak half as often above 50 members', async () => {
   const clock = new ManualClock();
-  const workers = Array.from({ length: 200 }, (_, number) => `w${number}`);
+  const workers = Array.from({ length: 50 }, (_, number) => `w${number}`);
   const members: Member[] = [...['a', 'b'].map((id) => ({ id })), ...workers.map((id) => ({ id, log: 'none' as const }))].map(
     (member) => ({ ...member, addresses: [], nodeName: member.id }),
   );
