@@ -5,7 +5,7 @@
  */
 
 import { Backoff } from '../../lib/backoff.ts';
-import type { Clock } from '../../lib/clock.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -79,6 +79,8 @@ export interface NodeFacts {
 const pollIntervalMs = 10_000;
 /** How often the pod network polls state that sends no notification, such as whether direct routes still work. */
 const repairIntervalMs = 30_000;
+/** Changes of Nodes arrive in bursts, and each pass goes over all Nodes. */
+const batchMs = 10;
 const retryMsMin = 200;
 const retryMsMax = 5_000;
 
@@ -104,6 +106,7 @@ export class NodeStatusUpdater {
   #appliedPeers: string | undefined;
   #node: Node;
   #loops: Promise<void>[] = [];
+  #batch: Timer | undefined;
   #poller: RepeatingTask | undefined;
   #repair: RepeatingTask | undefined;
 
@@ -133,7 +136,12 @@ export class NodeStatusUpdater {
       if (type !== 'deleted') this.#seen(object);
       this.#waker.wake();
     });
-    this.nodes.onChange(() => this.#waker.wake());
+    this.nodes.onChange(() => {
+      this.#batch ??= clock.setTimer(batchMs, () => {
+        this.#batch = undefined;
+        this.#waker.wake();
+      });
+    });
     this.#poller = new RepeatingTask({
       clock,
       intervalMs: pollIntervalMs,
@@ -167,6 +175,7 @@ export class NodeStatusUpdater {
     await this.#poller?.stop();
     await this.#repair?.stop();
     await Promise.all(this.#loops);
+    this.#batch?.cancel();
   }
 
   /** Removes what the probe has published: the next agent may be of a release that would leave it there forever. */
