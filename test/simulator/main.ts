@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util';
 import { type BadConditionName, badConditions } from './bad-conditions.ts';
 import { problems, simulateDegraded } from './degraded.ts';
 import type { LogLine } from './kernel/index.ts';
+import { simulateLargeCluster } from './large-cluster.ts';
 import { loadNames, type OverloadOptions, simulateOverload } from './overload.ts';
 import { type Plan, planOf, weights } from './plan.ts';
 import { runPlan } from './run.ts';
@@ -24,12 +25,13 @@ const { values } = parseArgs({
     reached: { type: 'boolean' },
     bad: { type: 'string' },
     overload: { type: 'string' },
+    workers: { type: 'string' },
     upgrade: { type: 'boolean', default: false },
     minutes: { type: 'string' },
   },
 });
 
-function wholeNumber(name: 'seed' | 'seeds' | 'seconds' | 'nodes' | 'shrink' | 'minutes'): number {
+function wholeNumber(name: 'seed' | 'seeds' | 'seconds' | 'nodes' | 'shrink' | 'minutes' | 'workers'): number {
   if (/^\d+$/.test(values[name] ?? '')) return Number(values[name]);
   console.error(`--${name} must be a whole number, not "${values[name]}"`);
   process.exit(2);
@@ -79,6 +81,18 @@ async function runOverloaded(seed: number, load: OverloadOptions['load']): Promi
   if (violation) failed++;
 }
 
+async function runLarge(seed: number): Promise<void> {
+  const workers = wholeNumber('workers');
+  const { readyMs, workerFoundMs, leaderFoundMs, violation } = await simulateLargeCluster(
+    seed,
+    workers,
+    values.log ? print : undefined,
+  );
+  const figures = `all Ready after ${readyMs} ms; a dead worker is found in ${workerFoundMs} ms, the dead leader in ${leaderFoundMs} ms`;
+  console.log(`seed ${seed}, ${workers} workers: ${figures}: ${violation ? `FAIL ${violation.message}` : 'PASS'}`);
+  if (violation) failed++;
+}
+
 /** Runs the scenario that the option names, or all of them, and exits. */
 async function runNamed<Name extends string>(
   option: 'bad' | 'overload',
@@ -91,6 +105,10 @@ async function runNamed<Name extends string>(
   process.exit(names.length === 0 ? 2 : Math.min(failed, 1));
 }
 
+if (values.workers !== undefined) {
+  for (let seed = first; seed < first + count; seed++) await runLarge(seed);
+  process.exit(Math.min(failed, 1));
+}
 if (values.overload !== undefined) await runNamed('overload', loadNames, runOverloaded);
 if (values.bad !== undefined) await runNamed('bad', Object.keys(badConditions) as BadConditionName[], runDegraded);
 

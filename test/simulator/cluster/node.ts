@@ -15,6 +15,9 @@ import { startWitness } from './witness.ts';
 const restartMs = 2_000;
 const stopTimeoutMs = 30_000;
 
+/** The VIP is 192.0.2.100, so further nodes use another network. */
+const ipOf = (number: number) => (number < 100 ? `192.0.2.${number}` : `198.18.${number >> 7}.${1 + (number & 127)}`);
+
 export class SimNode {
   readonly name: string;
   readonly host: SimHost;
@@ -34,7 +37,7 @@ export class SimNode {
     this.#cluster = cluster;
     this.name = `${isWitness ? 'w' : 'n'}${number}`;
     this.isWitness = isWitness;
-    this.host = new SimHost(cluster.world, this.name, `192.0.2.${number}`);
+    this.host = new SimHost(cluster.world, this.name, ipOf(number));
     const { root, ip } = this.host;
     const text = JSON.stringify({
       dataDir: `${root}/kontiki`,
