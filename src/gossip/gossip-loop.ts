@@ -209,7 +209,7 @@ export class GossipLoop {
   voters(): ObservedVoter[] {
     return this.#detector.members().flatMap(({ heartbeat, verdict }) => {
       const { peer, quorum, leaseMs = 0 } = heartbeat;
-      return quorum?.votes ? [{ peer, verdict, leaseMs }] : [];
+      return quorum?.votes ? [{ peer, verdict, leaseMs, isLeaderless: quorum.leader === undefined }] : [];
     });
   }
 

@@ -107,6 +107,8 @@ export interface ObservedVoter {
   verdict: Verdict;
   /** 0 when it is partitioned from the quorum. */
   leaseMs: number;
+  /** Whether its Raft knows no leader. */
+  isLeaderless?: boolean;
 }
 
 export interface VoterHealth {

@@ -22,6 +22,8 @@ const attemptMs = 2_000;
 const retryMs = 100;
 /** A voter that could not be reached is avoided for this long, if there are others. */
 const avoidedMs = 2_000;
+/** A voter without a leader for this long is not just in an election. */
+const leaderlessMsMax = 5_000;
 /** The limit on this worker's streams to the other node: of its agent (relayedMax), and of clients (clientsMax). */
 export const relayStreamsMax = 1_000;
 
@@ -61,6 +63,7 @@ export class VoterRelay {
   readonly #options: VoterRelayOptions;
   readonly #streams = new Set<Duplex>();
   readonly #avoided = new Map<string, number>();
+  #leaderlessSinceMs = new Map<string, number>();
   #present: string | undefined;
 
   constructor(options: VoterRelayOptions) {
@@ -115,12 +118,27 @@ export class VoterRelay {
   }
 
   #choose(): string | undefined {
-    const { linked, voters, clock, random } = this.#options;
+    const { linked, clock, random } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const [peer, untilMs] of this.#avoided) if (untilMs <= nowMs) this.#avoided.delete(peer);
     const all = linked();
     const willing = all.filter((peer) => !this.#avoided.has(peer));
-    return chooseVoter(willing.length > 0 ? willing : all, voters(), this.#present, random);
+    return chooseVoter(willing.length > 0 ? willing : all, this.#voters(nowMs), this.#present, random);
+  }
+
+  /**
+   * A voter that was removed during a partition does not know it, and gets a lease like a worker. But it finds no leader, and cannot
+   * serve requests. So its lease does not count.
+   */
+  #voters(nowMs: number): ObservedVoter[] {
+    const before = this.#leaderlessSinceMs;
+    this.#leaderlessSinceMs = new Map();
+    return this.#options.voters().map((voter) => {
+      if (!voter.isLeaderless) return voter;
+      const sinceMs = before.get(voter.peer) ?? nowMs;
+      this.#leaderlessSinceMs.set(voter.peer, sinceMs);
+      return nowMs - sinceMs > leaderlessMsMax ? { ...voter, leaseMs: 0 } : voter;
+    });
   }
 
   /** The other daemon sends one byte when it has accepted the stream. */

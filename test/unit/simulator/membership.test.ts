@@ -64,4 +64,19 @@ test('a reset survives a power failure right after it', () =>
     assert.not.ok(existsSync(config.dataDir));
   }));
 
+test('two voters that were cut off together and dismissed meanwhile learn of it, and do not keep asking each other', () =>
+  withCluster(5, async (cluster) => {
+    await membersWhen(cluster, (members) => votersOf(members).length === 5);
+    const cutOff = cluster.nodes.filter((node) => node !== cluster.leader).slice(0, 2);
+    const others = cluster.nodes.filter((node) => !cutOff.includes(node));
+    const { network } = cluster;
+    const heals = cutOff.flatMap(({ host }) =>
+      others.flatMap((other) => [network.cut(host, other.host), network.cut(other.host, host)]),
+    );
+    await membersWhen(cluster, (members) => votersOf(members).length === 3);
+    await cluster.sleep(5_000);
+    for (const heal of heals) heal();
+    await membersWhen(cluster, (members) => votersOf(members).length === 5);
+  }));
+
 test.run();
