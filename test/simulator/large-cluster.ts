@@ -1,8 +1,9 @@
 /** Three voters and many workers, each with its real agent. They join, and then a worker and the leader lose power. */
 import './kernel/index.ts';
 
-import { conditionOf, isReady } from '../../src/machinery/conditions.ts';
+import { isReady } from '../../src/machinery/conditions.ts';
 import { nodes } from '../../src/machinery/resources.ts';
+import { watchLiveNodes } from './aspects/invariants/live-nodes.ts';
 import type { SimCluster } from './cluster/cluster.ts';
 import type { SimNode } from './cluster/node.ts';
 import type { LogLine } from './kernel/index.ts';
@@ -21,13 +22,8 @@ export async function simulateLargeCluster(seed: number, workers: number, onLog?
   async function play(cluster: SimCluster): Promise<void> {
     const { world, state } = cluster;
     const lost = new Set<string>();
-    state.onChange(nodes, ({ key, object }) => {
-      if (conditionOf(object!, 'Ready')?.status !== 'Unknown') return;
-      if (world.hosts.get(object!.metadata.name)!.isOn) world.fail('no live node is declared dead', key);
-      lost.add(object!.metadata.name);
-    });
+    watchLiveNodes(cluster, (name) => lost.add(name));
     world.onLog.push(({ source, fields: { code } }) => {
-      if (code === 'NodeLeaseLost') world.fail('no live node loses its lease', source);
       if (String(code).startsWith('exit: ')) world.fail('no daemon exits', `${source}: ${code}`);
     });
 

@@ -2,8 +2,8 @@
 import './kernel/index.ts';
 
 import { request } from 'node:http';
-import { conditionOf } from '../../src/machinery/conditions.ts';
-import { clusterRoleBindings, configMaps, nodes, pods as podsResource } from '../../src/machinery/resources.ts';
+import { clusterRoleBindings, configMaps, pods as podsResource } from '../../src/machinery/resources.ts';
+import { watchLiveNodes } from './aspects/invariants/live-nodes.ts';
 import { operators } from './aspects/operators.ts';
 import { pods } from './aspects/pods.ts';
 import type { SimCluster } from './cluster/cluster.ts';
@@ -107,13 +107,8 @@ export async function simulateOverload(seed: number, options: OverloadOptions, o
     const { world, state } = cluster;
     await prepare(cluster);
     const found = Promise.withResolvers<void>();
-    state.onChange(nodes, ({ key, object }) => {
-      if (conditionOf(object!, 'Ready')?.status !== 'Unknown') return;
-      if (world.hosts.get(object!.metadata.name)!.isOn) world.fail('no live node is declared dead', key);
-      found.resolve();
-    });
+    watchLiveNodes(cluster, () => found.resolve());
     world.onLog.push(({ source, fields: { code } }) => {
-      if (code === 'NodeLeaseLost') world.fail('no live node loses its lease', source);
       if (String(code).startsWith('exit: ') && code !== 'exit: replaced') world.fail('no daemon exits', `${source}: ${code}`);
     });
     state.onChange(
