@@ -22,7 +22,7 @@ import { createCgroups } from './host/cgroups.ts';
 import { createExecutor, type ExecutorClient } from './host/executor.ts';
 import { readHostInfo } from './host/host-info.ts';
 import { raiseInotifyInstances } from './host/inotify.ts';
-import { succeedExecutor } from './host/orphans.ts';
+import { succeedAgent, succeedExecutor } from './host/orphans.ts';
 import { allocatableOf } from './node-status/node-object.ts';
 
 /** Less than the daemon's timeout for stopping an agent. */
@@ -89,6 +89,7 @@ async function main(): Promise<void> {
   process.stdin.on('end', orphaned).on('error', orphaned).resume();
   const { dataDir, podsMax, capacity } = options;
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
+  await succeedAgent(options.agentSocket);
   await raiseInotifyInstances(podsMax, logger);
   const cgroups = await createCgroups({ root: options.cgroupRoot });
   // Started while this process is small, because a fork copies its memory map.

@@ -1,8 +1,6 @@
-/**
- * Kills the orphans of a lost executor. Everything that it started is in the monitors' cgroup: commands, which must not run
- * alongside its successor's, and container monitors, which stay.
- */
-import { readFile } from 'node:fs/promises';
+/** Kills the orphans of a lost daemon or executor, which must not run alongside their successors. */
+import { readFile, writeFile } from 'node:fs/promises';
+import { readOptional } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { setOomScore } from '../../lib/oom-score.ts';
@@ -18,7 +16,24 @@ const monitorName = 'conmon';
 /** The `$0` of a session leader whose processes may run to completion even when orphaned. */
 export const sparedName = 'kontiki-spared';
 
-/** Makes `pid` the new executor. Resolves once the previous executor's commands have ended. */
+/**
+ * Makes this process the only agent of its socket. An agent exits when its daemon dies, but one that hangs or is paused does not.
+ * It would wake up later, and take the socket and the replication process from this one.
+ */
+export async function succeedAgent(socket: string): Promise<void> {
+  const file = `${socket}.pid`;
+  const pid = Number(await readOptional(file));
+  // PIDs are reused. An agent has its options as an argument.
+  const isAgent = async () => (await argumentsOf(pid)).some((word) => word.includes(`"agentSocket":${JSON.stringify(socket)}`));
+  if (pid > 0 && pid !== process.pid && (await isAgent())) await endProcesses(async () => [pid]);
+  // An agent must start on a full disk, to free space.
+  await writeFile(file, `${process.pid}`).catch(ignoring('ENOSPC', 'EDQUOT'));
+}
+
+/**
+ * Makes `pid` the new executor. Resolves once the previous executor's commands have ended. Everything that it started is in the
+ * monitors' cgroup: commands, and container monitors, which stay.
+ */
 export async function succeedExecutor(cgroups: Cgroups, pid: number): Promise<void> {
   await endProcesses(async () => {
     const found = await cgroups.monitors();

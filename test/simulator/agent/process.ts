@@ -58,6 +58,9 @@ class AgentMain {
     try {
       await takes(this.#process, loadMs);
       await mkdir(options.dataDir, { recursive: true });
+      // As `succeedAgent`.
+      const { computer, name, pid } = this.#process;
+      for (const other of computer.processes) if (other.name === name && other.pid < pid) other.kill();
       const agent = await composeAgent(this.#process, options, this.#exiting.signal, createVolumes);
       if (options.waits) await this.#begun.promise;
       this.#agent = agent;

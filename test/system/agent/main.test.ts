@@ -1,6 +1,7 @@
 /** The agent as a process: it starts without an API server, serves, and exits with its parent. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,6 +27,15 @@ test.after.each(async () => {
 });
 
 async function start(): Promise<{ child: ChildProcess; ended: Promise<number | null> }> {
+  const started = launch();
+  await responds();
+  return started;
+}
+
+const responds = () =>
+  until('the agent answers', async () => (await getText(join(dataDir, 'agent.sock'), '/healthz')).code === 200);
+
+function launch(): { child: ChildProcess; ended: Promise<number | null> } {
   const options: AgentOptions = {
     nodeName: 'n',
     nodeIp: '127.0.0.1',
@@ -42,7 +52,6 @@ async function start(): Promise<{ child: ChildProcess; ended: Promise<number | n
   };
   const child = spawn(process.execPath, [entry, JSON.stringify(options)], { stdio: ['pipe', 'inherit', 'inherit'] });
   const ended = new Promise<number | null>((resolve) => child.once('exit', resolve));
-  await until('the agent answers', async () => (await getText(options.agentSocket, '/healthz')).code === 200);
   return { child, ended };
 }
 
@@ -68,6 +77,31 @@ test('it ends although its executor does not answer any more', async () => {
   } finally {
     process.kill(executor, 'SIGKILL');
   }
+});
+
+test('it kills an agent that hung when its daemon died, which would otherwise wake up beside it', async () => {
+  const hung = await start();
+  hung.child.kill('SIGSTOP');
+  hung.child.stdin?.end();
+  const next = launch();
+  try {
+    await until('the hung agent is killed', async () => hung.child.signalCode === 'SIGKILL');
+    await responds();
+  } finally {
+    for (const { child } of [hung, next]) child.kill('SIGCONT');
+    next.child.kill('SIGTERM');
+    await Promise.all([hung.ended, next.ended]);
+  }
+});
+
+test('it spares another process that has the PID of the previous agent', async () => {
+  const other = spawn('sleep', ['600']);
+  writeFileSync(join(dataDir, 'agent.sock.pid'), `${other.pid}`);
+  const { child, ended } = await start();
+  child.kill('SIGTERM');
+  await ended;
+  other.kill('SIGTERM');
+  assert.equal(await once(other, 'exit'), [null, 'SIGTERM']);
 });
 
 test.run();
