@@ -5,7 +5,9 @@ import type { Command } from 'commander';
 import { loadConfig } from '../../config/linux/load.ts';
 import { leftMeaning } from '../../doctor/left-volumes.ts';
 import { isStandardOutput } from '../../lib/output.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
+import { ifFound } from '../../machinery/status.ts';
 import { backedUp } from '../../machinery/volumes/backups.ts';
 import { localClassName, localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
@@ -153,9 +155,18 @@ async function move(claim: string, { to, ...options }: Options & { to: string })
       return say(`the volume of ${claim} stays on ${to}`);
     }
     await found(api.client.get(nodes, to), `node ${to} not found: kubectl get nodes lists them`);
+    await refuseLost(api, volume, claim);
     await annotate({ ...noMove, [moveTarget]: to });
     await awaitMigration(api, name, { claim, to });
   });
+}
+
+/** The move of a lost volume could only wait. */
+async function refuseLost(api: Api, volume: PersistentVolume, claim: string): Promise<void> {
+  const node = localVolumeOf(volume)?.node ?? '';
+  if (await ifFound(api.client.get(nodes, node))) return;
+  const loss = lossOf(volume, (name) => name !== node);
+  if (loss) throw commandFailed(`the volume of ${claim} ${loss}: for the fix, run kontiki why pvc/${claim} -n ${api.namespace}`);
 }
 
 /** Prints each step until the migration completes or is abandoned. */
@@ -175,6 +186,7 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
       const why = `see kubectl describe pvc ${claim} -n ${api.namespace}`;
       throw commandFailed(`the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);
     }
+    await refuseLost(api, volume, claim);
     const text = (step === 'copied' && (await waitText(api, claim))) || `${texts[step]} …`;
     if (text !== lastReported) say(text);
     lastReported = text;

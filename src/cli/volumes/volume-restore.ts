@@ -20,6 +20,7 @@ import {
 } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
 import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
+import { noMove } from '../../machinery/volumes/moving.ts';
 import {
   initialReplicaRecord,
   replicaRecordAnnotation,
@@ -122,9 +123,9 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const node = to ?? (isNode(before) ? before : config.nodeName);
     if (!isNode(node)) throw commandFailed(`node ${node} not found: choose one from kubectl get nodes with --to`);
     const record = replicaRecordOf(volume);
-    const annotations = record
-      ? { [replicaRecordAnnotation]: replicaRecordText(importedReplica(record, node, new Date().toISOString())) }
-      : {};
+    const imported = record && replicaRecordText(importedReplica(record, node, new Date().toISOString()));
+    // A move that the loss has interrupted would resume with other data.
+    const annotations = { ...noMove, ...(imported && { [replicaRecordAnnotation]: imported }) };
     if (node !== before || record) {
       const patch = { metadata: { annotations }, spec: { nodeAffinity: onNode(node) } };
       await client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);

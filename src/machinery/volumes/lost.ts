@@ -10,11 +10,13 @@ export const missingFile = 'kontiki.io/missing';
 /** Completes "the volume …"; undefined when the volume is not lost. */
 export function lossOf(volume: PersistentVolume, hasNode: (name: string) => boolean): string | undefined {
   const { node } = localVolumeOf(volume) ?? {};
-  if (node === undefined || !isProvisioned(volume) || moveOf(volume)) return undefined;
+  const move = moveOf(volume);
+  if (node === undefined || !isProvisioned(volume) || move?.step === 'verified') return undefined;
   // The leader will soon make another node the volume's primary.
   if (replicaRecordOf(volume)?.current.some((other) => other !== node && hasNode(other))) return undefined;
   if (!hasNode(node)) return `was on the disk of ${node}, which was removed from the cluster`;
-  return isMissing(volume) ? wiped(node) : undefined;
+  // A node without the file ends the move first.
+  return isMissing(volume) && !move ? wiped(node) : undefined;
 }
 
 export const wiped = (node: string): string =>

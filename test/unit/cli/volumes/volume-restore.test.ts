@@ -28,4 +28,23 @@ test('a file is resent until the node knows that the volume is lost', async () =
   assert.equal(sent, Array(3).fill('POST /api/v1/nodes/new/proxy/volumes/pv/backup'));
 });
 
+test('a volume whose node was removed is not moved, and the error names the fix', async () => {
+  const volume = { metadata: { name: 'pv', annotations: { [localSize]: '1' } }, spec: { csi: localSource('pv', 'gone') } };
+  const answer = (asked: string): object => {
+    assert.match(asked, /^GET /);
+    if (asked.includes(persistentVolumeClaims.resource)) return { spec: { volumeName: 'pv' }, status: { phase: 'Bound' } };
+    if (asked.includes('/nodes/'))
+      return asked.includes('/gone') ? notFound(nodes, 'gone').status : { metadata: { name: 'new' } };
+    return volume;
+  };
+  await withMockApi(answer, async ({ cluster, write }) => {
+    const kubeconfig = write('config', kubeconfigOf('shop', cluster, { token: 'abc' }));
+    const words = ['volume', 'move', 'db', '--to', 'new', '--kubeconfig', kubeconfig];
+    const error = await kontikiProgram()
+      .parseAsync(words, { from: 'user' })
+      .catch((error) => error);
+    assert.match(error.message, 'kontiki why pvc/db');
+  });
+});
+
 test.run();

@@ -5,6 +5,7 @@ import { isReachable } from '../../../../src/machinery/volumes/binding.ts';
 import { localSize, localSource, localVolumeOf, onNode } from '../../../../src/machinery/volumes/local.ts';
 import { lossOf } from '../../../../src/machinery/volumes/lost.ts';
 import { desiredReplicaCount, replaceAfterOf, wrongParameters } from '../../../../src/machinery/volumes/mirrored.ts';
+import { moveStep, moveTarget } from '../../../../src/machinery/volumes/moving.ts';
 import {
   changedReplicaRecord,
   initialReplicaRecord,
@@ -52,6 +53,14 @@ test('it is lost when no node with an in-sync replica is left', () => {
     undefined,
   );
   assert.match(lossOf(volume, (name) => name === 'c') ?? '', /^was on the disk of a, which was removed/);
+});
+
+test('a moving volume is lost with its node, unless the new node has a verified copy', () => {
+  const lossAt = (step: string) => {
+    const annotations = { [localSize]: '1', [moveTarget]: 'b', [moveStep]: step };
+    return lossOf({ ...volumeAfter(), metadata: { name: 'v', annotations } }, (name) => name === 'b') !== undefined;
+  };
+  assert.equal(['copying', 'copied', 'resting', 'verified'].map(lossAt), [true, true, true, false]);
 });
 
 test('a class sets the number of replicas, and when one is rebuilt', () => {
