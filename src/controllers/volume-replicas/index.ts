@@ -172,10 +172,8 @@ export function volumeReplicasController(context: ControllerContext): Controller
       isGone,
       isCordoned,
     };
-    for (const node of replicaNodesOf(record)) {
-      const inMs = stopped.missingInMs(node);
-      if (inMs) controller.queue.addAfter(volume.metadata.name, inMs);
-    }
+    const changesInMs = [...replicaNodesOf(record).map((node) => stopped.missingInMs(node)), candidates.refusalEndsInMs(volume)];
+    for (const inMs of changesInMs) if (inMs) controller.queue.addAfter(volume.metadata.name, inMs);
     const at = new Date(clock.wallMs()).toISOString();
     const podNodes = candidates.usersOf(volume).map(({ spec }) => spec?.nodeName);
     const known = {

@@ -75,6 +75,13 @@ export class ReplicaCandidates {
     }
   }
 
+  /** When the next node that has refused this volume may get a replica again. */
+  refusalEndsInMs(volume: PersistentVolume): number | undefined {
+    const nowMs = this.#context.clock.monotonicMs();
+    const ends = [...(this.#refusals.get(keyOf(volume))?.values() ?? [])].filter((untilMs) => untilMs > nowMs);
+    return ends.length > 0 ? Math.min(...ends) - nowMs : undefined;
+  }
+
   forget(volume: PersistentVolume): void {
     this.#written.delete(keyOf(volume));
     this.#taken.delete(keyOf(volume));

@@ -118,14 +118,17 @@ test('a replica goes only where the class allows volumes, and where the pod coul
     await cluster.clock.until(() => cluster.copies()?.behind.second !== undefined, 'a copy');
   }));
 
-test('a node that drops its replica by itself gets no new one of that volume soon', () =>
+test('a node that drops its replica by itself gets a new one of that volume after 10 minutes', () =>
   withNodes(['one', 'two'], async (cluster) => {
     const [, other] = await mirrored(cluster);
-    await cluster.write({ type: 'drop', machine: other });
+    await cluster.write({ type: 'want', count: 3 });
     await cluster.clock.until(() => cluster.events('NoPlaceForCopy').length > 0, 'an event');
-    await cluster.clock.advance(8 * 60_000);
+    // The retries for the third replica are out of step with the 10 minutes.
+    await cluster.clock.advance(60_000);
+    await cluster.write({ type: 'drop', machine: other });
+    await cluster.clock.advance(9 * 60_000 + 55_000);
     assert.equal(cluster.copies()?.behind, {});
-    await cluster.clock.advance(8 * 60_000);
+    await cluster.clock.advance(10_000);
     assert.equal(Object.keys(cluster.copies()?.behind ?? {}), [other]);
   }));
 
