@@ -115,6 +115,7 @@ export const operators = defineAspect(weights, (cluster) => {
     await Promise.all(others.map(reset));
     await work();
     cluster.note(`${first.name}: starts after the ${what}`);
+    state.startOver();
     first.join = undefined;
     first.start();
     for (const node of others) await join(node, random);

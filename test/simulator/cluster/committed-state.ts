@@ -65,10 +65,16 @@ export class CommittedState {
     this.#listeners.push({ prefix: '', listener });
   }
 
+  /** Call before the first node of a restored or recovered cluster starts. If its clock was wrong, revisions may go back. */
+  startOver(): void {
+    this.revision = 0;
+    this.#checksums.clear();
+  }
+
   observe(daemon: SimProcess, store: Store): void {
     this.stores.set(daemon, store);
     daemon.onEnd.add(() => this.stores.delete(daemon));
-    // Only a restore or a recovery makes revisions that no store has applied.
+    // Only the first store of a cluster has revisions that no store has applied.
     if (store.revision > this.revision) {
       this.epoch++;
       this.revision = store.revision;

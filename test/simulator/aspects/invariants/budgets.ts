@@ -1,6 +1,6 @@
 /** Invariants: quotas, disruption budgets and a rollout's maxUnavailable hold. */
 import { conditionOf, isReady } from '../../../../src/machinery/conditions.ts';
-import { namespaces, podDisruptionBudgets, pods, resourceQuotas } from '../../../../src/machinery/resources.ts';
+import { namespaces, nodes, podDisruptionBudgets, pods, resourceQuotas } from '../../../../src/machinery/resources.ts';
 import type { KubeObject, Pod } from '../../../../src/machinery/types.ts';
 import type { SimCluster } from '../../cluster/cluster.ts';
 import { apps, isLive } from '../workload-objects.ts';
@@ -30,6 +30,8 @@ export function watchBudgets({ state, world }: SimCluster, deletions: Deletions)
     const disruption = conditionOf(pod, 'DisruptionTarget');
     if (!pod.metadata.deletionTimestamp || deletions.isAllowed(pod)) return 'other';
     if (disruption) return disruption.reason === 'EvictionByEvictionAPI' ? 'eviction' : 'other';
+    // A node that shuts down deletes its pods.
+    if (!isReady(state.get(nodes, pod.spec!.nodeName!) ?? {})) return 'other';
     return pod.metadata.labels?.version === workload.spec.template.metadata.labels?.version ? 'other' : 'rollout';
   }
 
