@@ -54,7 +54,7 @@ function leaseOf(view: NodeHealthView, { store }: LeaseSources): Lease {
     spec: {
       holderIdentity: view.nodeName,
       leaseDurationSeconds,
-      renewTime: microTimestamp(view.lastHeartbeatMs),
+      ...(view.lastHeartbeatMs > 0 && { renewTime: microTimestamp(view.lastHeartbeatMs) }),
     },
   };
 }

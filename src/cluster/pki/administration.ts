@@ -107,12 +107,14 @@ export class KeyAdministration {
   async #lastSeenMs(name: string): Promise<number> {
     const { nodeHealth, api, clock } = this.#options;
     const view = nodeHealth.get(name);
-    if (view) return view.verdict === 'alive' ? clock.wallMs() : view.lastHeartbeatMs;
+    if (view?.lastHeartbeatMs) return view.verdict === 'alive' ? clock.wallMs() : view.lastHeartbeatMs;
     // This node has restarted since.
     const { items } = await api.client().list(r.nodes, { fieldSelector: `metadata.name=${name}` });
     const ready = items[0] && conditionOf(items[0], 'Ready');
     const times = [ready?.lastHeartbeatTime, ready?.lastTransitionTime].map((time) => Date.parse(time ?? ''));
-    return Math.min(clock.wallMs(), ...times.filter((time) => !Number.isNaN(time)));
+    const known = times.filter((time) => !Number.isNaN(time));
+    // A witness has no Node. Too early a time only revokes more.
+    return known.length > 0 ? Math.min(clock.wallMs(), ...known) : 0;
   }
 
   /** The node's secrets that no command can revoke, and the users whose certificates become invalid. */

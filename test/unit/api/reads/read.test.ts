@@ -258,6 +258,8 @@ test('the lease of a node shows its last heartbeat; other leases are stored', as
   assert.is(lease.spec?.holderIdentity, 'node-1');
   assert.is(Date.parse(lease.spec?.renewTime ?? ''), clock.wallMs());
   assert.is(lease.spec?.leaseDurationSeconds, 4);
+  nodeHealth.views[0]!.lastHeartbeatMs = 0;
+  assert.is((await client.get(leases, 'node-1', inLeases)).spec?.renewTime, undefined, 'before the first heartbeat');
   assert.is(namesOf((await client.list(leases, inLeases)).items), 'mine,node-1');
   assert.is(namesOf((await client.list(leases, inDefault)).items), '');
   const resolved = registry.context.table.find('coordination.k8s.io', 'v1', 'leases');

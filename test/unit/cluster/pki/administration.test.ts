@@ -25,7 +25,6 @@ const objects: Record<string, object[]> = {
     },
   ],
   ingresses: [{ metadata: { namespace: 'shop', name: 'i' }, spec: { tls: [{ secretName: 'site' }] } }],
-  nodes: [],
 };
 
 async function cluster(...members: Partial<MemberRecord>[]) {
@@ -45,6 +44,8 @@ async function cluster(...members: Partial<MemberRecord>[]) {
     { name: 'thief', purpose: 'seen', authority: signer, knownMs: 1_500 },
   ];
   const removed: string[] = [];
+  const view = { verdict: 'dead', lastHeartbeatMs: 1_000 };
+  const nodes: object[] = [];
   const orders = new KeyAdministration({
     store,
     administration: {
@@ -56,13 +57,13 @@ async function cluster(...members: Partial<MemberRecord>[]) {
       },
     } as unknown as MemberAdministration,
     api: {
-      client: () => ({ list: async ({ resource }: Resource) => ({ items: objects[resource] }) }),
+      client: () => ({ list: async ({ resource }: Resource) => ({ items: objects[resource] ?? nodes }) }),
       certificates: { live: () => live },
     } as unknown as KeyAdministrationOptions['api'],
-    nodeHealth: { get: () => ({ verdict: 'dead', lastHeartbeatMs: 1_000 }) } as never,
+    nodeHealth: { get: () => view } as never,
     clock: { ...systemClock, monotonicMs: () => (rotationRecord.get(store) ? Number.POSITIVE_INFINITY : 0) },
   });
-  return { store, orders, removed };
+  return { store, orders, removed, view, nodes };
 }
 
 const refusal = (attempt: Promise<unknown>) =>
@@ -89,6 +90,19 @@ test('a worker knew the Secrets of its pods and of Ingresses, a control-plane no
   const voter = await orders.removeStolen('m0', 2_000, signal);
   assert.equal([voter.heldState, voter.secrets], [true, ['shop/db', 'shop/mail', 'shop/site']]);
   assert.is(rotationRecord.get(store)?.lost?.sinceMs, 1_000, 'the same keys were lost before');
+});
+
+test('a node that was not heard since a restart was lost at the last report in its Node, or else at any time', async () => {
+  const reported = { status: { conditions: [{ type: 'Ready', lastHeartbeatTime: new Date(2_000).toISOString() }] } };
+  for (const verdict of ['alive', 'dead']) {
+    for (const node of [reported, undefined]) {
+      const { store, orders, view, nodes } = await cluster({ followsKeys: true }, { followsKeys: true });
+      Object.assign(view, { verdict, lastHeartbeatMs: 0 });
+      if (node) nodes.push(node);
+      await orders.removeStolen('m1', undefined, signal);
+      assert.is(rotationRecord.get(store)?.lost?.sinceMs, node ? 2_000 : 0, verdict);
+    }
+  }
 });
 
 test('a node that was already removed needs the time at which it was lost', async () => {
