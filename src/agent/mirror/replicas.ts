@@ -112,13 +112,14 @@ export class Replicas {
   }
 
   /**
-   * A disk image may bring back the file from before the volume was replicated, which keeps this node from serving the volume.
+   * A plain file that the record does not expect, such as one from a disk image, keeps this node from serving the volume.
    * Call only during a term: before its first one, that file is the volume.
    */
   async clearMountPoint(volume: PersistentVolume): Promise<void> {
     const file = fileOf(volume);
     if ((await this.served(file)) || !(await this.hasPlainFile(file))) return;
-    await this.#keepAsOrphan(volume, join(this.#options.process.mountsDir, file), 'is from before the volume was replicated');
+    const why = 'is from before the volume was replicated, or from an import that a restore has undone';
+    await this.#keepAsOrphan(volume, join(this.#options.process.mountsDir, file), why);
   }
 
   /** Disposes of a replica that the volume's record does not list. */
