@@ -369,11 +369,11 @@ export class Protocol {
 
   /**
    * A heartbeat's commit index never exceeds what this peer has acknowledged. If such an entry is missing, the leader would count
-   * it as replicated here for the rest of its term, and send nothing before it. A deliberately discarded log is shorter, too.
+   * it as replicated here for the rest of its term, and send nothing before it. Only discarded entries may be missing.
    */
   #onHeartbeat({ from, commit, round }: Heartbeat): void {
     const { lastIndex } = this.#log;
-    if (!this.#isMute) checkLogNotRolledBack(lastIndex, commit);
+    if (commit > this.#options.muteBefore) checkLogNotRolledBack(lastIndex, commit);
     this.#log.commitTo(Math.min(commit, lastIndex));
     this.#output.send({ type: 'heartbeatResponse', from: this.id, to: from, term: this.#term, round });
   }

@@ -182,6 +182,14 @@ test('a peer that has dropped its log survives a leader that remembers it with a
   assert.ok(messages.some((message) => message.type === 'appendResponse' && message.rejected && message.hintIndex === 0));
 });
 
+test('a peer whose disk was rolled back to when it had dropped its log notices what it has acknowledged since', () => {
+  const core = follower(emptyState(), 100);
+  assert.throws(
+    () => core.step({ type: 'heartbeat', from: 'a', to: 'b', term: 7, commit: 101, round: 1 }),
+    ({ code }: { code: string }) => code === 'LogSetBack',
+  );
+});
+
 test('a second snapshot during the restore of a first one changes nothing of it', () => {
   const core = follower();
   const offer = (index: number) =>
