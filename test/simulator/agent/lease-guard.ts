@@ -1,9 +1,10 @@
 /** The real agent side of the lease guard, with a port of src/agent/host/lease-guard.pl. Keep the two in step. */
-import { writeFileSync } from 'node:fs';
+import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { LeaseGuard, type LeaseGuardOptions } from '../../../src/agent/host/lease-guard.ts';
 import { delay } from '../../../src/lib/clock.ts';
+import { tolerating } from '../../../src/lib/errors.ts';
 import type { SimHost, SimProcess } from '../kernel/index.ts';
 import { killedCode } from './containers.ts';
 import { nodeOf } from './node.ts';
@@ -65,7 +66,10 @@ function fence({ computer, world, host: { files } }: SimProcess, dir: string): v
     if (!files.read(file)?.startsWith(container.podUid)) continue;
     world.count('agent: the lease guard fenced a container');
     container.exit(killedCode);
-    writeFileSync(file, `${container.podUid}\nstopped\n`);
+    tolerating(['ENOSPC'], () => {
+      writeFileSync(`${file}.new`, `${container.podUid}\nstopped\n`);
+      renameSync(`${file}.new`, file);
+    });
   }
 }
 
