@@ -3,6 +3,7 @@
  * a manifest created it and the operator has taken it out.
  */
 import { mkdirSync, rmSync } from 'node:fs';
+import { filesPrefix } from '../../../src/cluster/gitops/saved-files.ts';
 import { writeDurably } from '../../../src/host/linux/durable-file.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import type { Random } from '../../../src/lib/random.ts';
@@ -63,6 +64,17 @@ export const manifests = defineAspect(weights, (cluster) => {
       for (const file of [...fileNames, renamed]) save(file, textOf(file));
     });
 
+  /** A file that went missing with its directory keeps its objects, until an empty file of that name has replaced it. */
+  async function giveUpMissingFiles(): Promise<void> {
+    const isMissing = (file: string) => textOf(file) === '' && state.records.has(`${filesPrefix}${node().name}/${file}`);
+    const missing = [...fileNames, renamed].filter(isMissing);
+    if (missing.length === 0) return;
+    cluster.note(`manifests: ${missing} is gone for good`);
+    for (const file of missing) await edit(() => save(file, '\n'));
+    await cluster.sleep(15_000);
+    await saveAll();
+  }
+
   const alone = (work: (random: Random) => Promise<unknown>) => async (random: Random) => {
     if (isBusy) return;
     isBusy = isUsed = true;
@@ -116,12 +128,12 @@ export const manifests = defineAspect(weights, (cluster) => {
       }),
     },
     finish: async () => isUsed && saveAll(),
-    unsettled() {
+    async unsettled() {
       if (!cluster.servers.includes(node())) return [];
       const applied = (name: string) => state.get(configMaps, `default/${name}`)?.data?.value;
-      return [...wanted].flatMap(([name, { value }]) =>
-        applied(name) === value ? [] : `the manifest of ${name} is not applied`,
-      );
+      const unapplied = [...wanted].filter(([name, { value }]) => applied(name) !== value);
+      if (unapplied.length > 0) await giveUpMissingFiles();
+      return unapplied.map(([name]) => `the manifest of ${name} is not applied`);
     },
   };
 });
