@@ -22,6 +22,8 @@ const defaultPeerPort = 7420;
 const inviteEveryMs = 1_000;
 /** How long a new node waits for an invitation after its own dial has failed. It then reports that failure. */
 export const invitationWaitMs = 6_000;
+/** Meanwhile it dials again after one to two times this. */
+const redialMs = 1_000;
 /** The hosts that one member dials. A request for more is refused. */
 const invitedMax = 1_024;
 /** Further dials are queued, so that dials to members are not delayed. */
@@ -144,7 +146,7 @@ export class Joiner {
       return await joinCluster(options);
     } catch (error) {
       if (!isUnreachable(error)) throw error;
-      return await this.#joinInvited(options, error);
+      return await this.#keepTrying(options, error);
     } finally {
       this.#secretHash = undefined;
       this.#held?.release();
@@ -152,23 +154,25 @@ export class Joiner {
     }
   }
 
-  async #joinInvited(options: JoinOptions, unreachable: NodeError): Promise<Member[]> {
-    const untilMs = this.#clock.monotonicMs() + invitationWaitMs;
+  /** A member refuses handshakes while hundreds of nodes join, so the node also dials again. */
+  async #keepTrying(options: JoinOptions, unreachable: NodeError): Promise<Member[]> {
+    const clock = this.#clock;
+    const untilMs = clock.monotonicMs() + invitationWaitMs;
     for (;;) {
-      const invitation = await this.#invitation(untilMs);
-      if (!invitation) {
+      const redialAtMs = clock.monotonicMs() + redialMs * (1 + options.random.float());
+      const invitation = await this.#invitation(Math.min(redialAtMs, untilMs));
+      if (!invitation && redialAtMs >= untilMs) {
         const fix = 'if the cluster is behind NAT, let it dial this host: kontiki member add --dial ADDRESS';
         throw new NodeError('JoinRefused', `${unreachable.message}; ${fix}`, unreachable.fields, unreachable.cause);
       }
-      const { from, address, release } = invitation;
       try {
-        requireReachable(address, options.self.addresses);
-        return await joinCluster({ ...options, ask: (to, request) => options.ask(to, request, from) });
+        if (invitation) requireReachable(invitation.address, options.self.addresses);
+        return await joinCluster({ ...options, ask: (to, request) => options.ask(to, request, invitation?.from) });
       } catch (error) {
-        // The member may have given up on this connection, and dials again.
+        // A member that has given up on its connection dials again.
         if (!isUnreachable(error)) throw error;
       } finally {
-        release();
+        invitation?.release();
       }
     }
   }

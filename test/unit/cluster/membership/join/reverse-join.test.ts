@@ -55,13 +55,13 @@ async function world() {
       return { from: 'server', answer };
     },
   });
-  /** Resolves with the members, or with the message of the failure. */
-  const join = (token: string, ip = server) =>
+  /** Resolves with the members, or with the message of the failure. `failedDials`: after these, the member is reachable. */
+  const join = (token: string, ip = server, failedDials = Number.POSITIVE_INFINITY) =>
     joiner
       .join({
         ...{ address: '10.0.0.1:7420', token, self: recordOf('server', ip), random: linuxHost().random },
         async ask(_address, request, peer) {
-          if (peer !== 'home') throw new Error('timed out');
+          if (peer !== 'home' && failedDials-- > 0) throw new Error('timed out');
           return { from: 'home', answer: await service.answer('home', 'server', request) };
         },
       })
@@ -92,6 +92,13 @@ test('a node that cannot reach the cluster joins through the member that dials i
   assert.equal([...new Set(dialed.splice(0))], [`/ip4/${server}/tcp/7420`]);
   await pass(10_000);
   assert.equal(dialed, []);
+});
+
+test('a node dials again when a busy member has refused its handshake', async () => {
+  const { service, join, pass } = await world();
+  const joined = join(await service.issueToken(60_000), server, 2);
+  await pass(invitationWaitMs);
+  assert.is(await joined, 'home,server');
 });
 
 test('an invitation for another token is ignored, and the node reports its own failure with the fix', async () => {
