@@ -36,6 +36,10 @@ export const systemClock: Clock = {
   },
 };
 
+/** The wall time of a monotonic deadline. It is rounded up, so that it is not reached before the deadline is. */
+export const wallTimeOf = (clock: Clock, monotonicMs: number): number =>
+  clock.wallMs() + Math.ceil(monotonicMs - clock.monotonicMs());
+
 /**
  * Monotonic time includes host suspend, as other nodes see it: after a minute of suspend, a lease of a few seconds has expired.
  * Timers exclude it, so poll periodically. Resolution: 10 ms.

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, delay } from '../../lib/clock.ts';
+import { type Clock, delay, wallTimeOf } from '../../lib/clock.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { certificatesIn } from '../../machinery/access/pem.ts';
@@ -68,12 +68,11 @@ export class PodCertificates {
   /** When `ensure` must be called next (wall time); infinite when no certificate is due. */
   dueAtMs(pod: Pod): number {
     const { clock } = this.#options;
-    const aheadMs = clock.wallMs() - clock.monotonicMs();
     const due = sourcesOf(pod).map(({ id }) => {
       const state = this.#states.get(id);
       if (!state) return 0;
       if (state.asked) return isAnswered(state) ? 0 : Number.POSITIVE_INFINITY;
-      return state.refusal ? Number.POSITIVE_INFINITY : aheadMs + state.refreshAtMs;
+      return state.refusal ? Number.POSITIVE_INFINITY : wallTimeOf(clock, state.refreshAtMs);
     });
     return Math.min(Number.POSITIVE_INFINITY, ...due);
   }

@@ -5,7 +5,7 @@
 
 import { join } from 'node:path';
 import { readOptional } from '../../host/linux/durable-file.ts';
-import type { Clock } from '../../lib/clock.ts';
+import { type Clock, wallTimeOf } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
@@ -57,10 +57,9 @@ export class PodTokens {
   /** When `ensure` must be called next (wall time); infinite when the pod has no tokens. */
   dueAtMs(pod: Pod): number {
     const { clock } = this.#options;
-    const aheadMs = clock.wallMs() - clock.monotonicMs();
     const due = sourcesOf(pod).map(([volume, { path }]) => {
       const known = this.#tokens.get(keyOf(volume, path));
-      return known ? aheadMs + this.#refreshAtMs(known) : 0;
+      return known ? wallTimeOf(clock, this.#refreshAtMs(known)) : 0;
     });
     return Math.min(Number.POSITIVE_INFINITY, ...due);
   }

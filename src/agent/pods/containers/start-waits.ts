@@ -1,6 +1,6 @@
 /** Tracks why a pod's containers are waiting, and when their start is retried. */
 
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, wallTimeOf } from '../../../lib/clock.ts';
 import type { Container } from '../../../machinery/types.ts';
 import { isRestarted, type PodPlan, type Waiting } from '../../pod-facts/plan.ts';
 import type { PodContext } from '../../pod-facts/pod-context.ts';
@@ -54,7 +54,7 @@ export class StartWaits {
 
   /** The next retry of a waiting container (wall time). */
   get retryAtMs(): number {
-    return this.#clock.wallMs() - this.#clock.monotonicMs() + Math.min(Number.POSITIVE_INFINITY, ...this.#retryAtMs.values());
+    return wallTimeOf(this.#clock, Math.min(Number.POSITIVE_INFINITY, ...this.#retryAtMs.values()));
   }
 
   isDue(name: string): boolean {

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, wallTimeOf } from '../../../lib/clock.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { CsiDriver } from '../../../machinery/kind-types.ts';
@@ -128,7 +128,7 @@ export class DriverVolumes {
   /** When `mount` must be called again (wall time); infinite for most pods. */
   dueAtMs(podUid: string): number {
     const { clock } = this.#options;
-    return clock.wallMs() - clock.monotonicMs() + (this.#republishAtMs.get(podUid) ?? Number.POSITIVE_INFINITY);
+    return wallTimeOf(clock, this.#republishAtMs.get(podUid) ?? Number.POSITIVE_INFINITY);
   }
 
   /** Returns the path. Rejects with AgentError 'Volume', GrpcError or the signal's reason. */

@@ -70,6 +70,14 @@ test('each token is asked for once, bound to the pod, and again at four fifths o
   assert.is(tokens.get('access', 'vault'), 'token-2');
 });
 
+test('a token is not due a moment early, when the pod would loop without renewing it', async () => {
+  const { clock, tokens } = setUp();
+  await tokens.ensure(pod, signal);
+  const almostMs = clock.monotonicMs() + 800_000 - 1e-6;
+  Object.assign(clock, { monotonicMs: () => almostMs, wallMs: () => Date.UTC(2030, 0) });
+  assert.ok(tokens.dueAtMs(pod) > clock.wallMs());
+});
+
 test('a token issued by a clock that was ahead is replaced soon: no other server accepts it yet', async () => {
   const { clock, state, tokens } = setUp();
   state.aheadMs = 86_400_000;
