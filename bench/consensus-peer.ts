@@ -42,6 +42,7 @@ const peer = new PeerThread(
     rpcSocket: join(dir, 'door.sock'),
     ...{ agentSocket: join(dir, 'agent.sock'), streamsSocket: join(dir, 'streams.sock') },
     ...{ leaseSocket: join(dir, 'lease.sock'), imagesSocket: join(dir, 'images.sock'), aloneFile: join(dir, 'alone') },
+    awayFile: join(dir, 'away'),
   },
   store,
   {

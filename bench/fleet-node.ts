@@ -147,6 +147,7 @@ export class FleetNode {
           agentExpectedUntilMs: clock.wallMs() + 5_000,
           // No file has this name, so a worker's peer has none to remove.
           aloneFile: '',
+          awayFile: '',
           sole: new SoleLeader(new SolePeriod().memory),
           askAgent: async () => summary,
           state: () => ({ stateHashes: [], diskLow: false }),

@@ -52,6 +52,8 @@ export interface Files {
   read(path: string): string | undefined;
   /** Atomic and durable: after a crash the file has its old or its new content. Mode 0600. */
   write(path: string, content: string | Uint8Array): void;
+  /** Like `write`, but does not wait for the disk. A power failure may leave the file empty. */
+  replace(path: string, content: string): void;
   exists(path: string): boolean;
   /** Removes one file, if it exists. */
   remove(path: string): void;

@@ -29,7 +29,7 @@ export interface PeerSystem extends Pick<GossipLoopOptions, 'askAgent' | 'counts
 }
 
 export async function runNodePeer(host: Host, options: PeerThreadData, system: PeerSystem): Promise<{ peer: Peer; port: Port }> {
-  const { raftDir, nodeName, incarnation, forgotten, aloneFile, agentExpectedUntilMs } = options;
+  const { raftDir, nodeName, incarnation, forgotten, aloneFile, awayFile, agentExpectedUntilMs } = options;
   const { transport, askAgent, counts, logger } = system;
   const state = { stateHashes: [] as readonly StateHash[], diskLow: false };
   let log: LendableLog | undefined;
@@ -60,6 +60,7 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
     node: {
       agentExpectedUntilMs,
       aloneFile,
+      awayFile,
       sole,
       askAgent,
       counts,

@@ -19,6 +19,7 @@ export function commonPeerOptions(config: NodeConfig, identity: Identity, paths:
     imagesSocket: paths.imagesSocket,
     replicationSocket: replicationSocketIn(paths.agent),
     aloneFile: paths.aloneFile,
+    awayFile: paths.awayFile,
     rpcSocket: paths.rpcSocket,
     logLevel: config.log.level,
   };

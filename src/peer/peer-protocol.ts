@@ -39,6 +39,8 @@ export interface PeerThreadOptions {
   replicationSocket?: string;
   /** See markAlone. */
   aloneFile: string;
+  /** See announceStop. */
+  awayFile: string;
   /** The socket on which a control-plane node's daemon serves other members: see listenForPeers. */
   rpcSocket: string;
   /** The last entry that the store has on disk. */

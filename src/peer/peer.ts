@@ -20,6 +20,7 @@ import { timeoutSignal } from '../lib/clock.ts';
 import { KontikiError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { FrameHandler, Transport } from '../transport/types.ts';
+import { type DowntimeFiles, downtimeEnder } from './downtime.ts';
 import { yieldLeadership } from './leader-transfer/before-stop.ts';
 import { transferOnLostLink } from './leader-transfer/lost-link.ts';
 import { MeasuredLogStorage, transferOnSlowDisk } from './leader-transfer/slow-disk.ts';
@@ -60,9 +61,10 @@ export interface RaftOptions {
   limits?: Pick<ConsensusNodeOptions, 'logEntriesMax' | 'logBytesMax' | 'logFullBytes'>;
 }
 
-export interface NodeOptions extends Pick<GossipLoopOptions, 'askAgent' | 'counts' | 'onHealth' | 'onStateJudged'> {
+export interface NodeOptions
+  extends Pick<GossipLoopOptions, 'askAgent' | 'counts' | 'onHealth' | 'onStateJudged'>,
+    DowntimeFiles {
   agentExpectedUntilMs?: number | undefined;
-  aloneFile: string;
   sole: SoleLeader;
   state(): Pick<OwnState, 'stateHashes' | 'diskLow'>;
 }
@@ -94,6 +96,13 @@ export function createPeer(host: Host, options: PeerOptions) {
     clock,
   });
 
+  const endDowntime = node && downtimeEnder(host, node);
+  function leaseToReport(): number {
+    const leaseMs = Math.round(lease.remainingMs());
+    endDowntime?.(leaseMs);
+    return leaseMs;
+  }
+
   const gossip: GossipLoop = new GossipLoop({
     options: { id, nodeName, incarnation, agentExpectedUntilMs: node?.agentExpectedUntilMs },
     transport,
@@ -101,7 +110,7 @@ export function createPeer(host: Host, options: PeerOptions) {
     logger: logger.child({ part: 'gossip' }),
     own: () => ({
       ...(node?.state() ?? { stateHashes: [], diskLow: false }),
-      leaseMs: Math.round(lease.remainingMs()),
+      leaseMs: leaseToReport(),
       syncMs: node ? Math.round(diskMedianMs()) : 0,
       quorum: consensus && quorumReport(consensus),
       ...(version !== undefined && { version }),

@@ -79,7 +79,8 @@ export class HealthTable implements NodeHealth {
 function withoutExpected(view: NodeHealthView, restart: PlannedRestart | undefined): NodeHealthView {
   if (!restart) return view;
   if (view.verdict !== 'dead') return { ...view, agentReady: true };
-  if (isBack(view, restart)) return view;
+  // Until it has a lease, its lease guard still lets its pods run (src/peer/downtime.ts).
+  if (isBack(view, restart) && (view.isWitness || view.leaseMs !== 0)) return view;
   const { fenced: _fenced, fencedAtMs: _fencedAtMs, ...rest } = view;
   return { ...rest, verdict: 'suspect', agentReady: true };
 }

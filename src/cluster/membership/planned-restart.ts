@@ -1,7 +1,7 @@
 /**
  * A daemon announces a clean stop. Its containers keep running, and for a while its silence does not count as death, so it can be
  * restarted or upgraded without its pods being rescheduled. The record names one incarnation of the daemon, and is void once
- * heartbeats of a later one arrive. So it needs no deletion, which might happen before the first heartbeat.
+ * a later one reports a lease in its heartbeats. So it needs no deletion, which might happen before the first heartbeat.
  */
 
 import type { Host } from '../../host/host.ts';

@@ -28,6 +28,12 @@ export async function writeReplacing(file: string, content: string): Promise<voi
   await rename(temporaryOf(file), file);
 }
 
+/** `writeReplacing`, blocking. */
+export function writeReplacingSync(file: string, content: string): void {
+  writeFileSync(temporaryOf(file), content, { mode });
+  renameSync(temporaryOf(file), file);
+}
+
 /** Reads JSON that was written without a sync. Undefined if the file is missing, or a power failure left it empty or garbled. */
 export async function readUnsynced<T>(file: string): Promise<T | undefined> {
   const text = await readOptional(file);

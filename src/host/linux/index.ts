@@ -9,7 +9,7 @@ import { removeDataSync } from '../../lib/removal.ts';
 import { syncNow } from '../../lib/sync.ts';
 import { probeTcpPort } from '../../lib/tcp-port-probe.ts';
 import type { Files, Host, HostNetwork, Keys } from '../host.ts';
-import { readIfExists, writeDurably } from './durable-file.ts';
+import { readIfExists, writeDurably, writeReplacingSync } from './durable-file.ts';
 import { defaultDevice, ownAddresses, ownDevices, ownNetworks, secondNodeIp } from './network.ts';
 import { realDir } from './real-path.ts';
 import { linuxSockets } from './sockets.ts';
@@ -17,6 +17,7 @@ import { linuxSockets } from './sockets.ts';
 export const linuxFiles: Files = {
   read: readIfExists,
   write: writeDurably,
+  replace: writeReplacingSync,
   exists: existsSync,
   remove: (path) => rmSync(path, { force: true }),
   removeData: removeDataSync,

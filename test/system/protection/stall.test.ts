@@ -54,6 +54,7 @@ async function startPeer(number: number): Promise<Peer> {
       leaseSocket: `${directory}-lease`,
       imagesSocket: `${directory}-images`,
       aloneFile: `${directory}-alone`,
+      awayFile: `${directory}-away`,
       rpcSocket: `${directory}-rpc`,
       durable: store.durable(),
       logLevel: 'error',

@@ -84,6 +84,7 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
       leaseSocket: join(dir, 'lease'),
       imagesSocket: join(dir, 'images'),
       aloneFile: join(dir, 'alone'),
+      awayFile: join(dir, 'away'),
     },
     rpcSocket: join(dir, 'rpc'),
     logLevel: 'error' as const,

@@ -40,7 +40,13 @@ export function memoryHost(clock: Clock, seed: number): Host {
     random: seededRandom(seed),
     immediate: setImmediate,
     sockets,
-    files: { exists: files.has.bind(files), write: files.add.bind(files), remove: files.delete.bind(files), sync() {} },
+    files: {
+      exists: files.has.bind(files),
+      write: files.add.bind(files),
+      remove: files.delete.bind(files),
+      read() {},
+      sync() {},
+    },
   } as unknown as Host;
 }
 
@@ -119,7 +125,7 @@ export function memoryPeer(host: Host, transport: Transport, { isWorker = false 
   const handle = new PeerThread(
     {
       ...{ id, nodeName: id, incarnation: 1, privateKey: '', nodeIp: '', peerPort: 0, logLevel: 'error' as const },
-      ...{ raftDir: isWorker ? undefined : 'raft', durable: { index: 0, term: 0 }, aloneFile: 'alone' },
+      ...{ raftDir: isWorker ? undefined : 'raft', durable: { index: 0, term: 0 }, aloneFile: 'alone', awayFile: 'away' },
       ...{ agentSocket: 'agent', streamsSocket: 'streams', leaseSocket: 'lease', imagesSocket: 'images', rpcSocket: 'rpc' },
     },
     { applied: seen.applied } as Store,

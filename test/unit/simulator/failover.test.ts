@@ -140,4 +140,17 @@ test('a leader with a slow disk transfers leadership while writes go on', () =>
     await load.end();
   }));
 
+test('a node that is cut off right after a restart fences its pod, also without an agent', () =>
+  withCluster(3, async (cluster) => {
+    const node = follower(cluster);
+    watchContainers(cluster, new Set());
+    await startSolePod(cluster, node);
+    // The lease guard does not notice so short a gap.
+    await node.stop();
+    node.start();
+    await cluster.sleep(3_000);
+    faults.paused(cluster, node);
+    await eventually(cluster, () => runningContainers(cluster.world).some(({ host }) => host !== node.host), 10_000);
+  }));
+
 test.run();

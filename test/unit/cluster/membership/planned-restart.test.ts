@@ -32,7 +32,7 @@ test('a node that announced a restart is not declared dead until its deadline ha
   assert.equal(received, ['alive', 'suspect', 'dead']);
 });
 
-test("a restarting node is expected until its new daemon's first heartbeat, and can die like any other from then on", async () => {
+test('a restarting node is expected until its new daemon is back, and can die like any other from then on', async () => {
   const clock = new ManualClock();
   const store = (await storeOfOne()).store;
   const table = new HealthTable((nodeName) => plannedRestartOf(store, nodeName, clock));
@@ -47,6 +47,16 @@ test("a restarting node is expected until its new daemon's first heartbeat, and 
   assert.is(verdictOn(4), 'suspect');
   await clock.advance(restartGraceMs);
   assert.is(verdictOn(4), 'dead');
+});
+
+test('a new daemon without a lease is still expected, since its node has not begun to fence again', () => {
+  const table = new HealthTable(() => ({ untilMs: 30_000, incarnation: 4 }));
+  const verdictOn = (more: Partial<NodeHealthView>) => {
+    table.update([{ ...view('dead'), incarnation: 5, ...more }]);
+    return table.get('a')?.verdict;
+  };
+  const views = [{ leaseMs: 0 }, { leaseMs: 1 }, { leaseMs: 0, isWitness: true as const }];
+  assert.equal(views.map(verdictOn), ['suspect', 'dead', 'dead']);
 });
 
 test('a node whose clock is an hour ahead is not expected for longer than others', async () => {
