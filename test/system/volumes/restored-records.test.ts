@@ -4,7 +4,7 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -31,7 +31,7 @@ import { nodes, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { backupSeries } from '../../../src/machinery/volumes/backups.ts';
 import { localFinalizer, localSize, localSource, onNode, usedSize } from '../../../src/machinery/volumes/local.ts';
 import { isMissing } from '../../../src/machinery/volumes/lost.ts';
-import { moveOf, moveStep, moveTarget } from '../../../src/machinery/volumes/moving.ts';
+import { moveOf, moveStep, moveTarget, noMove } from '../../../src/machinery/volumes/moving.ts';
 import {
   changedReplicaRecord,
   initialReplicaRecord,
@@ -58,6 +58,10 @@ const agent = (node: string) => agents.get(node)!;
 const fileOn = (node: string, name: string) => join(agent(node).dataDir, 'volumes', name);
 const get = (name: string) => client.get<PersistentVolume>(persistentVolumes, name);
 const leftOn = async (node: string) => (await agent(node).volumes.left(signal)).map(({ handle }) => handle);
+const orphansOn = (node: string, name: string) =>
+  readdirSync(fileOn(node, ''))
+    .filter((file) => file.startsWith(`${name}-orphan-`))
+    .map((file) => readFileSync(fileOn(node, file), 'utf8'));
 
 async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> {
   const { pathname, searchParams } = new URL(path, 'http://agent');
@@ -138,8 +142,32 @@ for (const kind of ['resting', 'copied']) {
     writeFileSync(fileOn('one', `${kind}.ext4`), 'another one');
     await client.patch(persistentVolumes, kind, 'merge', { spec: { nodeAffinity: onNode('one') } });
     await until('it is superseded', () => !existsSync(file));
+    assert.equal(orphansOn('two', kind), []);
+  });
+
+  test(`a ${kind} file from before an import is kept as an orphan, since it may be newer`, async () => {
+    const name = `${kind}-before-import`;
+    const file = fileOn('two', `${name}.ext4.${kind}`);
+    writeFileSync(file, 'newer than the backup');
+    await restored(name, 'one');
+    const { volumes } = agent('one');
+    await until('it is lost', () => isMissing(volumes.volumes.get(undefined, name)!));
+    await volumes.backups.fill(name, Readable.from([zstdCompressSync('the backup')]), signal);
+    await until('it is set aside', () => !existsSync(file));
+    assert.equal(orphansOn('two', name), ['newer than the backup']);
   });
 }
+
+test('a move after an import leaves no orphan', async () => {
+  const name = 'moved-after-import';
+  writeFileSync(fileOn('one', `${name}.ext4`), Buffer.alloc(mebibyte, 1));
+  await restored(name, 'one', { [backupSeries]: 'imported', [moveTarget]: 'two' });
+  await until('it is verified', async () => moveOf(await get(name))?.step === 'verified');
+  const switched = { metadata: { annotations: noMove }, spec: { nodeAffinity: onNode('two') } };
+  await client.patch(persistentVolumes, name, 'merge', switched);
+  await until('the source has dropped it', () => !existsSync(fileOn('one', `${name}.ext4.resting`)));
+  assert.equal(orphansOn('one', name), []);
+});
 
 test('a move that has ended since is called off, and its file is listed and can be purged', async () => {
   writeFileSync(fileOn('two', 'moved.ext4'), 'the only one');

@@ -117,6 +117,14 @@ export class DiskCopies {
     await this.dropUnfinished(handle);
   }
 
+  /** Keeps the complete copies as orphaned volumes, and deletes the unfinished one. */
+  async orphanCopies(handle: string): Promise<void> {
+    const file = this.#options.fileOf(handle);
+    for (const kind of ['copied', 'resting'])
+      await this.#keepAsOrphan(file, `${file}.${kind}`, 'kept a copy of a volume from before its import');
+    await this.dropUnfinished(handle);
+  }
+
   /** Deletes the unfinished copy, and keeps complete ones. */
   async dropUnfinished(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
@@ -132,10 +140,14 @@ export class DiskCopies {
    * An existing volume file may be the newer one, as when a cluster restore has lost a move. It is kept as an orphaned volume. An
    * empty file is only the mount point of a replicated volume.
    */
-  async #orphan(file: string): Promise<void> {
+  #orphan(file: string): Promise<void> {
+    return this.#keepAsOrphan(file, file, 'kept an unexpected volume file that an incoming copy replaces');
+  }
+
+  async #keepAsOrphan(volumeFile: string, file: string, message: string): Promise<void> {
     if (!(await sizeOf(file))) return;
-    const kept = file.replace(/\.(ext4|raw)$/, `-orphan-${randomUUID().slice(0, 8)}.$1`);
+    const kept = volumeFile.replace(/\.(ext4|raw)$/, `-orphan-${randomUUID().slice(0, 8)}.$1`);
     await rename(file, kept);
-    this.#options.logger.warn({ file, kept }, 'kept an unexpected volume file that an incoming copy replaces');
+    this.#options.logger.warn({ file, kept }, message);
   }
 }

@@ -11,6 +11,7 @@ import { WorkQueue } from '../../../machinery/client/work-queue.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
 import { ifFound, notFound } from '../../../machinery/status.ts';
+import { backupSeries } from '../../../machinery/volumes/backups.ts';
 import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing } from '../../../machinery/volumes/lost.ts';
 import { type Move, moveOf, moveStep, noMove } from '../../../machinery/volumes/moving.ts';
@@ -44,9 +45,14 @@ const restRetryMs = 300;
 /** The limit on concurrent moves to this node. */
 const movesAtOnce = 2;
 
+/** Undefined unless a file was imported into the volume. */
+const lastImportOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[backupSeries];
+
 export class VolumeMoves {
   readonly #options: VolumeMovesOptions;
   readonly #queue: WorkQueue;
+  /** By handle, the last import before this node's complete copy. After a restart it is unknown, which only keeps more. */
+  readonly #copiedAfter = new Map<string, string | undefined>();
 
   constructor(options: VolumeMovesOptions) {
     const { clock, logger, volumes } = options;
@@ -101,9 +107,9 @@ export class VolumeMoves {
         return annotate(volume, noMove);
       }
       if (move.step !== 'copied') return;
-      if (await copies.rest(local.handle)) await annotate(volume, { [moveStep]: 'resting' });
-      else this.#queue.addAfter(name, restRetryMs);
-      return;
+      if (!(await copies.rest(local.handle))) return this.#queue.addAfter(name, restRetryMs);
+      this.#copiedAfter.set(local.handle, lastImportOf(volume));
+      return annotate(volume, { [moveStep]: 'resting' });
     }
     if (!(await copies.isResting(local.handle))) return;
     // The informer cache may be stale.
@@ -113,7 +119,7 @@ export class VolumeMoves {
 
   /**
    * A restored PersistentVolume may name a node that no longer has the volume. So a complete copy is deleted only once that node
-   * confirms it.
+   * confirms it. A copy from before an import is never deleted, since the imported file may be older.
    */
   async #dropCopies(name: string, handle: string, signal: AbortSignal): Promise<void> {
     const { nodeName, copies, client, read } = this.#options;
@@ -125,7 +131,9 @@ export class VolumeMoves {
     const answer = await buffer(await read(node, `/volumes/${name}/stored`, signal));
     // The queue retries with backoff.
     if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}; keeping the local copy`);
-    await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
+    if (lastImportOf(now) !== this.#copiedAfter.get(handle)) await copies.orphanCopies(handle);
+    else await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
+    this.#copiedAfter.delete(handle);
   }
 
   /** If the volume's node had lost it or was removed, nothing has reached the trash. A complete copy then stays as an orphan. */
@@ -158,8 +166,12 @@ export class VolumeMoves {
     }
     // The move may have been cancelled meanwhile.
     const now = this.#present(volume, move);
-    if (now && isResting) await copies.complete(handle);
-    if (now) await annotate(now, { [moveStep]: isResting ? 'verified' : 'copied' });
+    if (!now) return;
+    if (isResting) {
+      await copies.complete(handle);
+      this.#copiedAfter.set(handle, lastImportOf(volume));
+    }
+    await annotate(now, { [moveStep]: isResting ? 'verified' : 'copied' });
   }
 
   /** Undefined when the move is no longer at this step. */
