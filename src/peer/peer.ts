@@ -96,7 +96,7 @@ export function createPeer(host: Host, options: PeerOptions) {
     clock,
   });
 
-  const endDowntime = node && downtimeEnder(host, node);
+  const endDowntime = node && downtimeEnder(host, node, logger);
   function leaseToReport(): number {
     const leaseMs = Math.round(lease.remainingMs());
     endDowntime?.(leaseMs);

@@ -10,8 +10,11 @@ import * as assert from 'uvu/assert';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
 import { LeaseGuard } from '../../../src/agent/host/lease-guard.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
+import { linuxFiles } from '../../../src/host/linux/index.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
+import { downtimeEnder } from '../../../src/peer/downtime.ts';
+import { until } from '../agent/support/lab.ts';
 
 let dir: string;
 let executor: Executor;
@@ -130,6 +133,21 @@ test('a daemon that was stopped openly has its pods go on as long as the others 
   await exited;
   assert.is(pod.child.signalCode, 'SIGKILL');
   assert.ok(systemClock.wallMs() >= untilMs - 10_000, 'it outlives the lease, up to ten seconds before the others act');
+});
+
+test('a restart that the guard did not notice ends with the first lease', async () => {
+  const lease = await serveLease(() => 300);
+  const pod = podProcess('pod');
+  const files = { awayFile: join(dir, 'away'), aloneFile: join(dir, 'alone') };
+  writeFileSync(files.awayFile, String(systemClock.wallMs() + 3_600_000));
+  const guard = await guardOf();
+  guard.guard('pod', pod.cgroup);
+  await lease.asked();
+  downtimeEnder({ clock: systemClock, files: linuxFiles }, files, silentLogger)(300);
+  server?.close();
+  server?.closeAllConnections();
+  await until('the pod is stopped', () => ended(pod.child));
+  assert.is(pod.child.signalCode, 'SIGKILL');
 });
 
 test('a daemon that is back is no longer expected to be silent', async () => {

@@ -1,6 +1,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Files } from '../../../src/host/host.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
 import { downtimeEnder } from '../../../src/peer/downtime.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -14,7 +15,7 @@ function restarted(leftMs: number) {
     replace: (path: string, content: string) => void disk.set(path, content),
     remove: (path: string) => void disk.delete(path),
   } as Files;
-  const onLease = downtimeEnder({ clock, files }, { awayFile: 'away', aloneFile: 'alone' });
+  const onLease = downtimeEnder({ clock, files }, { awayFile: 'away', aloneFile: 'alone' }, silentLogger);
   return { disk, files, onLease, left: () => Number(disk.get('away')) - clock.wallMs() };
 }
 
