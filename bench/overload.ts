@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- overload [--seconds N] [LOAD…]`: what a local cluster of three nodes suffers under each load, which lasts 300 s
- * by default. Then, still under load, the daemons restart as in an upgrade, and a node is cut off. Exits with 1 if a live node was
+ * by default. Then, still under load, the nodes are upgraded to a copy of this build with a higher version, and a node is cut off. Exits with 1 if a live node was
  * declared dead, a pod was replaced or restarted, a daemon or agent exited, or the lost node was not found within 15 s.
  */
 import { once } from 'node:events';
@@ -11,9 +11,11 @@ import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
 import { isAlive, pidOf } from '../src/cli/lab-state/state.ts';
+import { version } from '../src/lib/version.ts';
 import { isReady } from '../src/machinery/conditions.ts';
-import { configMaps, pods } from '../src/machinery/resources.ts';
+import { configMaps, nodes, pods } from '../src/machinery/resources.ts';
 import { Lab } from '../test/support/lab.ts';
+import { copyAsVersion } from '../test/support/programs.ts';
 import { keepLogs } from '../test/system/released/rolling.ts';
 import { credentialsOf } from './credentials.ts';
 import { closedLoop, runConcurrently } from './measure.ts';
@@ -25,6 +27,7 @@ const objects = 500;
 const foundMsMax = 15_000;
 const recoveryMs = 30_000;
 const peers = [1, 2, 3];
+const nextVersion = version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
 
 /** Starts a load, and returns the function that ends it and describes it. */
 type Load = (lab: Lab) => Promise<() => Promise<string>>;
@@ -109,18 +112,23 @@ function latency(lab: Lab, ms: number): Promise<string> {
 const deaths = (lab: Lab, peer: number) => lab.logged(peer, 'LivenessChanged').filter(({ to }) => to === 'dead').length;
 const total = (count: (peer: number) => number) => peers.reduce((sum, peer) => sum + count(peer), 0);
 
-/** Restarts each daemon and its agent, the leader's last. Returns how often a node was declared dead while it restarted. */
+/** Upgrades each daemon and its agent, the leader's last. Returns how often a node was declared dead while it restarted. */
 async function upgrade(lab: Lab): Promise<number> {
   const leader = await lab.leader();
+  const program = copyAsVersion(nextVersion, join(lab.dir, 'next'));
   let expectedDeaths = 0;
   for (const restarted of [...peers.filter((peer) => peer !== leader), leader]) {
     const before = peers.map((peer) => deaths(lab, peer));
     await lab.dev('stop', String(restarted));
-    await lab.startPeer(String(restarted));
+    await lab.startPeer(String(restarted), {}, [program]);
     await lab.eventually('its agent', () => lab.ok(['get', '--raw', `/api/v1/nodes/peer-${restarted}/proxy/healthz`]));
     await running(lab, 'db');
     expectedDeaths += total((peer) => (peer === restarted ? 0 : Math.min(1, deaths(lab, peer) - before[peer - 1]!)));
   }
+  await lab.eventually('the new version on all nodes', async () => {
+    const { items } = await lab.ask((client) => client.list(nodes));
+    return items.every(({ status }) => status?.nodeInfo?.containerRuntimeVersion?.includes(nextVersion)) || undefined;
+  });
   return expectedDeaths;
 }
 
