@@ -109,9 +109,13 @@ export class FailureDetector {
     for (const peer of expected) if (peer !== this.#self) this.#judgement(peer, nowMs);
   }
 
+  expects(peer: string): boolean {
+    return this.#judgements.has(peer);
+  }
+
   /** Takes a report of indirect-liveness.ts. */
   receiveReport(observer: string, heardMs: Readonly<Record<string, number>>, nowMs: number): void {
-    if (this.#judgements.has(observer)) this.#reports.set(observer, { heardMs, atMs: nowMs });
+    if (this.expects(observer)) this.#reports.set(observer, { heardMs, atMs: nowMs });
   }
 
   /**

@@ -317,6 +317,8 @@ export class GossipLoop {
   /** Returns whether to forward the heartbeat to members that have no link to its sender. */
   #receiveHeartbeat(from: string, data: Uint8Array, by: string): boolean {
     const { clock, logger, onAddresses, holdsLog } = this.#context;
+    // In a large cluster, gossipsub forwards heartbeats to workers that do not know their sender, and will not hear it again.
+    if (!this.#detector.expects(from)) return false;
     try {
       const heartbeat = decodeHeartbeat(data);
       // A compromised worker must not impersonate another node, or claim leadership.

@@ -10,11 +10,12 @@ import type { LogLine } from './kernel/index.ts';
 import { simulate } from './run.ts';
 
 const voters = 3;
-const joinEveryMs = 20;
 const readyMs = 120_000;
 const foundMsMax = 15_000;
 /** Longer than a lease and than the detector's longest timeout, so that a false failover would show. */
 const observedMs = 15_000;
+
+const isOff = ({ host }: SimNode) => !host.isOn;
 
 /** Returns the figures of the run in virtual time, and its first problem. */
 export async function simulateLargeCluster(seed: number, workers: number, onLog?: (line: LogLine) => void) {
@@ -23,7 +24,11 @@ export async function simulateLargeCluster(seed: number, workers: number, onLog?
     const { world, state } = cluster;
     const lost = new Set<string>();
     watchLiveNodes(cluster, (name) => lost.add(name));
-    world.onLog.push(({ source, fields: { code } }) => {
+    // Also by a worker, whose verdicts never reach the API.
+    const accused = new Set<unknown>();
+    world.onLog.push(({ source, fields: { code, peer, to } }) => {
+      if (code === 'LivenessChanged' && to === 'dead' && accused.add(peer).size > cluster.nodes.filter(isOff).length)
+        world.fail('no live node is declared dead', `${peer}, by ${source}`);
       if (String(code).startsWith('exit: ')) world.fail('no daemon exits', `${source}: ${code}`);
     });
 
@@ -41,10 +46,7 @@ export async function simulateLargeCluster(seed: number, workers: number, onLog?
     first.config.cluster.podCidr = '10.128.0.0/12';
     first.start();
     await cluster.until(() => first.isReady, readyMs);
-    for (let count = 1; count < voters + workers; count++) {
-      await cluster.join(cluster.install(), first, count >= voters);
-      await cluster.sleep(joinEveryMs);
-    }
+    for (let count = 1; count < voters + workers; count++) await cluster.join(cluster.install(), first, count >= voters);
     if (!(await cluster.until(() => state.list(nodes).filter(isReady).length === voters + workers, readyMs)))
       world.fail('convergence', 'not all nodes are Ready');
     figures.readyMs = Math.round(world.nowMs);

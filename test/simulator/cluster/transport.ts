@@ -15,6 +15,8 @@ const redialMs = { min: 100, max: 3_000 };
 const dialTimeoutMs = 3_000;
 const staggerMs = 300;
 const handshakeTrips = 4;
+/** Gossipsub sends a peer's own messages over all links, but forwards only to its mesh. */
+const gossipMeshMax = 12;
 
 const reset = () => new TransportError('StreamReset', 'the stream was reset');
 
@@ -107,7 +109,7 @@ export class SimTransport implements t.Transport {
 
   #spread(topic: string, from: string, data: Uint8Array): void {
     this.#seenGossip.add(data);
-    for (const end of this.#links.values()) {
+    for (const end of this.#links.values().take(from === this.id ? this.#links.size : gossipMeshMax)) {
       this.#deliver(end, (other) => {
         if (other.#seenGossip.has(data)) return;
         other.#seenGossip.add(data);

@@ -118,6 +118,16 @@ test('a live node without a link to this one is about to lose its lease, unless 
   await gossip.stop();
 });
 
+test('a forwarded heartbeat of an unknown worker is neither judged nor listed in own heartbeats', async () => {
+  const { gossip, pass, heard, greetings } = loop(['b', 'c']);
+  assert.not(heard('z', 1, {}));
+  await pass(30_000);
+  gossip.greet('b');
+  const { heardMs } = decodeHeartbeat(greetings.at(-1)!.subarray(1));
+  assert.equal([gossip.isDead('z'), Object.keys(heardMs)], [false, []]);
+  await gossip.stop();
+});
+
 test('a node that greets over its new link is alive, before gossip has reached it', async () => {
   const { gossip, pass } = loop(['b']);
   for (let polls = 0; !gossip.isDead('b') && polls < 200; polls++) await pass(250);
