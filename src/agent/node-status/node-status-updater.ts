@@ -79,8 +79,8 @@ export interface NodeFacts {
 const pollIntervalMs = 10_000;
 /** How often the pod network polls state that sends no notification, such as whether direct routes still work. */
 const repairIntervalMs = 30_000;
-/** Changes of Nodes arrive in bursts, and each pass goes over all Nodes. */
-const batchMs = 10;
+/** Changes of Nodes arrive in bursts, and each pass goes over all Nodes. So the wait grows with their number. */
+const batchMsOf = (peers: number) => Math.max(10, peers / 2);
 const retryMsMin = 200;
 const retryMsMax = 5_000;
 
@@ -107,6 +107,7 @@ export class NodeStatusUpdater {
   #node: Node;
   #loops: Promise<void>[] = [];
   #batch: Timer | undefined;
+  #peerCount = 0;
   #poller: RepeatingTask | undefined;
   #repair: RepeatingTask | undefined;
 
@@ -137,7 +138,7 @@ export class NodeStatusUpdater {
       this.#waker.wake();
     });
     this.nodes.onChange(() => {
-      this.#batch ??= clock.setTimer(batchMs, () => {
+      this.#batch ??= clock.setTimer(batchMsOf(this.#peerCount), () => {
         this.#batch = undefined;
         this.#waker.wake();
       });
@@ -330,6 +331,7 @@ export class NodeStatusUpdater {
     }
     if (this.nodes.isSynced) {
       const peers = peersOf(this.nodes.list(), options.nodeName);
+      this.#peerCount = peers.length;
       const peersJson = JSON.stringify(peers);
       if (peersJson !== this.#appliedPeers) await network.setPeers(peers);
       this.#appliedPeers = peersJson;
