@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { isReady } from '../../../src/machinery/conditions.ts';
-import { pods, statefulSets } from '../../../src/machinery/resources.ts';
+import { nodes, pods, statefulSets } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { containerHooks, containerSpec, heldBy, nodeOf, runningContainers } from '../../simulator/agent/index.ts';
 import { watchContainers } from '../../simulator/aspects/invariants/containers.ts';
@@ -56,6 +56,29 @@ test('the IP address of a pod is released although it ended before the pod netwo
     assert.ok(await cluster.until(() => pod().status?.phase === 'Succeeded', timeoutMs));
     await cluster.until(() => heldBy(host).length === 0, timeoutMs);
     assert.equal(heldBy(host), []);
+  }));
+
+test('a pod does not run without an IP address after an eviction that a full disk has interrupted', () =>
+  withCluster(1, async (cluster) => {
+    const { state } = cluster;
+    const problems = watchContainers(cluster, new Set());
+    // A worker, since a voter's daemon would exit.
+    const worker = cluster.install();
+    const { host, name: nodeName } = worker;
+    await cluster.join(worker, cluster.leader, true);
+    await eventually(cluster, () => state.get(nodes, nodeName));
+    const spec = { nodeName, containers: [containerSpec()] };
+    await cluster.client(cluster.leader!).create(pods, { metadata: { name: 'evicted', namespace: 'default' }, spec });
+    await eventually(cluster, () => isReady(state.get(pods, 'default/evicted')!));
+    await eventually(cluster, () => {
+      // Also after the daemon has released its reserve.
+      host.disk.freeBytes = 0;
+      return nodeOf(host).podIps.size === 0;
+    });
+    [...host.processes].find(({ name }) => name.endsWith('/agent'))!.kill();
+    host.disk.freeBytes = undefined;
+    await cluster.sleep(30_000);
+    assert.equal(problems(), []);
   }));
 
 for (const restartPolicy of ['OnFailure', 'Never'] as const) {

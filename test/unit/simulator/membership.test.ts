@@ -79,4 +79,21 @@ test('two voters that were cut off together and dismissed meanwhile learn of it,
     await membersWhen(cluster, (members) => votersOf(members).length === 5);
   }));
 
+test('a voter whose disk image is from its time as a worker catches up', () =>
+  withCluster(4, async (cluster) => {
+    const node = nodeOf(cluster, await membersWhen(cluster, isWhole), 'voter');
+    async function become(role: string, change: 'promote' | 'demote'): Promise<void> {
+      await cluster.call(cluster.leader, `POST /members/${change}`, { name: node.name });
+      await membersWhen(cluster, (members) => members.some((member) => member.name === node.name && member.role === role));
+      await cluster.sleep(5_000);
+    }
+    await become('client', 'demote');
+    const image = node.host.disk.takeImage();
+    await become('voter', 'promote');
+    node.host.powerOff();
+    node.host.disk.putBack(image);
+    node.boot();
+    await eventually(cluster, () => cluster.servers.includes(node) && node.isReady);
+  }));
+
 test.run();

@@ -2,10 +2,35 @@
 import '../../simulator/kernel/index.ts';
 import { test } from 'uvu';
 import { seededRandom } from '../../../src/lib/random.ts';
+import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
+import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { containerHooks, runningContainers } from '../../simulator/agent/index.ts';
+import type { SimCluster } from '../../simulator/cluster/cluster.ts';
+import type { SimNode } from '../../simulator/cluster/node.ts';
 import { volumes } from '../../simulator/volumes/index.ts';
+import { VolumeUsers } from '../../simulator/volumes/users.ts';
 import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
+
+interface LocalVolume {
+  node: SimNode;
+  others: SimNode[];
+  users: VolumeUsers;
+  volume: () => PersistentVolume;
+}
+
+/** Runs `story` while a pod writes to a `local` volume. Then the volume must converge. */
+const withLocalVolume = (story: (cluster: SimCluster, local: LocalVolume) => Promise<void>) =>
+  withCluster(3, async (cluster) => {
+    const aspect = volumes.create(cluster);
+    await aspect.actions['volume: create'](seededRandom(1));
+    await eventually(cluster, () => runningContainers(cluster.world).length > 0);
+    await cluster.sleep(2_000);
+    const node = cluster.nodes.find(({ host }) => host === runningContainers(cluster.world)[0]!.host)!;
+    const users = new VolumeUsers(cluster);
+    await story(cluster, { node, others: cluster.nodes.filter((one) => one !== node), users, volume: () => users.volumes[0]! });
+    await aspect.finish!();
+  });
 
 test("the writer's file is deleted just before the other replica is dropped: that one is kept, and the loss is reported", () =>
   passes({
@@ -35,6 +60,43 @@ test('a pod is replaced when the agent that fenced its volume dies before it has
     processOf('daemon').block(4_000);
     for (const heal of heals) heal();
     await aspect.finish!();
+  }));
+
+test('a node whose disk failed once gets a replica again as soon as its refusal ends', () =>
+  passes({
+    seed: 4100573,
+    nodes: 2,
+    witness: true,
+    steps: [
+      [45655, 'restore', 498250],
+      [48322, 'volume: set replicas', 324617],
+      [52603, 'volume: failed sync', 988872],
+    ],
+  }));
+
+test('a volume whose node is removed during a move is reported as lost', () =>
+  withLocalVolume(async (cluster, { node, others: [target], users, volume }) => {
+    node.isEnabled = false;
+    node.host.powerOff();
+    await cluster.sleep(10_000);
+    await eventually(cluster, () => users.move(seededRandom(1), volume(), target!.name));
+    await eventually(cluster, () => cluster.call(cluster.leader, 'POST /members/remove', { name: node.name }));
+  }));
+
+test('a volume moves back to a node whose disk image is from before the volume was replicated', () =>
+  withLocalVolume(async (cluster, { node, users, volume }) => {
+    const [random, record] = [seededRandom(1), () => replicaRecordOf(volume())];
+    const image = node.host.disk.takeImage();
+    await users.mirror(random, volume(), 3);
+    await eventually(cluster, () => record()?.current.length === 3);
+    node.host.powerOff();
+    await eventually(cluster, () => (record()?.writer ?? node.name) !== node.name);
+    node.host.disk.putBack(image);
+    node.boot();
+    // The node rejoins and restarts as a voter, which would cancel a move.
+    await cluster.sleep(10_000);
+    await eventually(cluster, () => users.move(random, volume(), node.name));
+    await eventually(cluster, () => runningContainers(cluster.world).some(({ host }) => host === node.host));
   }));
 
 test.run();
