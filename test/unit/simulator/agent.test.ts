@@ -13,6 +13,7 @@ import { watchContainers } from '../../simulator/aspects/invariants/containers.t
 import { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { World } from '../../simulator/kernel/index.ts';
+import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
 const timeoutMs = 30_000;
@@ -137,6 +138,33 @@ test('an agent that stalls past its lease does not start the container that it w
     heal();
     await cluster.sleep(30_000);
     assert.equal(heldBy(node.host), []);
+  }));
+
+test('a pod whose token is due a fraction of a millisecond later does not spin', () =>
+  passes({
+    seed: 5001047,
+    nodes: 2,
+    witness: true,
+    steps: [
+      [5363, 'power loss', 557496],
+      [6258, 'scale', 545350],
+      [6848, 'slow disk', 249912],
+      [9583, 'scale', 197728],
+      [9644, 'one-way partition', 97626],
+      [10339, 'upgrade', 172569],
+      [14716, 'starved CPU', 589543],
+      [14900, 'crash', 727761],
+      [20620, 'volume: lost file', 866506],
+      [22113, 'power loss', 27926],
+      [22956, 'crash', 55300],
+      [24105, 'one-way partition', 333215],
+      [24539, 'power loss', 79698],
+      [32365, 'volume: process pause', 549192],
+      [38528, 'loss and delay', 354466],
+      [38808, 'volume: failed sync', 140147],
+      [44353, 'join', 794429],
+      [48795, 'rotate keys', 731335],
+    ],
   }));
 
 test.run();

@@ -99,4 +99,16 @@ test('a volume moves back to a node whose disk image is from before the volume w
     await eventually(cluster, () => runningContainers(cluster.world).some(({ host }) => host === node.host));
   }));
 
+test('writes go on when a paused agent wakes up after its daemon was replaced', () =>
+  withLocalVolume(async (cluster, { others, users, volume }) => {
+    const node = others.find((one) => one !== cluster.leader)!;
+    [...node.host.processes].find(({ name }) => name.endsWith('/agent'))!.pause(15_000);
+    await users.mirror(seededRandom(1), volume(), 3);
+    await cluster.sleep(1_000);
+    node.daemon!.kill();
+    await cluster.sleep(8_000);
+    await users.move(seededRandom(1), volume(), node.name);
+    await cluster.sleep(15_000);
+  }));
+
 test.run();
