@@ -38,4 +38,19 @@ test('a rollout does not delete pods that became ready while the leader stalled'
     ],
   }));
 
+test('a follower that lags behind a new quota admits no pod beyond it', () =>
+  passes({
+    seed: 5001008,
+    nodes: 2,
+    witness: true,
+    steps: [
+      [0, 'push manifests', 16639],
+      [16022, 'push manifests', 74613],
+      [16156, 'join', 444883],
+      [16560, 'volume: move', 128582],
+      [18591, 'loss and delay', 367131],
+      [19971, 'exceed quota', 412480],
+    ],
+  }));
+
 test.run();
