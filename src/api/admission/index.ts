@@ -13,6 +13,7 @@ import { deviceAdminAccess, deviceClaimStatus } from './device-claims.ts';
 import { deviceOwners } from './device-owners.ts';
 import { dialectWarnings } from './dialect-warnings.ts';
 import { limitRanger } from './limit-ranger.ts';
+import { namespaceLimits } from './namespace-limits.ts';
 import { nodeRestriction } from './node-restriction.ts';
 import { persistentVolumeClaimResize } from './persistent-volume-claim-resize.ts';
 import { podCertificates } from './pod-certificates.ts';
@@ -30,9 +31,13 @@ import type { AdmissionPlugin } from './types.ts';
 
 export { AdmissionChain } from './chain.ts';
 
-/** NamespaceLifecycle is not in the list: create.ts calls namespace-lifecycle.ts before all plugins. */
+/**
+ * NamespaceLifecycle is not in the list: creation.ts calls namespace-lifecycle.ts before all plugins. `namespaceLimits` reads its
+ * revision before any limit is checked.
+ */
 const builtIn: readonly AdmissionPlugin[] = [
   nodeRestriction,
+  namespaceLimits,
   limitRanger,
   serviceAccount,
   podSecurity,

@@ -11,24 +11,19 @@ import type { GroupResource } from '../../machinery/status.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { groupResource } from '../objects/kind-table.ts';
-import { encodeObject, namespaceKey, objectOf, parseValue, prefixOf } from '../objects/stored-objects.ts';
-import { isAbout, isPodResize, refusal } from './lookups.ts';
+import { encodeObject, objectOf, parseValue, prefixOf } from '../objects/stored-objects.ts';
+import { refusal } from './lookups.ts';
+import { mayGrowUsage } from './namespace-limits.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from './types.ts';
-
-/** Kinds whose usage can grow by an update. */
-const growing = ['pods', 'services', 'persistentvolumeclaims'];
 
 /** StatusError 403 when a quota would be exceeded, or when it limits a resource that the pod does not declare. */
 export const resourceQuota: AdmissionPlugin = {
   name: 'ResourceQuota',
   handles(request) {
     const { operation, target } = request;
-    if (isPodResize(request)) return true;
-    if (target.namespace === undefined || target.subresource) return false;
-    return operation === 'CREATE' || growing.some((plural) => isAbout(request, '', plural, ['UPDATE']));
+    return operation === 'CREATE' ? target.namespace !== undefined && !target.subresource : mayGrowUsage(request);
   },
   validate(request, context) {
-    if (isAbout(request, '', 'resourcequotas', ['CREATE'])) rewriteNamespace(request, context);
     const { records } = context.store.list(`/registry/core/resourcequotas/${request.target.namespace}/`);
     if (records.length === 0) return;
     const of = groupResource(request.target.resolved.kind);
@@ -37,15 +32,6 @@ export const resourceQuota: AdmissionPlugin = {
     for (const record of mine) charge(request, context, record, of);
   },
 };
-
-/**
- * Every creation, also this one, is conditional on its namespace's revision. A new revision keeps a peer that has not applied the
- * quota yet from creating objects without it.
- */
-function rewriteNamespace({ target, with: { operations } }: AdmissionRequest, { store }: AdmissionContext): void {
-  const record = store.get(namespaceKey(target.namespace ?? ''));
-  if (record) operations.push({ type: 'put', key: record.key, value: record.value });
-}
 
 function demandAmounts(request: AdmissionRequest, record: StoreRecord): void {
   const { metadata, spec } = objectOf(record) as ResourceQuota;

@@ -99,7 +99,8 @@ export const workloads = defineAspect(weights, (cluster) => {
     const { namespace, quota, pod } = limited;
     cluster.note(`creates pods in the namespace ${namespace}`);
     await send(random, (api, signal) => api.create(r.namespaces, { metadata: { name: namespace } }, { signal }));
-    await send(random, (api, signal) => api.create(r.resourceQuotas, quota, { signal }));
+    const created = await send(random, (api, signal) => api.create(r.resourceQuotas, quota, { signal }));
+    if (created) world.count('user: creates a ResourceQuota');
     await remove(random, r.pods, pick(random, state.list(r.pods, namespace)));
     await cluster.sleep(random.int(1_000));
     await Promise.all([1, 2, 3].map(() => send(random, (api, signal) => api.create(r.pods, pod, { signal }))));

@@ -36,17 +36,6 @@ test('of 50 concurrent creations, exactly as many pass as the quota allows', asy
   assert.is((await client.list(r.pods, { namespace })).items.length, 20);
 });
 
-test('a pod that was admitted before its peer knew of a new quota is checked again', async () => {
-  const { store, make, run } = await admissionWorld();
-  const write = store.write.bind(store);
-  store.write = async (...words) => {
-    store.write = write;
-    await make('ResourceQuota', quota({ pods: '0' }));
-    return write(...words);
-  };
-  assert.ok(isReason(await run(podOf('a')).catch((error) => error), 'Forbidden'));
-});
-
 test('a writer on another peer that was quicker is counted', async () => {
   const { client, store, make, run, refusedWith } = await admissionWorld();
   await make('ResourceQuota', quota({ pods: '2' }));
