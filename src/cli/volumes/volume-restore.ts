@@ -8,7 +8,6 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/ki
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from '../../machinery/resources.ts';
 import { isReason } from '../../machinery/status.ts';
-import { backupSeries } from '../../machinery/volumes/backups.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
 import {
   awaitsBackup,
@@ -125,8 +124,8 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     if (!isNode(node)) throw commandFailed(`node ${node} not found: choose one from kubectl get nodes with --to`);
     const record = replicaRecordOf(volume);
     const imported = record && replicaRecordText(importedReplica(record, node, new Date().toISOString()));
-    // A move that the loss has interrupted would resume with other data. The new series tells its target to keep a complete copy.
-    const annotations = { ...noMove, [backupSeries]: randomUUID(), ...(imported && { [replicaRecordAnnotation]: imported }) };
+    // A move that the loss has interrupted would resume with other data.
+    const annotations = { ...noMove, ...(imported && { [replicaRecordAnnotation]: imported }) };
     if (node !== before || record) {
       const patch = { metadata: { annotations }, spec: { nodeAffinity: onNode(node) } };
       await client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);

@@ -20,7 +20,7 @@ export const backupWanted = 'kontiki.io/backup';
 export const backedUp = 'kontiki.io/backed-up';
 /**
  * A random value that a lost volume gets with an import. Retention applies to each series by itself, so a cluster that was restored from a
- * snapshot, as in a drill, never deletes the backups of the original one. Nodes also keep the copies of a move from an earlier series.
+ * snapshot, as in a drill, never deletes the backups of the original one.
  */
 export const backupSeries = 'kontiki.io/backup-series';
 

@@ -166,7 +166,11 @@ for (let round = 0; round < rounds; round++) {
       const devices = loops.split('\n').filter((line) => line.includes(lab.dir));
       const volumes = (await lab.ok(['get', 'pv', '-o', 'name'])).trim();
       const found = { files, devices: devices.length, volumes };
-      assert.equal(found, { files: [`${to}/${name}.ext4`], devices: 1, volumes: `persistentvolume/${name}` });
+      assert.equal(found, {
+        files: [`${to}/${name}.ext4`, `${to}/${name}.ext4.lineage`],
+        devices: 1,
+        volumes: `persistentvolume/${name}`,
+      });
       return true;
     });
   });

@@ -10,6 +10,7 @@ import {
   readFileSync,
   rmSync,
   statfsSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -58,6 +59,7 @@ test.before(async () => {
       const [, , name = '', what] = pathname.split('/');
       const { moves } = nodes.get(node)!.volumes;
       if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
+      if (what === 'lineage') return Readable.from([JSON.stringify(await moves.lineage(name))]);
       const file = await moves.open(name);
       return Readable.from(volumeAnswer(file, what, searchParams, signal)!, { objectMode: false }).on('close', () =>
         file.close(),
@@ -87,7 +89,8 @@ const volumeNamed = (name: string) => client.find(persistentVolumes, name);
 const annotations = (name: string) => volumeNamed(name)?.metadata.annotations ?? {};
 const annotate = (name: string, changed: object) =>
   client.patch(persistentVolumes, name, 'merge', { metadata: { annotations: changed } });
-const filesOf = (node: string) => readdirSync(nodes.get(node)!.dir).sort();
+const allFilesOf = (node: string) => readdirSync(nodes.get(node)!.dir).sort();
+const filesOf = (node: string) => allFilesOf(node).filter((file) => !file.endsWith('.lineage'));
 
 async function volume(name: string, more: Record<string, string> = {}, storage = '32Mi'): Promise<void> {
   const spec = { capacity: { storage }, csi: localSource(name, 'one'), nodeAffinity: onNode('one') };
@@ -145,7 +148,7 @@ test("writes during a volume's copy arrive, and a half-moved volume is never mou
   const there = await mounted('two', 'db');
   assert.is(readFileSync(join(there, 'log'), 'utf8'), numbers(count));
   await removeTree(there, executor);
-  await until('the space is given back', () => filesOf('one').length === 0);
+  await until('the space is given back', () => allFilesOf('one').length === 0);
   assert.is(filesOf('two').join(), 'db.ext4');
 });
 
@@ -204,6 +207,26 @@ test('a move that is called off at its last step leaves the volume as it was', a
   await until('awake again', () => filesOf('one').join() === 'stays.ext4' && filesOf('two').join() === 'db.ext4');
 });
 
+test('a node with a stale view of a move does not copy over its verified copy', async () => {
+  const file = join(nodes.get('two')!.dir, 'done.ext4.copied');
+  await volume('done');
+  await until('made', () => annotations('done')[localSize]);
+  await annotate('done', { [moveTarget]: 'two' });
+  await until('all copied', () => annotations('done')[moveStep] === 'verified');
+  const [verified, { ctimeMs }, { get }] = [volumeNamed('done'), statSync(file), client];
+  let asked = 0;
+  client.get = (async () => ++asked && verified) as never;
+  try {
+    await annotate('done', { [moveStep]: 'resting' });
+    await until('it has asked or copied', () => asked > 0 || annotations('done')[moveStep] === 'verified');
+    assert.is(statSync(file).ctimeMs, ctimeMs);
+  } finally {
+    client.get = get;
+  }
+  await client.delete(persistentVolumes, 'done');
+  for (const node of nodes.keys()) await diskOf(node).remove('done', { type: 'command', command: 'test' });
+});
+
 test('a node with a stale view confirms it before deleting a quiesced volume', async () => {
   const { dir } = nodes.get('one')!;
   const spec = { capacity: { storage: '32Mi' }, csi: localSource('late', 'one'), nodeAffinity: onNode('two') };
@@ -235,6 +258,7 @@ test('a node with a stale view confirms it before deleting a quiesced volume', a
     client.get = get;
   }
   writeFileSync(join(nodes.get('two')!.dir, 'late.ext4'), 'arrived');
+  for (const node of nodes.values()) writeFileSync(join(node.dir, 'late.ext4.lineage'), 'same');
   await annotate('late', { again: 'true' });
   await until('it is elsewhere indeed', () => !filesOf('one').includes('late.ext4.resting'));
 });

@@ -70,6 +70,7 @@ async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> 
   if (!agents.has(node)) throw new Error(`${node} does not answer`);
   const { moves } = agent(node).volumes;
   if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
+  if (what === 'lineage') return Readable.from([JSON.stringify(await moves.lineage(name))]);
   const file = await moves.open(name);
   return Readable.from(volumeAnswer(file, what, searchParams, signal)!).on('close', () => file.close());
 }
@@ -126,6 +127,10 @@ function restored(name: string, node: string, more: Record<string, string> = {},
   });
 }
 
+function setLineage(name: string, ...nodes: string[]): void {
+  for (const node of nodes) writeFileSync(fileOn(node, `${name}.ext4.lineage`), 'before');
+}
+
 async function putInTrash(node: string, handle: string, content: Buffer): Promise<void> {
   writeFileSync(fileOn(node, `${handle}.ext4`), content);
   assert.ok(await agent(node).disk.moveToTrash(handle, { volume: handle, retentionMs: 3_600_000 }));
@@ -140,6 +145,7 @@ for (const kind of ['resting', 'copied']) {
     await until('it has asked twice', () => !existsSync(file) || asked.filter((path) => path.includes(kind)).length > 1);
     assert.ok((await leftOn('two')).includes(kind));
     writeFileSync(fileOn('one', `${kind}.ext4`), 'another one');
+    setLineage(kind, 'one', 'two');
     await client.patch(persistentVolumes, kind, 'merge', { spec: { nodeAffinity: onNode('one') } });
     await until('it is superseded', () => !existsSync(file));
     assert.equal(orphansOn('two', kind), []);
@@ -149,6 +155,7 @@ for (const kind of ['resting', 'copied']) {
     const name = `${kind}-before-import`;
     const file = fileOn('two', `${name}.ext4.${kind}`);
     writeFileSync(file, 'newer than the backup');
+    setLineage(name, 'one', 'two');
     await restored(name, 'one');
     const { volumes } = agent('one');
     await until('it is lost', () => isMissing(volumes.volumes.get(undefined, name)!));
@@ -156,17 +163,41 @@ for (const kind of ['resting', 'copied']) {
     await until('it is set aside', () => !existsSync(file));
     assert.equal(orphansOn('two', name), ['newer than the backup']);
   });
+
+  test(`a ${kind} file is kept although the PersistentVolume is from before the import`, async () => {
+    const name = `${kind}-unrecorded-import`;
+    const file = fileOn('two', `${name}.ext4.${kind}`);
+    writeFileSync(file, 'newer than the backup');
+    setLineage(name, 'two');
+    writeFileSync(fileOn('one', `${name}.ext4`), 'the backup');
+    await restored(name, 'one');
+    await until('it is set aside', () => !existsSync(file));
+    assert.equal(orphansOn('two', name), ['newer than the backup']);
+  });
+
+  test(`a ${kind} file from before an import is kept when the volume moves to its node`, async () => {
+    const name = `${kind}-moved-onto`;
+    writeFileSync(fileOn('two', `${name}.ext4.${kind}`), 'newer than the backup');
+    setLineage(name, 'two');
+    writeFileSync(fileOn('one', `${name}.ext4`), Buffer.alloc(mebibyte, 1));
+    await restored(name, 'one', { [moveTarget]: 'two' });
+    await finishMove(name, 'two');
+    await until('it has arrived', () => existsSync(fileOn('two', `${name}.ext4`)));
+    assert.equal(orphansOn('two', name), ['newer than the backup']);
+  });
 }
 
-test('a move after an import leaves no orphan', async () => {
-  const name = 'moved-after-import';
-  writeFileSync(fileOn('one', `${name}.ext4`), Buffer.alloc(mebibyte, 1));
-  await restored(name, 'one', { [backupSeries]: 'imported', [moveTarget]: 'two' });
+async function finishMove(name: string, to: string): Promise<void> {
   await until('it is verified', async () => moveOf(await get(name))?.step === 'verified');
-  const switched = { metadata: { annotations: noMove }, spec: { nodeAffinity: onNode('two') } };
-  await client.patch(persistentVolumes, name, 'merge', switched);
-  await until('the source has dropped it', () => !existsSync(fileOn('one', `${name}.ext4.resting`)));
-  assert.equal(orphansOn('one', name), []);
+  await client.patch(persistentVolumes, name, 'merge', { metadata: { annotations: noMove }, spec: { nodeAffinity: onNode(to) } });
+}
+
+test('a move leaves no orphan', async () => {
+  const name = 'moved-once';
+  writeFileSync(fileOn('one', `${name}.ext4`), Buffer.alloc(mebibyte, 1));
+  await restored(name, 'one', { [moveTarget]: 'two' });
+  await finishMove(name, 'two');
+  await until('the source has dropped it', () => !readdirSync(fileOn('one', '')).some((file) => file.startsWith(name)));
 });
 
 test('a move that has ended since is called off, and its file is listed and can be purged', async () => {

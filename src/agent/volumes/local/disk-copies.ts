@@ -1,17 +1,20 @@
 /**
  * The files of volumes that move between nodes: `.copying` while being written, `.copied` when complete, and `.resting` on the
  * source, where it can no longer be mounted. All are next to the volumes of local-disk.ts.
+ *
+ * `.lineage` has a random id that a volume gets with its first move, and that all its copies inherit. An import drops it, since the
+ * imported file may be older than these copies. So a volume supersedes only copies of its own lineage.
  */
 
 import { randomUUID } from 'node:crypto';
-import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData } from '../../../lib/removal.ts';
 import { sync } from '../../../lib/sync.ts';
 import { AgentError } from '../../errors.ts';
 import type { Executor } from '../../host/types.ts';
-import { sizeOf, unfinishedGrowth } from './volume-files.ts';
+import { ignoreMissing, sizeOf, unfinishedGrowth } from './volume-files.ts';
 
 export interface DiskCopiesOptions {
   executor: Executor;
@@ -42,6 +45,39 @@ export class DiskCopies {
     if (await sizeOf(`${file}.copied`)) await rename(`${file}.copied`, copying);
     if (((await sizeOf(copying)) ?? 0) < bytes) await this.#options.extend(copying, bytes);
     return open(copying, 'r+');
+  }
+
+  /** The lineage of the volume on this node's disk, which gets one if it has none. */
+  async ensureLineage(handle: string): Promise<string> {
+    const known = await this.#lineageOf(handle);
+    if (known) return known;
+    const lineage = randomUUID();
+    await this.#writeLineage(handle, lineage);
+    return lineage;
+  }
+
+  /** Whether this node's files of the volume have this lineage. An unknown one never matches. */
+  async hasLineage(handle: string, lineage: string | undefined): Promise<boolean> {
+    return lineage !== undefined && lineage === (await this.#lineageOf(handle));
+  }
+
+  /** Prepares for a copy of this lineage. Complete files of another one are kept as orphaned volumes. */
+  async inherit(handle: string, lineage: string | undefined): Promise<void> {
+    if (await this.hasLineage(handle, lineage)) return;
+    await this.#orphan(this.#options.fileOf(handle));
+    await this.orphanCopies(handle);
+    await this.#writeLineage(handle, lineage ?? '');
+  }
+
+  async #lineageOf(handle: string): Promise<string | undefined> {
+    return readFile(`${this.#options.fileOf(handle)}.lineage`, 'utf8').catch(ignoreMissing);
+  }
+
+  async #writeLineage(handle: string, lineage: string): Promise<void> {
+    const file = `${this.#options.fileOf(handle)}.lineage`;
+    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+    await writeFile(file, lineage, { flush: true });
+    await sync(dirname(file));
   }
 
   /** AgentError 'Volume' when the disk has less free space for copies. */
@@ -117,19 +153,18 @@ export class DiskCopies {
     await this.dropUnfinished(handle);
   }
 
-  /** Keeps the complete copies as orphaned volumes, and deletes the unfinished one. */
+  /** Keeps the complete copies as orphaned volumes. */
   async orphanCopies(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
     for (const kind of ['copied', 'resting'])
-      await this.#keepAsOrphan(file, `${file}.${kind}`, 'kept a copy of a volume from before its import');
-    await this.dropUnfinished(handle);
+      await this.#keepAsOrphan(file, `${file}.${kind}`, 'kept a copy of a volume that may have data which the volume lacks');
   }
 
-  /** Deletes the unfinished copy, and keeps complete ones. */
+  /** Deletes the unfinished copy and the lineage, and keeps complete copies. */
   async dropUnfinished(handle: string): Promise<void> {
     const file = this.#options.fileOf(handle);
     // It may have moved away again before it was ever mounted.
-    for (const scratch of [`${file}.copying`, unfinishedGrowth(file)]) await rm(scratch, { force: true });
+    for (const scratch of [`${file}.copying`, `${file}.lineage`, unfinishedGrowth(file)]) await rm(scratch, { force: true });
   }
 
   async #remove(file: string, reason: RemovalReason): Promise<void> {
@@ -148,6 +183,8 @@ export class DiskCopies {
     if (!(await sizeOf(file))) return;
     const kept = volumeFile.replace(/\.(ext4|raw)$/, `-orphan-${randomUUID().slice(0, 8)}.$1`);
     await rename(file, kept);
+    // Otherwise a power failure could leave it under its old name, beside a new lineage.
+    await sync(dirname(file));
     this.#options.logger.warn({ file, kept }, message);
   }
 }

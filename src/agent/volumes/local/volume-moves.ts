@@ -1,7 +1,7 @@
 /** This node's side of volume moves, as source and as target: see src/machinery/volumes/moving.ts. */
 
 import type { FileHandle } from 'node:fs/promises';
-import { buffer } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import type { Clock } from '../../../lib/clock.ts';
 import { writeAll } from '../../../lib/file-bytes.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -11,7 +11,6 @@ import { WorkQueue } from '../../../machinery/client/work-queue.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
 import { ifFound, notFound } from '../../../machinery/status.ts';
-import { backupSeries } from '../../../machinery/volumes/backups.ts';
 import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing } from '../../../machinery/volumes/lost.ts';
 import { type Move, moveOf, moveStep, noMove } from '../../../machinery/volumes/moving.ts';
@@ -45,14 +44,14 @@ const restRetryMs = 300;
 /** The limit on concurrent moves to this node. */
 const movesAtOnce = 2;
 
-/** Undefined unless a file was imported into the volume. */
-const lastImportOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[backupSeries];
+function isAtStep(volume: PersistentVolume, { to, step }: Move): boolean {
+  const move = moveOf(volume);
+  return move?.to === to && move.step === step;
+}
 
 export class VolumeMoves {
   readonly #options: VolumeMovesOptions;
   readonly #queue: WorkQueue;
-  /** By handle, the last import before this node's complete copy. After a restart it is unknown, which only keeps more. */
-  readonly #copiedAfter = new Map<string, string | undefined>();
 
   constructor(options: VolumeMovesOptions) {
     const { clock, logger, volumes } = options;
@@ -90,6 +89,14 @@ export class VolumeMoves {
     return local?.node === nodeName && has(local.handle);
   }
 
+  /** Answers a node that is about to replace or delete its copy. StatusError 404 for a volume that is not here. */
+  async lineage(name: string): Promise<string> {
+    const { volumes, copies } = this.#options;
+    const volume = volumes.get(undefined, name);
+    if (!volume || !(await this.isStored(name))) throw notFound(persistentVolumes, name);
+    return copies.ensureLineage(localVolumeOf(volume)!.handle);
+  }
+
   async #reconcile(name: string, signal: AbortSignal): Promise<void> {
     const { volumes, nodeName, copies, client, annotate, warn, has } = this.#options;
     const volume = volumes.get(undefined, name);
@@ -108,7 +115,6 @@ export class VolumeMoves {
       }
       if (move.step !== 'copied') return;
       if (!(await copies.rest(local.handle))) return this.#queue.addAfter(name, restRetryMs);
-      this.#copiedAfter.set(local.handle, lastImportOf(volume));
       return annotate(volume, { [moveStep]: 'resting' });
     }
     if (!(await copies.isResting(local.handle))) return;
@@ -119,7 +125,7 @@ export class VolumeMoves {
 
   /**
    * A restored PersistentVolume may name a node that no longer has the volume. So a complete copy is deleted only once that node
-   * confirms it. A copy from before an import is never deleted, since the imported file may be older.
+   * confirms it, and only if it has the volume's lineage.
    */
   async #dropCopies(name: string, handle: string, signal: AbortSignal): Promise<void> {
     const { nodeName, copies, client, read } = this.#options;
@@ -131,9 +137,14 @@ export class VolumeMoves {
     const answer = await buffer(await read(node, `/volumes/${name}/stored`, signal));
     // The queue retries with backoff.
     if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}; keeping the local copy`);
-    if (lastImportOf(now) !== this.#copiedAfter.get(handle)) await copies.orphanCopies(handle);
-    else await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
-    this.#copiedAfter.delete(handle);
+    if (!(await copies.hasLineage(handle, await this.#lineageOn(node, name, signal)))) await copies.orphanCopies(handle);
+    await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
+  }
+
+  /** Undefined when that node does not have the volume, or runs a release without lineages. */
+  async #lineageOn(node: string, name: string, signal: AbortSignal): Promise<string | undefined> {
+    const answer = await ifFound(this.#options.read(node, `/volumes/${name}/lineage`, signal));
+    return answer && (JSON.parse(await text(answer)) as string);
   }
 
   /** If the volume's node had lost it or was removed, nothing has reached the trash. A complete copy then stays as an orphan. */
@@ -146,14 +157,18 @@ export class VolumeMoves {
   }
 
   async #copy(volume: PersistentVolume, move: Move, signal: AbortSignal): Promise<void> {
-    const { copies, annotate, warn, read } = this.#options;
+    const { copies, annotate, warn, read, client } = this.#options;
     const { handle } = localVolumeOf(volume)!;
     if (move.step === 'copied' || move.step === 'verified') return;
+    // The informer cache may be stale. A verified copy must stay complete, since the leader is about to make it the volume.
+    if (!isAtStep(await client.get(persistentVolumes, volume.metadata.name, { signal }), move)) return;
     const isResting = move.step === 'resting';
     // Copying again makes a complete copy an unfinished one, so the source must still have the volume.
     if (await copies.hasCopy(handle))
       await buffer(await read(move.from, `/volumes/${volume.metadata.name}/blocks?from=0&count=1`, signal));
+    const lineage = await this.#lineageOn(move.from, volume.metadata.name, signal);
     try {
+      await copies.inherit(handle, lineage);
       const size = Number(volume.metadata.annotations?.[localSize]);
       await using file = await copies.openCopy(handle, size);
       if (isResting) await this.#finish(file, volume, move.from, signal);
@@ -165,20 +180,10 @@ export class VolumeMoves {
       return annotate(volume, noMove);
     }
     // The move may have been cancelled meanwhile.
-    const now = this.#present(volume, move);
-    if (!now) return;
-    if (isResting) {
-      await copies.complete(handle);
-      this.#copiedAfter.set(handle, lastImportOf(volume));
-    }
+    const now = this.#options.volumes.get(undefined, volume.metadata.name);
+    if (!now || !isAtStep(now, move)) return;
+    if (isResting) await copies.complete(handle);
     await annotate(now, { [moveStep]: isResting ? 'verified' : 'copied' });
-  }
-
-  /** Undefined when the move is no longer at this step. */
-  #present({ metadata }: PersistentVolume, { to, step }: Move): PersistentVolume | undefined {
-    const now = this.#options.volumes.get(undefined, metadata.name);
-    const move = now && moveOf(now);
-    return move?.to === to && move.step === step ? now : undefined;
   }
 
   async #preCopy(file: FileHandle, volume: PersistentVolume, from: string, signal: AbortSignal): Promise<void> {

@@ -3,12 +3,10 @@ import * as assert from 'uvu/assert';
 import { kontikiProgram } from '../../../../src/cli/program.ts';
 import { nodes, persistentVolumeClaims, persistentVolumes } from '../../../../src/machinery/resources.ts';
 import { conflict, notFound } from '../../../../src/machinery/status.ts';
-import { backupSeries } from '../../../../src/machinery/volumes/backups.ts';
 import { localSize, localSource } from '../../../../src/machinery/volumes/local.ts';
-import { moveTarget } from '../../../../src/machinery/volumes/moving.ts';
 import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
 
-test('an import ends a move, starts a new series, and resends the file until the node knows of the loss', async () => {
+test('a file is resent until the node knows that the volume is lost', async () => {
   const claim = { metadata: { name: 'db', namespace: 'shop-space' }, spec: { volumeName: 'pv' } };
   const volume = { metadata: { name: 'pv', annotations: { [localSize]: '1' } }, spec: { csi: localSource('pv', 'gone') } };
   const behind = [notFound(persistentVolumes, 'pv').status, conflict(persistentVolumes, 'pv', 'it has content').status];
@@ -22,12 +20,10 @@ test('an import ends a move, starts a new series, and resends the file until the
     if (path.endsWith(`/${persistentVolumeClaims.resource}`)) return { items: [claim] };
     return path.endsWith(`/${nodes.resource}`) ? { items: [{ metadata: { name: 'new' } }] } : volume;
   };
-  await withMockApi(answer, async ({ cluster, write, asked }) => {
+  await withMockApi(answer, async ({ cluster, write }) => {
     const kubeconfig = write('config', kubeconfigOf('shop', cluster, { token: 'abc' }));
     const words = ['volume', 'import', 'db', write('db.raw', 'x'.repeat(4096)), '--block', '--to', 'new'];
     await kontikiProgram().parseAsync([...words, '--kubeconfig', kubeconfig], { from: 'user' });
-    const { annotations } = JSON.parse(asked.find(({ body }) => body !== '')!.body).metadata;
-    assert.equal([annotations[moveTarget], typeof annotations[backupSeries]], [null, 'string']);
   });
   assert.equal(sent, Array(3).fill('POST /api/v1/nodes/new/proxy/volumes/pv/backup'));
 });

@@ -17,8 +17,6 @@ export interface Asked {
   headers: IncomingHttpHeaders;
   /** The client's port, which identifies the connection. */
   from: number | undefined;
-  /** What has arrived so far. */
-  body: string;
 }
 
 export interface World {
@@ -49,17 +47,13 @@ export async function withMockApi(
   const tls = { ca: ca.ca, ...(await ca.issue('CN=server', ['api.example'])), requestCert: true };
   const server = createServer({ ...tls, rejectUnauthorized: false }, (request, response) => {
     const name = (request.socket as TLSSocket).getPeerCertificate().subject?.CN;
-    const one: Asked = {
+    asked.push({
       path: request.url ?? '',
       name: name as string | undefined,
       headers: request.headers,
       from: request.socket.remotePort,
-      body: '',
-    };
-    asked.push(one);
-    request.on('data', (piece) => {
-      one.body += piece;
     });
+    request.resume();
     const replyBody = typeof answer === 'function' ? answer(`${request.method} ${request.url}`) : answer;
     response.statusCode = 'code' in replyBody ? Number(replyBody.code) : 200;
     response.setHeader('content-type', 'application/json').end(JSON.stringify(replyBody));
