@@ -35,8 +35,9 @@ const zone: Element = ['Z07:00', /^(Z|[+-]\d\d:\d\d)/];
 const timeLayout: Element[] = [...dateAndTime, ['', /^([.,]\d+)?/], zone];
 const microTimeLayout: Element[] = [...dateAndTime, ['.000000', /^[.,]\d{6}/], zone];
 
-/** The fast path: every month has 28 days. */
-const usualTime = /^[12]\d{3}-(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{6})?Z$/;
+/** The fast path, for all days but February 29. */
+const usualTime =
+  /^[12]\d{3}-(?!02-(29|3)|(0[469]|11)-31)(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{6})?Z$/;
 const isUsual = (text: string, micro: boolean) => text.length === (micro ? 27 : 20) && usualTime.test(text);
 
 /** Go's error message for text that is not a valid Time or MicroTime. Undefined for valid text. */

@@ -14,7 +14,8 @@ export interface CallerTimeout {
 
 /** 0 when the caller sets no limit. StatusError 400 when it is not a duration in Go's format. */
 export function callerTimeoutMs(query: URLSearchParams): number {
-  const text = query.get('timeout') || '0';
+  const text = query.get('timeout');
+  if (!text) return 0;
   const nanos = parseGoDuration(text);
   if (nanos !== undefined) return Number(nanos) / 1e6;
   throw badRequest(`invalid timeout specified in the request URL - time: invalid duration ${JSON.stringify(text)}`);
