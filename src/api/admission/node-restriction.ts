@@ -85,14 +85,14 @@ type ProxyOptions = KubeObject & { path?: string };
 
 /** Whether the path names a volume that is migrating from the target node to the requesting node. */
 function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions, { store }: AdmissionContext): boolean {
-  const [, name, what, term] = /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica|stored)(?:\/(\d+))?$/.exec(path) ?? [];
+  const [, name, what, term] = /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica|stored|lineage)(?:\/(\d+))?$/.exec(path) ?? [];
   const volume = name && storedObject<PersistentVolume>(store, 'core/persistentvolumes', name);
   if (!volume) return false;
   if (what === 'way') return writesTo(replicaRecordOf(volume), node, Number(term), metadata.name);
   // A node dropped from the record also asks before it deletes its replica. The response has no volume data.
   if (what === 'replica') return node !== undefined && replicaRecordOf(volume) !== undefined;
   // Likewise for a node that still has the data after a migration.
-  if (what === 'stored') return node !== undefined && localVolumeOf(volume)?.node === metadata.name;
+  if (what === 'stored' || what === 'lineage') return node !== undefined && localVolumeOf(volume)?.node === metadata.name;
   const move = moveOf(volume);
   return move !== undefined && move.to === node && move.from === metadata.name;
 }

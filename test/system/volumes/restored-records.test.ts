@@ -28,6 +28,7 @@ import { silentLogger as logger } from '../../../src/lib/logger.ts';
 import { systemRandom as random } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../src/machinery/resources.ts';
+import { forbidden } from '../../../src/machinery/status.ts';
 import { backupSeries } from '../../../src/machinery/volumes/backups.ts';
 import { localFinalizer, localSize, localSource, onNode, usedSize } from '../../../src/machinery/volumes/local.ts';
 import { isMissing } from '../../../src/machinery/volumes/lost.ts';
@@ -70,6 +71,8 @@ async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> 
   if (!agents.has(node)) throw new Error(`${node} does not answer`);
   const { moves } = agent(node).volumes;
   if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
+  // An API server of an earlier release refuses the request.
+  if (what === 'lineage' && name === 'mixed') throw forbidden(nodes, node, 'unknown path');
   if (what === 'lineage') return Readable.from([JSON.stringify(await moves.lineage(name))]);
   const file = await moves.open(name);
   return Readable.from(volumeAnswer(file, what, searchParams, signal)!).on('close', () => file.close());
@@ -198,6 +201,14 @@ test('a move leaves no orphan', async () => {
   await restored(name, 'one', { [moveTarget]: 'two' });
   await finishMove(name, 'two');
   await until('the source has dropped it', () => !readdirSync(fileOn('one', '')).some((file) => file.startsWith(name)));
+});
+
+test('a move without lineages, as during an upgrade, keeps the copy on the source', async () => {
+  writeFileSync(fileOn('one', 'mixed.ext4'), 'x'.repeat(mebibyte));
+  await restored('mixed', 'one', { [moveTarget]: 'two' });
+  await finishMove('mixed', 'two');
+  await until('it is set aside', () => !existsSync(fileOn('one', 'mixed.ext4.resting')));
+  assert.equal(orphansOn('one', 'mixed'), [readFileSync(fileOn('two', 'mixed.ext4'), 'utf8')]);
 });
 
 test('a move that has ended since is called off, and its file is listed and can be purged', async () => {

@@ -10,7 +10,7 @@ import type { Informer } from '../../../machinery/client/informer.ts';
 import { WorkQueue } from '../../../machinery/client/work-queue.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
-import { ifFound, notFound } from '../../../machinery/status.ts';
+import { ifFound, notFound, unless } from '../../../machinery/status.ts';
 import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing } from '../../../machinery/volumes/lost.ts';
 import { type Move, moveOf, moveStep, noMove } from '../../../machinery/volumes/moving.ts';
@@ -141,9 +141,9 @@ export class VolumeMoves {
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
   }
 
-  /** Undefined when that node does not have the volume, or runs a release without lineages. */
+  /** Undefined when that node does not have the volume, or when it or the API server runs a release without lineages. */
   async #lineageOn(node: string, name: string, signal: AbortSignal): Promise<string | undefined> {
-    const answer = await ifFound(this.#options.read(node, `/volumes/${name}/lineage`, signal));
+    const answer = await unless(['NotFound', 'Forbidden'], this.#options.read(node, `/volumes/${name}/lineage`, signal));
     return answer && (JSON.parse(await text(answer)) as string);
   }
 

@@ -408,7 +408,8 @@ test('an agent reads volumes of another node only while they move to its own', a
   assert.is(await ask('n2', 'n1', '/pods'), 403);
   assert.is(await ask('n3', 'n1', '/volumes/a/digests'), 403);
   assert.is(await ask('n2', 'n3', '/volumes/a/digests'), 403);
-  assert.equal([await ask('n3', 'n1', '/volumes/a/stored'), await ask('n3', 'n2', '/volumes/a/stored')], ['allowed', 403]);
+  for (const path of ['/volumes/a/stored', '/volumes/a/lineage'])
+    assert.equal([await ask('n3', 'n1', path), await ask('n3', 'n2', path)], ['allowed', 403]);
 });
 
 test('a kubelet keeps the lease of its own node, and no other', async () => {
