@@ -140,6 +140,33 @@ test('an agent that stalls past its lease does not start the container that it w
     assert.equal(heldBy(node.host), []);
   }));
 
+test('an idle node whose capacity is a round number does not rewrite its Node', () =>
+  withCluster(1, async (cluster) => {
+    const node = () => cluster.state.list(nodes)[0]!;
+    await cluster.sleep(15_000);
+    const before = node();
+    assert.match(node().status?.capacity?.memory ?? '', /^\d+[MG]i$/);
+    await cluster.sleep(30_000);
+    assert.equal(node(), before);
+  }));
+
+test('the stop of a container does not spin when its SIGKILL is due a fraction of a millisecond later', () =>
+  withCluster(1, async (cluster) => {
+    const [api, namespace, worker] = [cluster.client(cluster.leader!), 'default', cluster.install()];
+    // A deadline beyond a power of two of the monotonic clock is rounded, for some pods up.
+    const crossingMs = cluster.world.nowMs + 20_000;
+    worker.host.bootedAtMs = crossingMs - 2 ** 24;
+    await cluster.join(worker, cluster.leader, true);
+    const nodeName = worker.name;
+    const spec = { nodeName, terminationGracePeriodSeconds: 1, containers: [containerSpec({ stopSeconds: 60 })] };
+    const names = Array.from({ length: 24 }, (_, index) => `pod-${index}`);
+    for (const name of names) await api.create(pods, { metadata: { name, namespace }, spec });
+    await eventually(cluster, () => runningContainers(cluster.world).length === names.length);
+    await cluster.sleep(crossingMs - 1_000 - cluster.world.nowMs);
+    for (const name of names) await api.delete(pods, name, { namespace });
+    await eventually(cluster, () => runningContainers(cluster.world).length === 0, 4_000);
+  }));
+
 test('a pod whose token is due a fraction of a millisecond later does not spin', () =>
   passes({
     seed: 5001047,
