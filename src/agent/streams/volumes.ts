@@ -38,12 +38,12 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
     await pipeline(content, response, { signal });
   };
   const route = `${request.method} ${what}`;
-  const sendJson = (body: object | boolean | string) =>
+  const sendJson = (body: object | boolean) =>
     void response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(body));
   if (request.method === 'GET' && name === '') return sendJson(await sources.left(signal));
   if (route === 'GET trash') return sendJson(sources.trash?.list() ?? []);
   if (route === 'GET stored') return sendJson(await moves.isStored(name));
-  if (route === 'GET lineage') return sendJson(await moves.lineage(name));
+  if (route === 'GET lineage') return sendJson({ lineage: await moves.lineage(name) });
   if (route === 'POST purge') {
     await sources.purge(name, signal);
     return sendJson({});

@@ -84,4 +84,12 @@ test('two snapshots of a volume in use do not let each other see its changes', a
   });
 });
 
+test('a volume can leave a full disk, without a lineage', async () => {
+  const filler = join(root, 'filler');
+  assert.throws(() => writeFileSync(filler, Buffer.alloc(24 * mebibyte, 1)), /ENOSPC/);
+  assert.is(await disk.copies.ensureLineage('db'), undefined);
+  rmSync(filler);
+  assert.ok(await disk.copies.hasLineage('db', await disk.copies.ensureLineage('db')));
+});
+
 test.run();

@@ -59,7 +59,7 @@ test.before(async () => {
       const [, , name = '', what] = pathname.split('/');
       const { moves } = nodes.get(node)!.volumes;
       if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
-      if (what === 'lineage') return Readable.from([JSON.stringify(await moves.lineage(name))]);
+      if (what === 'lineage') return Readable.from([JSON.stringify({ lineage: await moves.lineage(name) })]);
       const file = await moves.open(name);
       return Readable.from(volumeAnswer(file, what, searchParams, signal)!, { objectMode: false }).on('close', () =>
         file.close(),

@@ -73,7 +73,7 @@ async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> 
   if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
   // An API server of an earlier release refuses the request.
   if (what === 'lineage' && name === 'mixed') throw forbidden(nodes, node, 'unknown path');
-  if (what === 'lineage') return Readable.from([JSON.stringify(await moves.lineage(name))]);
+  if (what === 'lineage') return Readable.from([JSON.stringify({ lineage: await moves.lineage(name) })]);
   const file = await moves.open(name);
   return Readable.from(volumeAnswer(file, what, searchParams, signal)!).on('close', () => file.close());
 }

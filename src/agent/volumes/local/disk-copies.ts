@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { errorCode } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RemovalReason, removeData } from '../../../lib/removal.ts';
 import { sync } from '../../../lib/sync.ts';
@@ -47,12 +48,18 @@ export class DiskCopies {
     return open(copying, 'r+');
   }
 
-  /** The lineage of the volume on this node's disk, which gets one if it has none. */
-  async ensureLineage(handle: string): Promise<string> {
+  /** The lineage of the volume on this node's disk, which gets one if it has none. Undefined when the disk is too full for that. */
+  async ensureLineage(handle: string): Promise<string | undefined> {
     const known = await this.#lineageOf(handle);
     if (known) return known;
     const lineage = randomUUID();
-    await this.#writeLineage(handle, lineage);
+    try {
+      await this.#writeLineage(handle, lineage);
+    } catch (error) {
+      // A volume must be able to leave a full disk.
+      if (errorCode(error) === 'ENOSPC') return undefined;
+      throw error;
+    }
     return lineage;
   }
 

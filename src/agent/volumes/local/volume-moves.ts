@@ -90,7 +90,7 @@ export class VolumeMoves {
   }
 
   /** Answers a node that is about to replace or delete its copy. StatusError 404 for a volume that is not here. */
-  async lineage(name: string): Promise<string> {
+  async lineage(name: string): Promise<string | undefined> {
     const { volumes, copies } = this.#options;
     const volume = volumes.get(undefined, name);
     if (!volume || !(await this.isStored(name))) throw notFound(persistentVolumes, name);
@@ -141,10 +141,10 @@ export class VolumeMoves {
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
   }
 
-  /** Undefined when that node does not have the volume, or when it or the API server runs a release without lineages. */
+  /** Undefined when that node has no lineage for the volume, or when it or the API server runs a release without lineages. */
   async #lineageOn(node: string, name: string, signal: AbortSignal): Promise<string | undefined> {
     const answer = await unless(['NotFound', 'Forbidden'], this.#options.read(node, `/volumes/${name}/lineage`, signal));
-    return answer && (JSON.parse(await text(answer)) as string);
+    return answer && (JSON.parse(await text(answer)) as { lineage?: string }).lineage;
   }
 
   /** If the volume's node had lost it or was removed, nothing has reached the trash. A complete copy then stays as an orphan. */
