@@ -270,7 +270,12 @@ export class Mirrors {
     const { process, nodeName } = this.#options;
     const { name } = volume.metadata;
     const served = await this.#replicas.served(fileOf(volume));
-    if (!served) return void this.#fenced.delete(fileOf(volume));
+    if (!served) {
+      this.#fenced.delete(fileOf(volume));
+      // A pod's mount is then one of a dead process, whose term a restore may have ended. Before any term it is the plain file.
+      if (known.term > 0 && known.writer !== nodeName) this.onLost?.(volume, 'process');
+      return;
+    }
     const { term, step } = served.copies;
     if (!served.isStopped) {
       // Either the informer lags, or the cluster was restored under a running writer.

@@ -62,6 +62,20 @@ test('a pod is replaced when the agent that fenced its volume dies before it has
     await aspect.finish!();
   }));
 
+test('a pod is replaced when its replication process dies just before a quorum recovery', () =>
+  passes({
+    seed: 6000256,
+    nodes: 2,
+    witness: true,
+    steps: [
+      [0, 'back up', 739585],
+      [5018, 'volume: move', 640300],
+      [5490, 'volume: create', 421966],
+      [5835, 'recover quorum', 445804],
+      [7021, 'volume: process crash', 304699],
+    ],
+  }));
+
 test('a node whose disk failed once gets a replica again as soon as its refusal ends', () =>
   passes({
     seed: 4100573,
