@@ -5,7 +5,7 @@ import { isConditionTrue, isReady } from '../../../src/machinery/conditions.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import type { KubeObject, Pod } from '../../../src/machinery/types.ts';
 import { pick } from '../cluster/cluster.ts';
-import { attempt, defineAspect, durationMs } from './aspect.ts';
+import { attempt, convergenceMs, defineAspect, durationMs } from './aspect.ts';
 import { watchAllocations } from './invariants/allocations.ts';
 import { watchBudgets } from './invariants/budgets.ts';
 import { watchDeletions } from './invariants/deletions.ts';
@@ -165,7 +165,8 @@ export const workloads = defineAspect(weights, (cluster) => {
         for (const app of scheduled) await patch(random, app, { suspend: true });
         return cordoned.length + scheduled.length === 0;
       };
-      await cluster.until(isDone, 60_000);
+      // After a power loss, each of the client's idle connections costs a request.
+      await cluster.until(isDone, convergenceMs);
     },
     unsettled() {
       const terminating = state.list(r.namespaces).filter(({ metadata }) => metadata.deletionTimestamp);
