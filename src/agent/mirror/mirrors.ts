@@ -14,13 +14,14 @@ import { sameJson } from '../../machinery/same-json.ts';
 import { notFound } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { isProvisioned, localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
+import { isMissing } from '../../machinery/volumes/lost.ts';
 import { resyncProgressAnnotation } from '../../machinery/volumes/mirrored.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import { type PodEvents, warnClaim } from '../pod-facts/pod-events.ts';
-import type { ReplicaState } from './history.ts';
+import { isUsable, type ReplicaState } from './history.ts';
 import type { AgentCalls, ReplicaEndpoint } from './process-calls.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
 import { fileOf, Replicas } from './replicas.ts';
@@ -247,6 +248,8 @@ export class Mirrors {
       return;
     }
     if (record.writer === nodeName) return this.#serial.run(file, () => this.#endIfNotServed(volume, record));
+    if (record.writer === undefined && record.term > 0 && record.behind[nodeName]?.mixed)
+      return this.#offerIfComplete(volume, record);
     if (!record.current.includes(nodeName) || !isProvisioned(volume) || volume.metadata.deletionTimestamp) return;
     await this.#serial.run(file, () => this.#checkReplica(volume, record));
     if (record.writer === undefined && record.current[0] === nodeName && (await this.#needsTerm(record))) {
@@ -304,6 +307,16 @@ export class Mirrors {
     const record = await this.#records.read(name);
     if (await this.#has(fileOf(volume), record)) return;
     await this.#records.change(name, { type: 'lose', machine: nodeName, at: new Date(clock.wallMs()).toISOString() });
+  }
+
+  /** A writer may have failed before it changed this replica, or before it recorded the resync's end. This may be the last one. */
+  async #offerIfComplete(volume: PersistentVolume, { current, line }: ReplicaRecord): Promise<void> {
+    for (const node of isMissing(volume) ? [] : current) if ((await this.#records.readiness(node)) === 'True') return;
+    const state = await this.#serial.run(fileOf(volume), () => this.#replicas.stateOf(fileOf(volume)));
+    // Without a history, the disk does not show an unfinished resync.
+    if (!state?.history || !isUsable(state) || state.line !== line) return;
+    const at = new Date(state.history.atMs).toISOString();
+    await this.#records.change(volume.metadata.name, { type: 'complete', machine: this.#options.nodeName, at });
   }
 
   /** Even without pods, a term is needed to verify a restored record or to resync replicas. */

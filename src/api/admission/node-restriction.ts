@@ -85,7 +85,8 @@ type ProxyOptions = KubeObject & { path?: string };
 
 /** Whether the path names a volume that is migrating from the target node to the requesting node. */
 function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions, { store }: AdmissionContext): boolean {
-  const [, name, what, term] = /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica|stored|lineage)(?:\/(\d+))?$/.exec(path) ?? [];
+  const [, name, what, term] =
+    /^\/volumes\/([a-z0-9.-]+)\/(digests|blocks|way|replica|stored|lineage)(?:\/(\d+))?$/.exec(path) ?? [];
   const volume = name && storedObject<PersistentVolume>(store, 'core/persistentvolumes', name);
   if (!volume) return false;
   if (what === 'way') return writesTo(replicaRecordOf(volume), node, Number(term), metadata.name);

@@ -63,6 +63,8 @@ function changesBy(node: string, before: ReplicaRecord, after: ReplicaRecord): R
   // A node may report that it has lost its replica or cannot keep it.
   const changes: ReplicaRecordChange[] = [{ type: 'drop', machine: node }];
   if (isTime(at)) changes.push({ type: 'lose', machine: node, at });
+  const since = after.behind?.[node]?.since ?? '';
+  if (isTime(since)) changes.push({ type: 'complete', machine: node, at: since });
   if (lost.length === 0 || isTime(at)) {
     // An in-sync node could write anything to the other replicas, so it may also declare which is the newest.
     changes.push({ type: 'begin', machine: node, at, after: after.term - 1 });

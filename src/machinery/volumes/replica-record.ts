@@ -76,6 +76,8 @@ export type ReplicaRecordChange =
   | { type: 'strike'; term: number; machines: readonly string[]; mixed?: readonly string[]; at: string }
   /** The writer records this before it modifies an out-of-sync replica. */
   | { type: 'fill'; term: number; machine: string }
+  /** While there is no writer, a node finds its out-of-sync replica complete. It has the writes up to `at`. */
+  | { type: 'complete'; machine: string; at: string }
   /** The writer reports that this node is in sync. */
   | { type: 'join'; term: number; machine: string }
   /** The writer ends its term, or the leader does once the writer has certainly stopped; the replicas may then differ. */
@@ -136,6 +138,12 @@ function nextRecord(record: ReplicaRecord, change: ReplicaRecordChange): Replica
     case 'fill': {
       const found = behind[change.machine];
       return found && { ...record, behind: { ...behind, [change.machine]: { ...found, mixed: true } } };
+    }
+    case 'complete': {
+      const found = behind[change.machine];
+      if (record.writer !== undefined || !found?.mixed) return undefined;
+      const since = Date.parse(change.at) < Date.parse(found.since) ? change.at : found.since;
+      return { ...record, behind: { ...behind, [change.machine]: { since } } };
     }
     case 'join':
       if (!behind[change.machine]) return undefined;

@@ -3,11 +3,13 @@ import '../../simulator/kernel/index.ts';
 import { test } from 'uvu';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
-import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
+import { persistentVolumes } from '../../../src/machinery/resources.ts';
+import { changedReplicaRecord, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { containerHooks, runningContainers } from '../../simulator/agent/index.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { volumes } from '../../simulator/volumes/index.ts';
+import { replicationProcessOf } from '../../simulator/volumes/replication-process.ts';
 import { VolumeUsers } from '../../simulator/volumes/users.ts';
 import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
@@ -74,6 +76,23 @@ test('a pod is replaced when its replication process dies just before a quorum r
       [5835, 'recover quorum', 445804],
       [7021, 'volume: process crash', 304699],
     ],
+  }));
+
+test('a complete replica is offered although the writer died after it had recorded the start of its resync', () =>
+  withCluster(3, async (cluster) => {
+    const { world, state } = cluster;
+    const record = () => replicaRecordOf(state.list(persistentVolumes)[0]!)!;
+    const isResyncing = () => Object.values(record().behind).some(({ mixed }) => mixed);
+    await volumes.create(cluster).actions['volume: create'](seededRandom(2));
+    await eventually(cluster, () => runningContainers(world).length > 0);
+    await cluster.sleep(5_000);
+    // The next term then begins with a resync.
+    replicationProcessOf(runningContainers(world)[0]!.host)!.kill();
+    await new Promise<void>((resolve) => state.onChange(persistentVolumes, () => isResyncing() && resolve()));
+    cluster.nodes.find(({ name }) => name === record().writer)!.host.powerOff();
+    await eventually(cluster, () =>
+      Object.keys(record().behind).some((machine) => changedReplicaRecord(record(), { type: 'accept-loss', machine, at: '' })),
+    );
   }));
 
 test('a node whose disk failed once gets a replica again as soon as its refusal ends', () =>

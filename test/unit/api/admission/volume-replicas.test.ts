@@ -50,6 +50,8 @@ async function outcome(node: string, before: ReplicaRecord, change: ReplicaRecor
 const term = 2;
 const restored = { ...unused, unverified: ['a', 'b', 'c'] };
 const conflict = { b: { line: 1, usedAt: at }, c: { line: 1, usedAt: at } };
+const resyncing = { c: { since: at, mixed: true } } as const;
+
 const cases: [string, ReplicaRecord, ReplicaRecordChange | ReplicaRecord, 'done' | 'refused'][] = [
   ['a', used, { type: 'strike', term, machines: ['b'], at }, 'done'],
   ['a', used, { type: 'strike', term, machines: ['b'], mixed: ['b'], at }, 'done'],
@@ -61,6 +63,8 @@ const cases: [string, ReplicaRecord, ReplicaRecordChange | ReplicaRecord, 'done'
   ['a', used, { type: 'begin', machine: 'a', at }, 'done'],
   ['b', unused, { type: 'begin', machine: 'b', at }, 'done'],
   ['b', used, { type: 'drop', machine: 'b' }, 'done'],
+  ['c', { ...unused, behind: resyncing }, { type: 'complete', machine: 'c', at }, 'done'],
+  ['b', { ...unused, behind: resyncing }, { type: 'complete', machine: 'c', at }, 'refused'],
   ['c', used, { type: 'drop', machine: 'c' }, 'done'],
   ['b', unused, { type: 'begin', machine: 'b', at, after: 9 }, 'done'],
   ['b', restored, { type: 'reconcile', machine: 'b', newest: 'c', line: 2, at }, 'done'],
