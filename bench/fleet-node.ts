@@ -29,6 +29,7 @@ import type { MemberRecord } from '../src/records/cluster-records.ts';
 import { gatewayClasses, gateways } from '../src/routing/gateway/resources.ts';
 import { ingressRoutes } from '../src/routing/traefik/types.ts';
 import { createTransport, generateIdentity } from '../src/transport/index.ts';
+import type { Transport } from '../src/transport/types.ts';
 import { FleetPods } from './fleet-pods.ts';
 import { FleetReads } from './fleet-reads.ts';
 
@@ -104,6 +105,7 @@ export class FleetNode {
   readonly name: string;
   id = '';
   readonly #stopping = new AbortController();
+  #transport: Transport | undefined;
   readonly #stops: (() => unknown)[] = [];
   readonly #logger = createLogger('fleet', (process.env.FLEET_LOG ?? 'error') as 'error');
 
@@ -120,6 +122,7 @@ export class FleetNode {
     const { id, privateKey } = await generateIdentity();
     this.id = id;
     const transport = await createTransport({ privateKey, listen: [`/ip4/${address}/tcp/0`], logger, clock });
+    this.#transport = transport;
     this.#stops.push(() => transport.close());
     const self: MemberRecord = {
       ...{
@@ -187,6 +190,11 @@ export class FleetNode {
   /** An unused address in the local cluster's network. Address lists grow with the nodes only if each has its own. */
   get #ownAddress(): string {
     return `10.77.${32 + (this.#number >> 7)}.${1 + (this.#number & 127)}`;
+  }
+
+  /** Resets all connections, which ends all watches, and dials again at once. */
+  reconnect(): void {
+    for (const peer of this.#transport?.connected() ?? []) this.#transport!.reconnect(peer);
   }
 
   /** Stops the node like a power failure, without notifying anyone. */

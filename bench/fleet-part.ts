@@ -1,6 +1,6 @@
 /**
- * One process with a subset of fleet.ts' simulated nodes: FIRST LAST ADDRESS JOIN TOKEN. Prints a line when all have joined. A
- * name on standard input stops that node, and EOF ends the process.
+ * One process with a subset of the simulated nodes: FIRST LAST ADDRESS JOIN TOKEN. Prints a line when all have joined.
+ * Standard input takes the commands `stop NAME` and `reconnect`, and EOF ends the process.
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -42,9 +42,10 @@ async function reportStalls(): Promise<void> {
 
 void reportStalls();
 createInterface({ input: process.stdin })
-  .on('line', async (name) => {
-    await nodes.get(name)?.stop();
-    console.log(`stopped ${name}`);
+  .on('line', async (line) => {
+    const [command, name = ''] = line.split(' ');
+    if (command === 'stop') await nodes.get(name)?.stop();
+    else for (const node of nodes.values()) node.reconnect();
   })
   .on('close', () => process.exit(0));
 await Promise.all(Array.from({ length: atOnce }, joinSome));

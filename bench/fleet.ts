@@ -3,13 +3,8 @@
  * DAYS VOTERS. Prints Markdown rows. Run by `bash scripts/bench.sh fleet 1000 50000 1`.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
-import { bridgeAddress, LabNetwork } from '../src/cli/lab/network.ts';
-import { type LabPeer, peerPort, pidOf } from '../src/cli/lab-state/state.ts';
+import { type LabPeer, pidOf } from '../src/cli/lab-state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { regroupMs } from '../src/machinery/client/watch-bundles.ts';
 import { configMaps, events, nodes, pods } from '../src/machinery/resources.ts';
@@ -18,6 +13,7 @@ import type { Event } from '../src/machinery/types.ts';
 import { Lab } from '../test/support/lab.ts';
 import { createDaemonSet, isObserved, isRolledOut, namespace, podsPerApp, prepareApp, rollOut } from './fleet-apps.ts';
 import { isReady } from './fleet-node.ts';
+import { FleetProcesses } from './fleet-processes.ts';
 import { percentile } from './measure.ts';
 import { cpuMs, memoryMb, sentMb } from './process-usage.ts';
 
@@ -26,8 +22,6 @@ const podCount = Number(process.argv[3] ?? 10 * nodeCount);
 /** Every Deployment rolls once per day. Days run back to back. */
 const days = Number(process.argv[4] ?? 0);
 const voters = Number(process.argv[5] ?? 1);
-/** With more nodes, a process pauses for seconds during garbage collection. */
-const perProcess = 125;
 const apps = Math.ceil(podCount / podsPerApp);
 const rolloutsAtOnce = 5;
 const probeMs = 100;
@@ -41,33 +35,6 @@ const threads = ['control-loops', 'peer-thread'];
 let leader = 1;
 const peer = () => lab.state.peers[leader - 1] as LabPeer;
 const pid = () => pidOf(peer()) as number;
-
-/** Starts the processes with the nodes. Resolves when all have joined. */
-async function startFleet(token: string): Promise<ChildProcess[]> {
-  const net = new LabNetwork(lab.state.id);
-  const join = `${net.peer(1).address}:${peerPort}`;
-  const parts: ChildProcess[] = [];
-  const joined: Promise<void>[] = [];
-  for (let first = 1; first <= nodeCount; first += perProcess) {
-    const last = Math.min(nodeCount, first + perProcess - 1);
-    const part = new URL('fleet-part.ts', import.meta.url).pathname;
-    const command = [`--net=${net.bridgeFile}`, process.execPath, ...process.execArgv, part];
-    const child = spawn('nsenter', [...command, String(first), String(last), bridgeAddress, join, token], {
-      stdio: ['pipe', 'pipe', 'inherit'],
-      // Linux divides the CPU between sessions. In the client's session, nodes would lag whenever the client is busy.
-      detached: true,
-    });
-    parts.push(child);
-    joined.push(
-      (async () => {
-        for await (const line of createInterface({ input: child.stdout! })) if (line === 'joined') return;
-        throw new Error('a part of the fleet has ended');
-      })(),
-    );
-  }
-  await Promise.all(joined);
-  return parts;
-}
 
 async function usage(what: string): Promise<void> {
   const before = cpuMs(pid(), threads);
@@ -158,14 +125,11 @@ async function main(): Promise<void> {
   await lab.up(voters);
   leader = await lab.leader();
   const client = lab.client(leader);
-  let parts: ChildProcess[] = [];
+  const fleet = new FleetProcesses();
   try {
     await usage('alone');
-    const token = (
-      await lab.on(String(leader), resolve('kontiki'), 'token', 'create', '--worker', '--config', peer().configFile)
-    ).trim();
     const startedMs = performance.now();
-    parts = await startFleet(token);
+    await fleet.start(lab, nodeCount);
     const ready = async () => (await client.list(nodes)).items.filter(isReady).length;
     while ((await ready()) < nodeCount + voters) await wait(500);
     row(`${nodeCount} nodes join, until all are Ready`, seconds(startedMs));
@@ -181,17 +145,14 @@ async function main(): Promise<void> {
     for (let day = 1; day <= days; day++) await runPods(client, day);
 
     const [lostMs, beforeMb] = [performance.now(), sentMb(pid())];
-    parts[0]!.stdin!.write('sim-1\n');
+    fleet.stopNode('sim-1');
     while (isReady(await client.get(nodes, 'sim-1'))) await wait(50);
     row('a node is lost, until its Node is not ready', seconds(lostMs));
     await usage('after that');
     row('sent since the loss', `${(sentMb(pid()) - beforeMb).toFixed(0)} MB`);
     await loseLeader();
   } finally {
-    for (const part of parts) {
-      part.kill('SIGKILL');
-      await once(part, 'close');
-    }
+    await fleet.close();
     client.close();
     await lab.down();
   }

@@ -51,8 +51,8 @@ const floods = {
       }
     },
   },
-  // What workers do after an outage, again and again: a handshake, lists and a watch.
-  reconnects: {
+  // What an informer does after an outage, again and again: a handshake, lists and a watch.
+  relists: {
     clients: 300,
     async use(client: Client): Promise<void> {
       await send(client, maps);

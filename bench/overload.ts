@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- overload [--seconds N] [LOAD…]`: what a local cluster of three nodes suffers under each load, which lasts 300 s
- * by default. Then, still under load, the nodes are upgraded to a copy of this build with a higher version, and a node is cut off. Exits with 1 if a live node was
+ * by default. Then, still under load, the nodes are upgraded to a copy of this build with a higher version, and a node is frozen. Exits with 1 if a live node was
  * declared dead, a pod was replaced or restarted, a daemon or agent exited, or the lost node was not found within 15 s.
  */
 import { once } from 'node:events';
@@ -18,6 +18,7 @@ import { Lab } from '../test/support/lab.ts';
 import { copyAsVersion } from '../test/support/programs.ts';
 import { keepLogs } from '../test/system/released/rolling.ts';
 import { credentialsOf } from './credentials.ts';
+import { FleetProcesses } from './fleet-processes.ts';
 import { closedLoop, runConcurrently } from './measure.ts';
 import type { Flood } from './overload-flood.ts';
 import { memoryMb } from './process-usage.ts';
@@ -27,10 +28,13 @@ const objects = 500;
 const foundMsMax = 15_000;
 const recoveryMs = 30_000;
 const peers = [1, 2, 3];
+/** Simulated workers share the host's cores with the voters. */
+const workers = 40;
+const reconnectEveryMs = 5_000;
 const nextVersion = version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
 
 /** Starts a load, and returns the function that ends it and describes it. */
-type Load = (lab: Lab) => Promise<() => Promise<string>>;
+type Load = (lab: Lab, fleet: FleetProcesses) => Promise<() => Promise<string>>;
 
 const flood =
   (kind: Flood['kind']): Load =>
@@ -60,7 +64,20 @@ const burn: Load = async (lab) => {
   };
 };
 
-const loads: Record<string, Load> = { requests: flood('requests'), reconnects: flood('reconnects'), burn };
+const reconnects: Load = async (lab, fleet) => {
+  await fleet.start(lab, workers);
+  let rounds = 0;
+  const timer = setInterval(() => {
+    fleet.reconnect();
+    rounds++;
+  }, reconnectEveryMs).unref();
+  return async () => {
+    clearInterval(timer);
+    return `${workers} workers, ${rounds} times`;
+  };
+};
+
+const loads: Record<string, Load> = { requests: flood('requests'), relists: flood('relists'), reconnects, burn };
 
 function templateOf(app: string, script: string) {
   const containers = [{ name: 'main', image: 'busybox:test', command: ['sh', '-c', script] }];
@@ -126,30 +143,31 @@ async function upgrade(lab: Lab): Promise<number> {
     expectedDeaths += total((peer) => (peer === restarted ? 0 : Math.min(1, deaths(lab, peer) - before[peer - 1]!)));
   }
   await lab.eventually('the new version on all nodes', async () => {
-    const { items } = await lab.ask((client) => client.list(nodes));
+    const { items } = await lab.ask((client) => client.list(nodes, { labelSelector: '!simulated' }));
     return items.every(({ status }) => status?.nodeInfo?.containerRuntimeVersion?.includes(nextVersion)) || undefined;
   });
   return expectedDeaths;
 }
 
-/** Cuts a follower off, and returns how long it takes until another node declares it dead. */
+/** Freezes a follower, and returns how long it takes until another node declares it dead. */
 async function loseNode(lab: Lab): Promise<number> {
   const lost = ((await lab.leader()) % 3) + 1;
   const seen = () => total((peer) => (peer === lost ? 0 : deaths(lab, peer)));
   const before = seen();
-  await lab.dev('cut', String(lost));
+  // A partition would leave its links to the workers.
+  await lab.dev('pause', String(lost));
   const startMs = performance.now();
   await lab.eventually('the verdict', async () => seen() > before || undefined);
   const foundMs = performance.now() - startMs;
-  await lab.dev('heal');
+  await lab.dev('resume', String(lost));
   return foundMs;
 }
 
-async function measure(lab: Lab, load: Load, seconds: number): Promise<string[]> {
+async function measure(lab: Lab, start: () => ReturnType<Load>, seconds: number): Promise<string[]> {
   const containers = await running(lab, 'db');
   const before = await latency(lab, 3_000);
   const deathsBefore = total((peer) => deaths(lab, peer));
-  const stop = await load(lab);
+  const stop = await start();
   const during = await latency(lab, seconds * 1_000);
   const harm = async (expectedDeaths: number) => [
     total((peer) => deaths(lab, peer)) - deathsBefore - expectedDeaths,
@@ -187,12 +205,13 @@ console.log(
 );
 console.log('|---|---|---|---|---|---|');
 for (const name of names) {
-  const lab = new Lab();
+  const [lab, fleet] = [new Lab(), new FleetProcesses()];
   try {
     await prepare(lab);
-    console.log(`| ${name}: ${(await measure(lab, loads[name]!, seconds)).join(' | ')} |`);
+    console.log(`| ${name}: ${(await measure(lab, () => loads[name]!(lab, fleet), seconds)).join(' | ')} |`);
   } finally {
     if (process.exitCode) console.error(`the daemons' logs are in ${keepLogs(lab)}`);
+    await fleet.close();
     await lab.down();
   }
 }
