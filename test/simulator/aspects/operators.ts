@@ -141,6 +141,11 @@ export const operators = defineAspect(weights, (cluster) => {
     node.host.disk.putBack(isImage ? image : { root: image.root, devices: new Map() });
     await cluster.sleep(durationMs(random));
     node.boot();
+    const isJoinedThrough = ({ host }: SimNode) => node.join?.address.startsWith(`${host.ip}:`) ?? true;
+    if (isImage || cluster.members.some(isJoinedThrough)) return true;
+    // A wiped node knows only its join address, and that node was removed.
+    await node.stop();
+    await join(node, random);
     return true;
   }
 
