@@ -35,13 +35,13 @@ export class Expectations {
     expectation.sinceMs = this.#clock.monotonicMs();
   }
 
-  /** A creation has arrived or failed. */
+  /** A creation has arrived or was refused. One that timed out stays expected, since it may still take effect. */
   creationSeen(key: string): void {
     const expectation = this.#byKey.get(key);
     if (expectation && expectation.creations > 0) expectation.creations -= 1;
   }
 
-  /** A deletion has arrived or failed. */
+  /** A deletion has arrived or was refused. */
   deletionSeen(key: string, uid: string): void {
     this.#byKey.get(key)?.deletions.delete(uid);
   }

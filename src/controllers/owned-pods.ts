@@ -10,7 +10,7 @@ import { isReady } from '../machinery/conditions.ts';
 import { copyJson } from '../machinery/copy.ts';
 import * as r from '../machinery/resources.ts';
 import { labelSelectorMatches } from '../machinery/selectors.ts';
-import { isNamespaceTerminating, isReason } from '../machinery/status.ts';
+import { isNamespaceTerminating, isReason, mayTakeEffect } from '../machinery/status.ts';
 import type { KubeObject, LabelSelector, Pod, PodTemplateSpec } from '../machinery/types.ts';
 import type { ControllerContext } from './context.ts';
 import { EarlyFailureBackoff } from './early-failure-backoff.ts';
@@ -147,7 +147,8 @@ export class OwnedPods<Owner extends KubeObject> {
       });
       done += batch.length;
       if (errors.length === 0) continue;
-      for (let missing = errors.length + pods.length - done; missing > 0; missing--) this.#expectations.creationSeen(key);
+      const refused = errors.filter((error) => !mayTakeEffect(error)).length;
+      for (let missing = refused + pods.length - done; missing > 0; missing--) this.#expectations.creationSeen(key);
       if (signal.aborted || errors.every(isNamespaceTerminating)) return [];
       return errors.map((error) => ({ reason: 'FailedCreate', message: errorMessage(error) }));
     }
@@ -166,7 +167,7 @@ export class OwnedPods<Owner extends KubeObject> {
         await this.#context.client.delete(r.pods, name, { namespace, preconditions: { uid, ...unchanged }, signal });
         recorder.record(owner, 'Normal', 'SuccessfulDelete', words.deleted(owner, name));
       } catch (error) {
-        this.#expectations.deletionSeen(key, uid);
+        if (!mayTakeEffect(error)) this.#expectations.deletionSeen(key, uid);
         // The change that caused the conflict queues the owner again.
         if (isReason(error, 'NotFound') || (unchanged && isReason(error, 'Conflict'))) return;
         recorder.record(owner, 'Warning', 'FailedDelete', words.notDeleted(owner, name, errorMessage(error)));

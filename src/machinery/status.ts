@@ -114,6 +114,13 @@ export const internalError = (message: string) => failure(500, 'InternalError', 
 export const serviceUnavailable = (message: string, retryAfterSeconds = 1) =>
   failure(503, 'ServiceUnavailable', message, { retryAfterSeconds });
 
+const unconfirmedCause = 'WriteUnconfirmed';
+
+export function writeUnconfirmed(): StatusError {
+  const details = { causes: [{ reason: unconfirmedCause }], retryAfterSeconds: 1 };
+  return failure(503, 'ServiceUnavailable', 'the write was not confirmed by a quorum; it may still take effect', details);
+}
+
 export function notFound(of: GroupResource, name: string): StatusError {
   return failure(404, 'NotFound', `${qualified(of)} "${name}" not found`, detailsOf(of, name));
 }
@@ -196,6 +203,13 @@ export function invalid(group: string, kind: string, name: string, errors: reado
 
 export function isReason(error: unknown, reason: StatusReason): error is StatusError {
   return error instanceof StatusError && error.status.reason === reason;
+}
+
+/** Whether a write that failed with this error may take effect nevertheless. */
+export function mayTakeEffect(error: unknown): boolean {
+  if (!(error instanceof StatusError)) return false;
+  const { reason, details } = error.status;
+  return reason === 'Timeout' || (details?.causes ?? []).some((cause) => cause.reason === unconfirmedCause);
 }
 
 /** Undefined when the call fails for one of these reasons. */

@@ -11,7 +11,7 @@ import { Deadlines } from '../../lib/deadlines.ts';
 import { abortable, type Deferred, deferred } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
-import { serviceUnavailable } from '../../machinery/status.ts';
+import { serviceUnavailable, writeUnconfirmed } from '../../machinery/status.ts';
 import { encodeTransaction, joinTransactions, operationsMax, originCondition, type Store } from '../../store/index.ts';
 import type {
   ClusterStore,
@@ -42,7 +42,6 @@ const proposalBytesMax = 256 << 10;
 const loneWritesMin = 3;
 /** The origin of the daemon's own writes. */
 const ownOrigin = { user: '', program: 'kontiki' };
-const writeUnconfirmed = 'the write was not confirmed by a quorum; it may still take effect';
 const readUnconfirmed = "the read was not confirmed by a quorum; use ?resourceVersion=0 to read this node's possibly stale state";
 
 /** The calls to the peer thread that ConsensusStore needs. */
@@ -156,7 +155,7 @@ export class ConsensusStore implements ClusterStore {
     for (const [requestId, write] of this.#writes) {
       const result = store.resultOf(requestId);
       if (result) write.resolve(result);
-      else if (!store.remembersSince(write.since)) write.reject(serviceUnavailable(writeUnconfirmed));
+      else if (!store.remembersSince(write.since)) write.reject(writeUnconfirmed());
     }
     this.notifyApplied();
   }
@@ -180,7 +179,7 @@ export class ConsensusStore implements ClusterStore {
     const data = encodeTransaction({ requestId, ...this.#signed(transaction) });
     const result = { ...deferred<TransactionResult>(), since: this.revision };
     const onAbort = () => result.reject(signal?.reason);
-    const timeout = this.#timeout.add(() => result.reject(serviceUnavailable(writeUnconfirmed)));
+    const timeout = this.#timeout.add(() => result.reject(writeUnconfirmed()));
     this.#loneWrites = this.#writes.size === 0 ? this.#loneWrites + 1 : 0;
     this.#writes.set(requestId, result);
     signal?.addEventListener('abort', onAbort, { once: true });
@@ -245,7 +244,7 @@ export class ConsensusStore implements ClusterStore {
       } catch (error) {
         const code = errorCode(error) ?? '';
         // Whatever the error is now, an earlier attempt may be in the log.
-        if (!retryable.has(code)) throw uncertain ? serviceUnavailable(writeUnconfirmed) : error;
+        if (!retryable.has(code)) throw uncertain ? writeUnconfirmed() : error;
         uncertain ||= code === 'ProposalUnknown' || code === 'Timeout';
       }
       await this.#pause(retries);

@@ -5,7 +5,7 @@ import { candidatesByLabels } from '../../machinery/client/label-index.ts';
 import { managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
-import { isReason } from '../../machinery/status.ts';
+import { isReason, mayTakeEffect } from '../../machinery/status.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { Expectations } from '../expectations.ts';
@@ -68,7 +68,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
       try {
         await client.create(r.endpointSlices, { metadata, addressType, ports, endpoints }, { namespace, signal });
       } catch (error) {
-        expectations.creationSeen(key);
+        if (!mayTakeEffect(error)) expectations.creationSeen(key);
         throw error;
       }
     }

@@ -53,4 +53,7 @@ test('a follower that lags behind a new quota admits no pod beyond it', () =>
     ],
   }));
 
+test('a Job gets no second pod for one whose creation timed out and then took effect', () =>
+  passes({ seed: 6001993, nodes: 1, steps: [[0, 'main thread stall', 513095]] }));
+
 test.run();
