@@ -3,6 +3,7 @@
  * this leader's recent writes, so that many new volumes do not all land on one node.
  */
 
+import { backoffMs } from '../../lib/backoff.ts';
 import { keyOf } from '../../machinery/client/informer.ts';
 import { isConditionTrue } from '../../machinery/conditions.ts';
 import type { PersistentVolume, StorageClass } from '../../machinery/kind-types.ts';
@@ -25,8 +26,17 @@ import { versionOf } from '../own-writes.ts';
 import { isFinished } from '../pod-state.ts';
 import { type ReplicaCandidate, siteFor } from './placement.ts';
 
-/** How long a node that dropped a replica itself, for example on a full disk, gets no new replica of that volume. */
-const refusalMs = 10 * 60_000;
+/**
+ * How long a node that dropped a replica itself, for example on a full disk, gets no new replica of that volume. The first time is
+ * short, since the volume may have one replica until then. It doubles with each refusal.
+ */
+const refusalMs = { first: 60_000, most: 10 * 60_000 };
+
+interface Refusal {
+  count: number;
+  /** Monotonic time. */
+  untilMs: number;
+}
 
 export class ReplicaCandidates {
   readonly #context: ControllerContext;
@@ -36,8 +46,8 @@ export class ReplicaCandidates {
   readonly #written = new Map<string, PersistentVolume>();
   /** Nodes whose replicas this leader is removing, by volume. */
   readonly #taken = new Map<string, Set<string>>();
-  /** When each refusal ends (monotonic time), by volume and node. */
-  readonly #refusals = new Map<string, Map<string, number>>();
+  /** By volume and node. */
+  readonly #refusals = new Map<string, Map<string, Refusal>>();
 
   constructor(context: ControllerContext) {
     this.#context = context;
@@ -68,17 +78,20 @@ export class ReplicaCandidates {
     if (written && versionOf(written) <= versionOf(volume)) this.#written.delete(key);
     const [before, now] = [previous && replicaRecordOf(previous), replicaRecordOf(volume)];
     if (!before || !now) return;
-    const untilMs = this.#context.clock.monotonicMs() + refusalMs;
     for (const node of replicaNodesOf(before)) {
       if (replicaNodesOf(now).includes(node) || this.#taken.get(key)?.delete(node)) continue;
-      this.#refusals.set(key, (this.#refusals.get(key) ?? new Map()).set(node, untilMs));
+      const refusals = this.#refusals.get(key) ?? new Map<string, Refusal>();
+      const count = refusals.get(node)?.count ?? 0;
+      const untilMs = this.#context.clock.monotonicMs() + backoffMs(count, refusalMs.first, refusalMs.most);
+      this.#refusals.set(key, refusals.set(node, { count: count + 1, untilMs }));
     }
   }
 
   /** When the next node that has refused this volume may get a replica again. */
   refusalEndsInMs(volume: PersistentVolume): number | undefined {
     const nowMs = this.#context.clock.monotonicMs();
-    const ends = [...(this.#refusals.get(keyOf(volume))?.values() ?? [])].filter((untilMs) => untilMs > nowMs);
+    const refusals = [...(this.#refusals.get(keyOf(volume))?.values() ?? [])];
+    const ends = refusals.map(({ untilMs }) => untilMs).filter((untilMs) => untilMs > nowMs);
     return ends.length > 0 ? Math.min(...ends) - nowMs : undefined;
   }
 
@@ -98,7 +111,7 @@ export class ReplicaCandidates {
     const others = this.volumesBeside(volume).map(holdersOfVolume);
     return nodes.list().map((node) => {
       const { name, labels } = node.metadata;
-      const isRefused = (refusals?.get(name) ?? 0) > clock.monotonicMs();
+      const isRefused = (refusals?.get(name)?.untilMs ?? 0) > clock.monotonicMs();
       const isShort = nodeHealth.get(name)?.diskLow === true || isConditionTrue(node, 'DiskPressure');
       return {
         name,

@@ -2,7 +2,7 @@ import type { Random } from '../../../src/lib/random.ts';
 import { isRefusal, type SimCluster } from '../cluster/cluster.ts';
 
 /**
- * After the last action. The longest waits take 600 s: a node whose disk failed gets no new replica for that long, and a
+ * After the last action. The longest waits take 600 s: a node whose disk keeps failing gets no new replica for that long, and a
  * DaemonSet's backoff grows to 300 s during 300 s of DiskPressure.
  */
 export const convergenceMs = 720_000;

@@ -1,6 +1,7 @@
 /** Runs in which the simulator found faults of volumes. */
 import '../../simulator/kernel/index.ts';
 import { test } from 'uvu';
+import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import { persistentVolumes } from '../../../src/machinery/resources.ts';
@@ -9,7 +10,7 @@ import { containerHooks, runningContainers } from '../../simulator/agent/index.t
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { volumes } from '../../simulator/volumes/index.ts';
-import { replicationProcessOf } from '../../simulator/volumes/replication-process.ts';
+import { failingDisks, replicationProcessOf } from '../../simulator/volumes/replication-process.ts';
 import { VolumeUsers } from '../../simulator/volumes/users.ts';
 import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
@@ -105,6 +106,21 @@ test('a node whose disk failed once gets a replica again as soon as its refusal 
       [48322, 'volume: set replicas', 324617],
       [52603, 'volume: failed sync', 988872],
     ],
+  }));
+
+test('a node whose disk fails gets its replica back after a minute, and after two the next time', () =>
+  withLocalVolume(async (cluster, { others, users, volume }) => {
+    const inSync = () => replicaRecordOf(volume())?.current.length;
+    await users.mirror(seededRandom(1), volume(), 3);
+    await eventually(cluster, () => inSync() === 3);
+    for (const waitMs of [60_000, 120_000]) {
+      failingDisks.add(others[0]!.host);
+      await eventually(cluster, () => inSync() === 2);
+      failingDisks.delete(others[0]!.host);
+      await cluster.sleep(waitMs - 5_000);
+      assert.is(inSync(), 2);
+      await eventually(cluster, () => inSync() === 3, 10_000);
+    }
   }));
 
 test('a volume whose node is removed during a move is reported as lost', () =>
