@@ -89,7 +89,7 @@ test('a volume can leave a full disk, without a lineage', async () => {
   assert.throws(() => writeFileSync(filler, Buffer.alloc(24 * mebibyte, 1)), /ENOSPC/);
   assert.is(await disk.copies.ensureLineage('db'), undefined);
   rmSync(filler);
-  assert.ok(await disk.copies.hasLineage('db', await disk.copies.ensureLineage('db')));
+  assert.ok(await disk.copies.isAncestorOf('db', await disk.copies.ensureLineage('db')));
 });
 
 test.run();

@@ -203,6 +203,22 @@ test('a move leaves no orphan', async () => {
   await until('the source has dropped it', () => !readdirSync(fileOn('one', '')).some((file) => file.startsWith(name)));
 });
 
+test('the copy from a second move is kept when a restore brings the volume back to before the first', async () => {
+  const name = 'moved-twice';
+  const [first, second] = [fileOn('one', `${name}.ext4`), fileOn('two', `${name}.ext4`)];
+  // The first move has ended, but the source has not learned that and keeps its file.
+  writeFileSync(`${first}.resting`, 'old');
+  writeFileSync(`${second}.copied`, 'old');
+  setLineage(name, 'one', 'two');
+  const { copies } = agent('two').disk;
+  await copies.adopt(name);
+  writeFileSync(second, 'new');
+  assert.ok(await copies.rest(name));
+  await restored(name, 'one');
+  await until('it is set aside', () => !existsSync(`${second}.resting`));
+  assert.equal([readFileSync(first, 'utf8'), orphansOn('two', name)], ['old', ['new']]);
+});
+
 test('a move without lineages, as during an upgrade, keeps the copy on the source', async () => {
   writeFileSync(fileOn('one', 'mixed.ext4'), 'x'.repeat(mebibyte));
   await restored('mixed', 'one', { [moveTarget]: 'two' });

@@ -2,12 +2,13 @@
  * The files of volumes that move between nodes: `.copying` while being written, `.copied` when complete, and `.resting` on the
  * source, where it can no longer be mounted. All are next to the volumes of local-disk.ts.
  *
- * `.lineage` has a random id that a volume gets with its first move, and that all its copies inherit. An import drops it, since the
- * imported file may be older than these copies. So a volume supersedes only copies of its own lineage.
+ * `.lineage` is a path of random ids. A volume gets the first id with its first move, and one more on each node that it arrives at.
+ * Copies inherit the path. A volume supersedes only copies whose path begins its own: others may be newer, as after a cluster
+ * restore. An import drops the path, since the imported file may be older than all copies.
  */
 
 import { randomUUID } from 'node:crypto';
-import { type FileHandle, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { appendFile, type FileHandle, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorCode } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -63,16 +64,17 @@ export class DiskCopies {
     return lineage;
   }
 
-  /** Whether this node's files of the volume have this lineage. An unknown one never matches. */
-  async hasLineage(handle: string, lineage: string | undefined): Promise<boolean> {
-    return lineage !== undefined && lineage === (await this.#lineageOf(handle));
+  /** Whether a volume of this lineage descends from this node's files. An unknown lineage never does. */
+  async isAncestorOf(handle: string, lineage: string | undefined): Promise<boolean> {
+    const own = await this.#lineageOf(handle);
+    return !!own && !!lineage && `${lineage}/`.startsWith(`${own}/`);
   }
 
-  /** Prepares for a copy of this lineage. Complete files of another one are kept as orphaned volumes. */
+  /** Prepares for a copy of this lineage. Complete files that it does not descend from are kept as orphaned volumes. */
   async inherit(handle: string, lineage: string | undefined): Promise<void> {
-    if (await this.hasLineage(handle, lineage)) return;
+    if (lineage && lineage === (await this.#lineageOf(handle))) return;
     await this.#orphan(this.#options.fileOf(handle));
-    await this.orphanCopies(handle);
+    if (!(await this.isAncestorOf(handle, lineage))) await this.orphanCopies(handle);
     await this.#writeLineage(handle, lineage ?? '');
   }
 
@@ -116,6 +118,9 @@ export class DiskCopies {
     await this.#remove(`${file}.resting`, superseded);
     // It may have been copied while it grew.
     await writeFile(unfinishedGrowth(file), '');
+    const lineage = await this.#lineageOf(handle);
+    // An append needs no new block, so it also works on a disk that the copy has filled.
+    if (lineage) await appendFile(`${file}.lineage`, `/${randomUUID().slice(0, 8)}`, { flush: true });
     await this.#orphan(file);
     await rename(`${file}.copied`, file);
     await sync(dirname(file));

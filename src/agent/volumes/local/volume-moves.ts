@@ -125,7 +125,7 @@ export class VolumeMoves {
 
   /**
    * A restored PersistentVolume may name a node that no longer has the volume. So a complete copy is deleted only once that node
-   * confirms it, and only if it has the volume's lineage.
+   * confirms it, and only if the volume descends from it.
    */
   async #dropCopies(name: string, handle: string, signal: AbortSignal): Promise<void> {
     const { nodeName, copies, client, read } = this.#options;
@@ -137,7 +137,7 @@ export class VolumeMoves {
     const answer = await buffer(await read(node, `/volumes/${name}/stored`, signal));
     // The queue retries with backoff.
     if (answer.toString() !== 'true') throw new AgentError('Volume', `${node} does not have ${name}; keeping the local copy`);
-    if (!(await copies.hasLineage(handle, await this.#lineageOn(node, name, signal)))) await copies.orphanCopies(handle);
+    if (!(await copies.isAncestorOf(handle, await this.#lineageOn(node, name, signal)))) await copies.orphanCopies(handle);
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
   }
 
