@@ -101,12 +101,8 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       await containers.runtime.prepare();
       watchExits();
       const followers = [services, slices, localVolumes, drivers].map((each) => each.start(signal));
-      watchesDone = Promise.all([
-        ...followers,
-        policies.follow(),
-        mirrors.start(localVolumes.volumes, signal),
-        ioMonitor.run(signal),
-      ]);
+      mirrors.use(localVolumes.volumes);
+      watchesDone = Promise.all([...followers, policies.follow(), ioMonitor.run(signal)]);
       await driverVolumes.start();
       await devices.start();
       await claims.start();
@@ -117,6 +113,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       claims.onReleased = tryAgain;
       await manager.start();
       mirrors.onLost = (volume, failure) => void loseVolume(manager.all(), volume, failure, { logger, mountsBelow });
+      watchesDone = Promise.all([watchesDone, mirrors.start(localVolumes.volumes, signal)]);
       claimDrivers.onHealth = () => {
         for (const podUid of claims.podUids) manager.get(podUid)?.publish();
       };

@@ -81,16 +81,25 @@ export class Mirrors {
     } satisfies AgentCalls);
   }
 
-  /** Watches the volumes. Resolves after the signal was aborted. */
+  /** Call this before pods are started. */
+  use(volumes: Informer<PersistentVolume>): void {
+    this.#volumes = volumes;
+  }
+
+  /**
+   * Reconciles the volumes until the signal is aborted. Call this once the pods are known: a new term would hide that a pod still
+   * has the mount of a dead process.
+   */
   async start(volumes: Informer<PersistentVolume>, signal: AbortSignal): Promise<void> {
     const { process, clock, logger } = this.#options;
-    this.#volumes = volumes;
+    this.use(volumes);
     const reconcile = (volume: PersistentVolume) =>
       void this.#reconcile(volume).catch((error) => {
         // A volume that waits is reported in its pods' Events.
         const level = signal.aborted || isAgentError(error, 'Volume') ? 'debug' : 'warn';
         logger[level]({ volume: volume.metadata.name, error }, 'failed to reconcile a replicated volume');
       });
+    volumes.list().forEach(reconcile);
     // LocalVolumes decides what becomes of the replicas of a deleted volume.
     volumes.onChange(({ type, object }) => type === 'deleted' || reconcile(object));
     process.onEnd = () => signal.aborted || volumes.list().forEach(reconcile);
