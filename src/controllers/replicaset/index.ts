@@ -30,7 +30,14 @@ function replicasController<Owner extends Replicated>(
   const owners = context.informer(resource);
   const name = resource.kind.toLowerCase();
   const recorder = context.recorder(name.endsWith('controller') ? name : `${name}-controller`);
-  const owned = new OwnedPods(context, { resource, owners, recorder, selectorOf, mayAdopt: (_, pod) => isActive(pod) });
+  const owned = new OwnedPods(context, {
+    resource,
+    owners,
+    recorder,
+    selectorOf,
+    mayAdopt: (_, pod) => isActive(pod),
+    hasMaxUnavailable: true,
+  });
   addControllerIndex(owners);
 
   const controller = objectController(context, resource, { name, concurrency: 8, reconcile });

@@ -38,6 +38,16 @@ test('a rollout does not delete pods that became ready while the leader stalled'
     ],
   }));
 
+test('a ReplicaSet that shrinks keeps a pod that has just become ready', () =>
+  passes({
+    seed: 7000332,
+    nodes: 4,
+    steps: [
+      [0, 'roll', 279408],
+      [620, 'partition', 514813],
+    ],
+  }));
+
 test('a follower that lags behind a new quota admits no pod beyond it', () =>
   passes({
     seed: 5001008,
