@@ -244,6 +244,11 @@ export const operators = defineAspect(weights, (cluster) => {
         random,
         cluster.members.filter(({ isWitness }) => !isWitness),
       )!;
+      // The other nodes may go on for a while, so that the restored one has the oldest replicas.
+      if (random.int(2) === 0) {
+        await reset(first);
+        await cluster.sleep(durationMs(random));
+      }
       const restore = () => restoreSnapshot(first.config, backup.file, { keyFiles: [backup.key], discard: false });
       return startOver(first, random, 'restore', async () => {
         await reset(first);
