@@ -46,6 +46,7 @@ export const runningContainers = (world: World): RunningContainer[] =>
 
 export function endContainers(host: SimHost): void {
   for (const container of nodeOf(host).running.values()) container.exit(killedCode);
+  nodeOf(host).resets++;
 }
 
 export function startContainer(host: SimHost, { id, podUid, pod, container: given, spec }: CreateOptions): RunningContainer {

@@ -25,6 +25,8 @@ export class NodeState {
   /** Notifies the latest agent. */
   onExit: ((id: string) => void) | undefined;
   leaseGuard: SimProcess | undefined;
+  /** How often the node was reset or has left the cluster. */
+  resets = 0;
 }
 
 const states = new WeakMap<SimHost, { boots: number; state: NodeState }>();

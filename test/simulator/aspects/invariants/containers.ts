@@ -11,9 +11,10 @@ const hasEnded = ({ status }: Pod) => status?.phase === 'Failed' || status?.phas
 /** `forced`: the UIDs of pods that a user has force-deleted, and that may therefore outlive their API object. */
 export function watchContainers(cluster: SimCluster, forced: ReadonlySet<string>): () => string[] {
   const { state, world } = cluster;
-  /** The last run of each container. Pod records are not synced, so a host may forget its runs when it boots. */
+  /** The last run of each container. A host may forget its runs when it boots, since pod records are not synced, and when it is reset. */
   const runs = new Map<string, RunningContainer>();
-  const keyOf = ({ host, podUid }: RunningContainer, name: string) => `${host.name} ${host.boots} ${podUid} ${name}`;
+  const keyOf = ({ host, podUid }: RunningContainer, name: string) =>
+    `${host.name} ${host.boots} ${nodeOf(host).resets} ${podUid} ${name}`;
 
   containerHooks(world).onStart.add((container) => {
     const { pod, podUid, podName, namespace, name, host } = container;
