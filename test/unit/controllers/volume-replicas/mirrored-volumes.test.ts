@@ -118,18 +118,20 @@ test('a replica goes only where the class allows volumes, and where the pod coul
     await cluster.clock.until(() => cluster.copies()?.behind.second !== undefined, 'a copy');
   }));
 
-test('a node that drops its replica by itself gets a new one of that volume after 10 minutes', () =>
+test('a node that drops its replica by itself gets a new one of that volume after 1 minute, doubled up to 10', () =>
   withNodes(['one', 'two'], async (cluster) => {
     const [, other] = await mirrored(cluster);
     await cluster.write({ type: 'want', count: 3 });
     await cluster.clock.until(() => cluster.events('NoPlaceForCopy').length > 0, 'an event');
-    // The retries for the third replica are out of step with the 10 minutes.
-    await cluster.clock.advance(60_000);
-    await cluster.write({ type: 'drop', machine: other });
-    await cluster.clock.advance(9 * 60_000 + 55_000);
-    assert.equal(cluster.copies()?.behind, {});
-    await cluster.clock.advance(10_000);
-    assert.equal(Object.keys(cluster.copies()?.behind ?? {}), [other]);
+    // The retries for the third replica are out of step with these times.
+    await cluster.clock.advance(30_000);
+    for (const minutes of [1, 2, 4, 8, 10]) {
+      await cluster.write({ type: 'drop', machine: other });
+      await cluster.clock.advance(minutes * 60_000 - 5_000);
+      assert.equal(cluster.copies()?.behind, {});
+      await cluster.clock.advance(10_000);
+      assert.equal(Object.keys(cluster.copies()?.behind ?? {}), [other]);
+    }
   }));
 
 test('a replica that a user removes can come back at once', () =>
