@@ -39,8 +39,10 @@ export function planStart(record: ReplicaRecord, self: string, survey: Survey, a
   if (unheard.length > 0) return { step: 'wait', obstacle: { type: 'unverified', nodes: unheard } };
   // An older replica replaces a lost one only when an operator accepts the data loss.
   if (!isUsable(own) && !record.unverified) return { step: 'wait', obstacle: { type: 'lost' } };
+  const found = candidatesOf(record, self, survey);
+  // That holds after a restore too, unless a disk shows that the record is out of date.
+  const candidates = isUsable(own) || found.some((one) => !isRecordedBehind(one, record)) ? found : [];
 
-  const candidates = candidatesOf(record, self, survey);
   const newest = candidates.find(({ state }) => candidates.every((other) => covers(state, other.state)));
   if (!newest && candidates.length > 0) {
     return { step: 'correct', change: { type: 'diverge', machine: self, conflict: conflictOf(candidates) } };
@@ -66,6 +68,10 @@ interface Candidate {
   node: string;
   state: ReplicaState;
 }
+
+/** Whether the record lists the replica as out of sync, and its disk has seen no later term or lineage. */
+const isRecordedBehind = ({ node, state }: Candidate, { behind, term, line }: ReplicaRecord): boolean =>
+  behind[node] !== undefined && state.term <= term && state.line <= line;
 
 /** The replicas that may have the newest data: this node's first, then the most advanced. */
 function candidatesOf(record: ReplicaRecord, self: string, survey: Survey): Candidate[] {

@@ -1,17 +1,20 @@
 /** Runs in which the simulator found faults of volumes. */
 import '../../simulator/kernel/index.ts';
+import { rmSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import { persistentVolumes } from '../../../src/machinery/resources.ts';
-import { changedReplicaRecord, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
+import { isMissing } from '../../../src/machinery/volumes/lost.ts';
+import { changedReplicaRecord, replicaRecordOf, replicaRecordPatch } from '../../../src/machinery/volumes/replica-record.ts';
 import { containerHooks, runningContainers } from '../../simulator/agent/index.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { volumes } from '../../simulator/volumes/index.ts';
 import { failingDisks, replicationProcessOf } from '../../simulator/volumes/replication-process.ts';
 import { VolumeUsers } from '../../simulator/volumes/users.ts';
+import { dataFilesOn } from '../../simulator/volumes/volume-files.ts';
 import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
@@ -121,6 +124,26 @@ test('a node whose disk fails gets its replica back after a minute, and after tw
       assert.is(inSync(), 2);
       await eventually(cluster, () => inSync() === 3, 10_000);
     }
+  }));
+
+test('after a restore, a replica that was out of sync waits for accept-loss if the other one is lost', () =>
+  withCluster(3, async (cluster) => {
+    const { state } = cluster;
+    await volumes.create(cluster).actions['volume: create'](seededRandom(2));
+    const volume = () => state.list(persistentVolumes)[0]!;
+    const record = () => replicaRecordOf(volume())!;
+    await eventually(cluster, () => runningContainers(cluster.world).length > 0 && record().current.length === 2);
+    const [writer, follower] = record().current.map((name) => cluster.nodes.find((node) => node.name === name)!);
+    follower!.host.powerOff();
+    await eventually(cluster, () => record().current.length === 1);
+    await cluster.sleep(5_000);
+    const patch = replicaRecordPatch(record(), changedReplicaRecord(record(), { type: 'restore' })!);
+    await cluster.client(writer!).patch(persistentVolumes, volume().metadata.name, 'json', patch);
+    rmSync(dataFilesOn(writer!.host).find(({ kind }) => kind === 'replica')!.path);
+    follower!.boot();
+    await eventually(cluster, () => !record().unverified);
+    assert.equal(record().current, [writer!.name]);
+    await eventually(cluster, () => isMissing(volume()));
   }));
 
 test('a volume whose node is removed during a move is reported as lost', () =>

@@ -72,7 +72,14 @@ test('a replica wins although a restored record calls it incomplete', () => {
   assert.equal(start({ ...restored, current: ['a'], behind }, { a: old, b: newer }).copies.current, ['b']);
 });
 
-test('so does one that a restored record calls given up', () => {
+test('after a restore, a replica that was out of sync does not silently replace a lost one', () => {
+  const stale = { ...restored, current: ['a'], behind: { b: { since: at } } };
+  const { copies, waits } = start(stale, { a: undefined, b: old });
+  assert.equal([waits, copies.current, Object.keys(copies.behind)], ['lost', ['a'], ['b']]);
+  assert.equal(start(stale, { a: undefined, b: newer }).copies.current, ['b']);
+});
+
+test('a replica wins although a restored record calls it given up', () => {
   const decided = { ...restored, current: ['a'], behind: { b: { since: at } }, line: 2 };
   assert.equal(start(decided, { a: old, b: newer }).copies.current, ['b']);
 });
