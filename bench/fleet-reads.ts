@@ -5,16 +5,17 @@ import type { ResponseStream, SharedConnection } from '../src/api/relay/shared-c
 import { errorMessage } from '../src/lib/errors.ts';
 import type { List, ListOptions, WatchEvent, WatchOptions } from '../src/machinery/client/client.ts';
 import { listQuery, pathOf, queryText, watchQuery } from '../src/machinery/client/request-paths.ts';
+import { compressedEventsType, decompressEvent, splitEvents } from '../src/machinery/network/compressed-events.ts';
 import type { Resource } from '../src/machinery/resources.ts';
 import { StatusError, serviceUnavailable } from '../src/machinery/status.ts';
 import type { KubeObject } from '../src/machinery/types.ts';
 
-const versionStart = '"resourceVersion":"';
+const eventBytesMax = 2 ** 24;
 
-function versionAt(chunk: Buffer, at: number): string | undefined {
-  const from = at + versionStart.length;
-  return at < 0 ? undefined : /^\d+(?=")/.exec(chunk.toString('latin1', from, from + 16))?.[0];
-}
+const versionIn = (json: string) => /"resourceVersion":"(\d+)"/.exec(json)?.[1];
+
+/** readline also forwards errors after the reader has gone, which would crash the process. */
+const linesOf = (input: ResponseStream) => createInterface({ input }).on('error', () => undefined);
 
 export class FleetReads {
   readonly #connection: SharedConnection;
@@ -36,10 +37,8 @@ export class FleetReads {
       pathOf(resource, options.namespace) + queryText(watchQuery(resource, options)),
       options.signal,
     );
-    // It also forwards errors after the reader has gone, which would crash the process.
-    const lines = createInterface({ input: answer }).on('error', () => undefined);
     try {
-      for await (const line of lines) {
+      for await (const line of linesOf(answer)) {
         const event = JSON.parse(line);
         if (event.type === 'ERROR') throw new StatusError(event.object);
         yield event;
@@ -52,8 +51,8 @@ export class FleetReads {
   }
 
   /**
-   * Returns a function that watches a resource until the watch ends, and resumes when called again. It parses nothing: one host
-   * cannot do that for a thousand nodes.
+   * Returns a function that watches a resource until the watch ends, and resumes when called again. It decodes only the last
+   * event: one host cannot decode all for a thousand nodes.
    */
   skimmer(resource: Resource, options: ListOptions): () => Promise<void> {
     const path = pathOf(resource, undefined);
@@ -62,20 +61,26 @@ export class FleetReads {
       if (resourceVersion === undefined) {
         let first: string | undefined;
         for await (const chunk of await this.#get(path + queryText(listQuery(resource, options)))) {
-          first ??= versionAt(chunk, chunk.indexOf(versionStart));
+          first ??= versionIn(chunk.toString('latin1'));
         }
         resourceVersion = first ?? '0';
       }
       const query = watchQuery(resource, { ...options, resourceVersion, allowWatchBookmarks: true, signal: this.#stopped });
-      for await (const chunk of await this.#get(path + queryText(query))) {
-        const isExpired = chunk.includes('"type":"ERROR"');
-        resourceVersion = isExpired ? undefined : (versionAt(chunk, chunk.lastIndexOf(versionStart)) ?? resourceVersion);
+      const answer = await this.#get(path + queryText(query), this.#stopped, `${compressedEventsType}, application/json`);
+      const isCompressed = answer.headers['content-type'] === compressedEventsType;
+      let last: Buffer | string | undefined;
+      try {
+        for await (last of isCompressed ? splitEvents(answer, eventBytesMax) : linesOf(answer));
+      } finally {
+        const json = Buffer.isBuffer(last) ? decompressEvent(last, eventBytesMax).toString() : last;
+        // An error has no version, so the next call lists again.
+        if (json) resourceVersion = versionIn(json);
       }
     };
   }
 
-  async #get(path: string, signal = this.#stopped): Promise<ResponseStream> {
-    const answer = await this.#connection.get(path, {}, signal).catch((error: unknown) => {
+  async #get(path: string, signal = this.#stopped, accept = 'application/json'): Promise<ResponseStream> {
+    const answer = await this.#connection.get(path, { accept }, signal).catch((error: unknown) => {
       throw serviceUnavailable(errorMessage(error));
     });
     if (!answer) throw serviceUnavailable('the other node does not speak HTTP/2');

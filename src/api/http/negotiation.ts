@@ -1,5 +1,6 @@
 /** Content negotiation by the Accept header. */
 
+import { compressedEventsType } from '../../machinery/network/compressed-events.ts';
 import { failure } from '../../machinery/status.ts';
 import { dashboardHeader } from '../access/page-request.ts';
 import type { ResolvedKind } from '../objects/kind-table.ts';
@@ -14,8 +15,8 @@ export type View =
   | { type: 'table'; include: IncludeObject }
   /** One PartialObjectMetadata for each object. */
   | { type: 'partial' }
-  /** The fields that all nodes need: `networkPart`. */
-  | { type: 'network'; namesOnly: boolean };
+  /** The fields that all nodes need: `networkPart`. `mayCompress` applies to the events of a watch. */
+  | { type: 'network'; namesOnly: boolean; mayCompress: boolean };
 
 /** The parts of a request that determine the response format. */
 export type Asked = Pick<Exchange, 'query' | 'header'>;
@@ -93,10 +94,11 @@ export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, {
     pretty: isTrue(exchange.query.get('pretty')),
     contentType: encoding === 'protobuf' ? protobufType : `application/${encoding}`,
   });
-  if (isNetworkView(exchange.query) && resolved && hasNetworkPart(resolved.kind)) {
-    return formOf('json', { type: 'network', namesOnly: exchange.query.get('view') === 'names' });
-  }
   const ranges = rangesOf(exchange.header('accept'));
+  if (isNetworkView(exchange.query) && resolved && hasNetworkPart(resolved.kind)) {
+    const mayCompress = ranges.some(({ type }) => type === compressedEventsType);
+    return formOf('json', { type: 'network', namesOnly: exchange.query.get('view') === 'names', mayCompress });
+  }
   if (ranges.length === 0) return formOf('json', { type: 'plain' });
   let protobuf: View | undefined;
   for (const { type, parameters } of ranges) {

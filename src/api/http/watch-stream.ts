@@ -1,6 +1,7 @@
 /**
- * A watch over HTTP: one JSON line or Protobuf frame per event. Headers are sent before the first event, because kubectl waits
- * for them. A slow client is told to relist instead of being buffered for, and is disconnected if it does not read that either.
+ * A watch over HTTP: one JSON line, compressed line or Protobuf frame per event. Headers are sent before the first event, because
+ * kubectl waits for them. A slow client is told to relist instead of being buffered for, and is disconnected if it does not read
+ * that either.
  */
 
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -8,6 +9,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
 import type { TimeSlicer } from '../../lib/time-slicer.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
+import { compressEvent, compressedEventsType } from '../../machinery/network/compressed-events.ts';
 import { expired, internalError, type StatusError } from '../../machinery/status.ts';
 import type { KubeObject } from '../../machinery/types.ts';
 import type { StoreEvent } from '../../store/types.ts';
@@ -105,7 +107,7 @@ export interface WatchStreamOptions {
 /** Resolves when the watch is over, for whatever reason. */
 export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   const { exchange, prepared, form, clock, turns, lane, batch, gathering = new ConnectionBatch(), signal } = options;
-  exchange.open(200, contentTypeOf(form));
+  exchange.open(200, contentTypeOf(options));
   const over = Promise.withResolvers<void>();
   const finish = () => over.resolve();
   const errorLine = ({ status }: StatusError) => eventBytes(options, 'ERROR', Buffer.from(JSON.stringify(status)));
@@ -201,7 +203,13 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   signal.addEventListener('abort', () => timer.cancel(), { once: true });
 }
 
-function contentTypeOf({ view, encoding }: Form): string {
+/** A WebSocket carries JSON as text. */
+const isCompressed = ({ form: { view }, exchange }: WatchStreamOptions) =>
+  view.type === 'network' && view.mayCompress && !exchange.messages;
+
+function contentTypeOf(options: WatchStreamOptions): string {
+  const { view, encoding } = options.form;
+  if (isCompressed(options)) return compressedEventsType;
   if (encoding === 'protobuf') return `${protobufType};stream=watch`;
   if (view.type === 'plain' || view.type === 'network') return 'application/json';
   return `application/json;as=${view.type === 'table' ? 'Table' : 'PartialObjectMetadata'};v=v1;g=meta.k8s.io`;
@@ -223,9 +231,10 @@ function noticeEncoder(options: WatchStreamOptions): (notice: ObjectNotice | Boo
   };
 }
 
-function shapeOf({ form, resolved, exchange }: WatchStreamOptions): string {
-  const framing = form.encoding === 'protobuf' ? ` protobuf ${exchange.messages}` : '';
-  return `${nameOfView(form.view)} ${apiVersionOf(resolved)} ${form.reader}${framing}`;
+function shapeOf(options: WatchStreamOptions): string {
+  const { form, resolved, exchange } = options;
+  const framing = form.encoding === 'protobuf' ? `protobuf ${exchange.messages}` : contentTypeOf(options);
+  return `${nameOfView(form.view)} ${apiVersionOf(resolved)} ${form.reader} ${framing}`;
 }
 
 const nothing = Buffer.alloc(0);
@@ -258,8 +267,12 @@ function bookmark({ resolved, form }: WatchStreamOptions, { revision, initialEnd
 const newline = Buffer.from('}\n');
 
 /** `object` is JSON. A Protobuf event follows its length, unless it is a WebSocket message of its own. */
-function eventBytes({ form, exchange }: WatchStreamOptions, type: string, object: Buffer): Buffer {
-  if (form.encoding !== 'protobuf') return Buffer.concat([Buffer.from(`{"type":"${type}","object":`), object, newline]);
+function eventBytes(options: WatchStreamOptions, type: string, object: Buffer): Buffer {
+  const { form, exchange } = options;
+  if (form.encoding !== 'protobuf') {
+    const line = Buffer.concat([Buffer.from(`{"type":"${type}","object":`), object, newline]);
+    return isCompressed(options) ? compressEvent(line) : line;
+  }
   const event = encodeProtobufEvent(type, readJson(object.toString('utf8')) as KubeObject);
   if (exchange.messages) return event;
   const length = Buffer.alloc(4);

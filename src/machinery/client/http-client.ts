@@ -1,6 +1,6 @@
 /**
  * The Client over HTTP/1.1: through a Unix socket (the agent to its daemon) or HTTPS (to another peer, and for the CLI).
- * Connections are reused; each watch has its own and delivers an event as soon as its line is complete. An unreachable server or
+ * Connections are reused; each watch has its own and delivers an event as soon as it is complete. An unreachable server or
  * a disconnect causes StatusError 503, which callers retry like any other 503.
  */
 
@@ -9,6 +9,7 @@ import https from 'node:https';
 import { Readable } from 'node:stream';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { readJson } from '../bodies/exact-json.ts';
+import { compressedEventsType, decompressEvent, splitEvents } from '../network/compressed-events.ts';
 import { apiVersionOf, type Resource } from '../resources.ts';
 import { failure, internalError, type Status, StatusError, type StatusReason, serviceUnavailable } from '../status.ts';
 import type { KubeObject } from '../types.ts';
@@ -286,17 +287,20 @@ async function* watchEvents<T extends KubeObject>(
   resource: Resource<T>,
   options: WatchOptions,
 ): AsyncGenerator<WatchEvent<T>> {
-  const { signal } = options;
+  const { signal, networkOnly, namesOnly } = options;
   const response = await connection.open({
     method: 'GET',
     path: pathOf(resource, options.namespace),
     query: watchQuery(resource, options),
+    ...((networkOnly || namesOnly) && { accept: `${compressedEventsType}, application/json` }),
     signal,
     silenceMs: watchSilenceMsMax,
   });
   try {
-    for await (const line of lines(response)) {
-      const event = readJson(line.toString()) as WatchEvent<T> | { type: 'ERROR'; object: Status };
+    const isCompressed = response.headers['content-type'] === compressedEventsType;
+    for await (const data of isCompressed ? splitEvents(response, eventBytesMax) : lines(response)) {
+      const json = isCompressed ? decompressEvent(data, eventBytesMax) : data;
+      const event = readJson(json.toString()) as WatchEvent<T> | { type: 'ERROR'; object: Status };
       if (event.type === 'ERROR') throw new StatusError(event.object);
       yield event;
     }

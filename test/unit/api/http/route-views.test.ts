@@ -1,4 +1,6 @@
 /** Each node's agent and DNS get the minimal view of Services, EndpointSlices and Ingresses that yields the same routes and names. */
+import { once } from 'node:events';
+import https from 'node:https';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -9,6 +11,7 @@ import { silentLogger } from '../../../../src/lib/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import { createHttpClient, type HttpClient } from '../../../../src/machinery/client/http-client.ts';
 import { Informer } from '../../../../src/machinery/client/informer.ts';
+import { compressedEventsType } from '../../../../src/machinery/network/compressed-events.ts';
 import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from '../../../../src/machinery/network/slice-labels.ts';
 import { endpointSlices, ingresses, type Resource, services } from '../../../../src/machinery/resources.ts';
 import type { EndpointSlice, Service } from '../../../../src/machinery/types.ts';
@@ -152,6 +155,25 @@ test('when a node is lost, agents learn only that its address is gone, and only 
   assert.equal(await firstEvents(services, { type: 'LoadBalancer', ports: [{ port: 80 }] }, agent, dns), [rest, 'DELETED']);
   assert.equal(await firstEvents(ingresses, { rules: [{ host: 'shop.example' }] }, agent), ['DELETED']);
   assert.equal(await firstEvents(ingresses, { rules: [{ host: 'shop.example' }, { host: 'music.local' }] }, agent), [rest]);
+});
+
+test('events are compressed only for a client that accepts that, and are the same for both', async ({ it, client, stop }) => {
+  const { metadata } = await client.create(endpointSlices, sliceOf('web', ours, []), inDefault);
+  await client.update(endpointSlices, sliceOf('web', ours, [{ addresses: ['10.42.3.7'], nodeName: 'here' }]));
+  const path = `/apis/discovery.k8s.io/v1/endpointslices?watch=true&view=routes&resourceVersion=${metadata.resourceVersion}`;
+  const firstChunk = async (accept: string) => {
+    const request = https.get({ host: '127.0.0.1', port: it.port, path, ca: it.issuer.ca, ...it.admin, headers: { accept } });
+    const [response] = await once(request, 'response');
+    const [chunk] = await once(response, 'data');
+    request.destroy();
+    return { type: response.headers['content-type'], chunk };
+  };
+  const [plain, compressed] = [await firstChunk('application/json'), await firstChunk(compressedEventsType)];
+  assert.equal([plain.type, compressed.type], ['application/json', compressedEventsType]);
+  assert.ok(compressed.chunk.length < 0.4 * plain.chunk.length, `${compressed.chunk.length} of ${plain.chunk.length} bytes`);
+  const options = { networkOnly: true, resourceVersion: metadata.resourceVersion!, signal: stop.signal };
+  const { value } = await client.watch(endpointSlices, options)[Symbol.asyncIterator]().next();
+  assert.equal(value, JSON.parse(plain.chunk));
 });
 
 test('DNS relists when its cache is from an earlier release, which sends whole slices', async ({ client, stop }) => {
