@@ -22,6 +22,8 @@ const few = 100;
 const sample = 40;
 const pauseMs = 50;
 const atOnce = 8;
+/** Work that a node defers begins within this time, such as a reload of haproxy. */
+const deferredMs = 10_000;
 /** Autoscalers sync every 15 s. */
 const restMs = 15_000;
 
@@ -80,6 +82,8 @@ async function measure(client: Client, daemon: number, { before = [], each }: Ca
     };
     await Promise.all(Array.from({ length: atOnce }, fill));
     await started(client);
+    await untilIdle(daemon);
+    await wait(deferredMs);
     await untilIdle(daemon);
     console.error(`${new Date().toISOString()} there are ${count}`);
     const used = await usedBy(daemon, async () => {

@@ -1,7 +1,8 @@
 /** Computes the commands that change haproxy's configuration without a reload, as far as possible. Pure. */
 import { plainLines } from './haproxy-backend.ts';
-import { type HaproxyState, spareBackends } from './haproxy-config.ts';
+import type { HaproxyState } from './haproxy-config.ts';
 import { type HaproxySettings, isCertificateList } from './haproxy-settings.ts';
+import { type AssignedSpares, isSpare, namesMap } from './haproxy-spares.ts';
 
 export interface Command {
   text: string;
@@ -9,8 +10,8 @@ export interface Command {
   done: RegExp;
 }
 
-/** A reload is faster than more commands. */
-const commandsMax = 500;
+/** A reload is faster than more commands. Most of its time goes to certificates. */
+const commandsMax = ({ certificates }: HaproxyState) => 500 + 10 * certificates.size;
 /** Other characters would need escaping. */
 const plain = /^[\w.*:/|%~-]+$/;
 
@@ -50,7 +51,7 @@ export function changesBetween(
       commands.push({ text: `${verb} map ${dir}/${file} ${key} ${value ?? ''}`.trimEnd(), done: /^$/ });
     }
   }
-  return commands.length > commandsMax ? undefined : { commands, leaving: servers.leaving };
+  return commands.length > commandsMax(after) ? undefined : { commands, leaving: servers.leaving };
 }
 
 /** The lines added to certificate lists. Undefined if more has changed, or if they require client certificates. */
@@ -76,26 +77,43 @@ function newCertificates(
 const sameTexts = (a: ReadonlyMap<string, string>, b: ReadonlyMap<string, string>) =>
   a.size === b.size && [...a].every(([file, text]) => b.get(file) === text);
 
+export interface Reachable {
+  state: HaproxyState;
+  /** Whether it serves exactly what was wanted, so that no reload is needed. */
+  isComplete: boolean;
+}
+
 /**
- * The part of `after` that can be applied before a reload: pods of known backends, and new backends if all are plain. Those use
- * spare backends, which `spares` records by name until the reload.
+ * The part of `after` that can be applied without a reload: pods of known backends, and new backends if all are plain. Those are
+ * added to `spares`.
  */
-export function interimState(before: HaproxyState, after: HaproxyState, spares: Map<string, string>): HaproxyState {
-  const missing = [...after.backends].filter(([name]) => !before.backends.has(name) && !spares.has(name));
-  const free = spareBackends.filter((name) => ![...spares.values()].includes(name));
-  const isPlain = ([name, lines]: [string, string]) => lines === plainLines && !after.serverOptions.get(name);
+export function reachableState(before: HaproxyState, after: HaproxyState, spares: AssignedSpares): Reachable {
+  const wanted = [...after.backends].filter(([name]) => !isSpare(name));
+  const missing = wanted.filter(([name]) => !before.backends.has(name) && !spares.has(name));
+  const taken = new Set(spares.values());
+  const free = [...before.backends.keys()].filter((name) => isSpare(name) && !taken.has(name));
+  const optionsIn = (state: HaproxyState, name: string) => state.serverOptions.get(name) ?? '';
+  const isPlain = ([name, lines]: [string, string]) => lines === plainLines && !optionsIn(after, name);
   // All or none, since a path may be exposed without the backend that protects part of it.
   const isKnown = before.text === after.text && newCertificates(before.files, after.files) !== undefined;
-  const isWhole = isKnown && missing.length <= free.length && missing.every(isPlain);
-  if (isWhole) for (const [index, [name]] of missing.entries()) spares.set(name, free[index]!);
+  const fits = isKnown && missing.length <= free.length && missing.every(isPlain);
+  if (fits) for (const [index, [name]] of missing.entries()) spares.set(name, free[index]!);
   const nameOf = (name: string) => spares.get(name) ?? name;
   const servers = new Map(before.servers);
-  for (const [name, own] of after.servers) {
-    if (!spareBackends.includes(name) && servers.has(nameOf(name))) servers.set(nameOf(name), own);
-  }
-  if (!isWhole) return { ...before, servers };
-  const maps = [...after.maps].map(([file, map]) => [file, new Map([...map].map(([key, to]) => [key, nameOf(to)]))] as const);
-  return { ...before, servers, files: after.files, certificates: after.certificates, maps: new Map(maps) };
+  for (const [name, own] of after.servers) if (!isSpare(name) && servers.has(nameOf(name))) servers.set(nameOf(name), own);
+  if (!fits) return { state: { ...before, servers }, isComplete: false };
+
+  const maps = [...after.maps].map(([file, map]) => {
+    const entries = [...map].map(([key, to]): [string, string] => (file === namesMap ? [nameOf(key), to] : [key, nameOf(to)]));
+    return [file, new Map(entries)] as const;
+  });
+  const isServed = ([name, lines]: [string, string]) =>
+    before.backends.get(nameOf(name)) === lines && optionsIn(before, nameOf(name)) === optionsIn(after, name);
+  const inUse = before.backends.size - free.length + missing.length;
+  return {
+    state: { ...before, servers, files: after.files, certificates: after.certificates, maps: new Map(maps) },
+    isComplete: inUse === wanted.length && wanted.every(isServed),
+  };
 }
 
 /** Haproxy computes a server's cookie only when it reads its configuration, and when the server's address changes. */

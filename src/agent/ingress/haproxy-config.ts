@@ -19,6 +19,7 @@ import {
   subrequestFrontend,
   subrequestServices,
 } from './haproxy-sign-in.ts';
+import { namesMap, spareBackends } from './haproxy-spares.ts';
 import { word } from './haproxy-text.ts';
 import { lookupsOf } from './lookups.ts';
 
@@ -41,9 +42,6 @@ export interface HaproxyState {
   /** Backends with cookie-based session affinity. */
   sticky: ReadonlySet<string>;
 }
-
-/** Empty backends for Services that appear before haproxy may reload. */
-export const spareBackends = Array.from({ length: 8 }, (_, index) => `spare_${index + 1}`);
 
 const exactMap = 'exact.map';
 const prefixMap = 'prefix.map';
@@ -93,7 +91,7 @@ export function haproxyState(
     ].join(''),
     backends: new Map(
       [
-        ...spareBackends.map((name) => [name, plainLines] as const),
+        ...spareBackends(routing.backends.length).map((name) => [name, plainLines] as const),
         ...backends.map((one) => [one.name, backendText(one, settings)] as const),
         ...externalSubrequestBackends(backends, settings),
       ].sort(([a], [b]) => (a < b ? -1 : 1)),
@@ -103,6 +101,7 @@ export function haproxyState(
     maps: new Map([
       [exactMap, exact],
       [prefixMap, prefix],
+      ...(settings.accessLog ? [[namesMap, new Map(backends.map(({ name }) => [name, name]))] as const] : []),
     ]),
     servers: serversBy(routing, serversOf),
     serverOptions: new Map(backends.map((one) => [one.name, optionsOf(one, dir)])),
@@ -208,7 +207,7 @@ export function serversBy(
   serversOf: (backend: RoutedBackend) => readonly ServiceBackend[],
 ): HaproxyState['servers'] {
   return new Map([
-    ...spareBackends.map((name): [string, string[]] => [name, []]),
+    ...spareBackends(backends.length).map((name): [string, string[]] => [name, []]),
     ...[...backends, ...subrequestServices(backends)].map((one): [string, string[]] => [
       one.name,
       serversOf(one).map(({ ip, port }) => `${ip}:${port}`),

@@ -2,6 +2,7 @@
 import type { Routing } from '../../routing/model.ts';
 import { bindLines, checkText, type HaproxySettings, ipv6Id, nameRule, tlsOptions } from './haproxy-settings.ts';
 import type { LocalSubrequestText } from './haproxy-sign-in.ts';
+import { namesMap } from './haproxy-spares.ts';
 import { isShared, root, streamsText, webSocketPath } from './haproxy-streams.ts';
 import type { Lookups } from './lookups.ts';
 
@@ -29,12 +30,12 @@ export function frontendsText(
 frontend metrics
   bind unix@${settings.metricsSocket} mode 600
   http-request use-service prometheus-exporter
-${binds.length > 0 ? requestsText(binds.join(''), proxies, lookups, accessLog, here) : ''}${streamsText(ports, streams, { inner, common, tlsOptions: tlsOf, ipv6: settings.ipv6 })}`;
+${binds.length > 0 ? requestsText(binds.join(''), proxies, lookups, accessLog ? accessLogLines(dir) : '', here) : ''}${streamsText(ports, streams, { inner, common, tlsOptions: tlsOf, ipv6: settings.ipv6 })}`;
 }
 
 /** The nginx log format, plus the backend, the pod and the total time in milliseconds. */
-const accessLogLines = `  log stdout format raw local0
-  log-format "%ci - - [%trl] %{+Q,+E}r %ST %B %{+Q,+E}[var(txn.name)] %b %s %Ta"
+const accessLogLines = (dir: string) => `  log stdout format raw local0
+  log-format "%ci - - [%trl] %{+Q,+E}r %ST %B %{+Q,+E}[var(txn.name)] %[be_name,map(${dir}/${namesMap},ingress)] %s %Ta"
 `;
 /** The log format for TCP connections, with the port. */
 const streamLogLines = `  log stdout format raw local0
@@ -59,17 +60,17 @@ const requestsText = (
   binds: string,
   proxies: string,
   { quick, rules }: Pick<Lookups, 'quick' | 'rules'>,
-  accessLog: boolean,
+  logLines: string,
   here?: LocalSubrequestText,
 ) => `
 frontend ingress
   option idle-close-on-response
-${accessLog ? accessLogLines : ''}${binds}${here?.binds ?? ''}${proxies}  # Such a host would count as the start of the path.
+${logLines}${binds}${here?.binds ?? ''}${proxies}  # Such a host would count as the start of the path.
   http-request deny deny_status 400 if { req.hdr(host) -m sub / }
   # Only what may be done twice is sent a second time when a pod has ended without an answer.
   http-request disable-l7-retry if !{ method GET HEAD OPTIONS }
   # Nobody but this server says where a request comes from.
-${ruleLines([...sourceLines(here), ...(accessLog ? [nameRule] : []), ...quick])}  # What a pod would take for another path must not get past the rules of that.
+${ruleLines([...sourceLines(here), ...(logLines ? [nameRule] : []), ...quick])}  # What a pod would take for another path must not get past the rules of that.
   # These two do nothing in haproxy 2.6 when they have a condition.
   http-request normalize-uri percent-decode-unreserved
   http-request normalize-uri percent-to-uppercase

@@ -24,10 +24,11 @@ import { mountsBelow } from '../host/mounts.ts';
 import { mountFileSystem } from '../host/system-calls.ts';
 import type { Executor } from '../host/types.ts';
 import { boundLog } from './access-log.ts';
-import { type Changes, changesBetween, interimState } from './haproxy-changes.ts';
-import { type HaproxyState, mapText, spareBackends, wholeText } from './haproxy-config.ts';
+import { changesBetween, reachableState } from './haproxy-changes.ts';
+import { type HaproxyState, mapText, wholeText } from './haproxy-config.ts';
 import { alertsIn, configErrorOf } from './haproxy-config-check.ts';
 import { defaultCertificateFile, type HaproxySettings } from './haproxy-settings.ts';
+import { type AssignedSpares, withBackendNames } from './haproxy-spares.ts';
 import { root } from './haproxy-streams.ts';
 
 const program = 'haproxy';
@@ -70,8 +71,7 @@ export class Haproxy {
   #state: HaproxyState | undefined;
   /** Draining servers. */
   readonly #leaving = new Set<string>();
-  /** The spare backends that stand in for new ones until the next reload. */
-  readonly #spares = new Map<string, string>();
+  readonly #spares: AssignedSpares = new Map();
   #reloadedMs = Number.NEGATIVE_INFINITY;
   /** A reload takes seconds with thousands of certificates, so reloads are limited to half of the time. */
   #reloadTookMs = 0;
@@ -95,23 +95,21 @@ export class Haproxy {
    * haproxy's error.
    */
   async apply(state: HaproxyState): Promise<number> {
-    const key = keyOf(state);
     if (!(await this.#process.isAlive())) {
-      await this.#begin(state, key);
+      await this.#begin(state);
       return 0;
     }
     // The process from an earlier agent may already have this configuration.
-    if (!this.#state && (await readOptional(this.#keyFile)) === key) this.#state = state;
-    const changes = this.#state && changesBetween(this.#state, state, this.#leaving, this.settings);
-    if (!changes || !(await this.#change(changes))) {
-      await this.#changeMeanwhile(state);
-      const pauseMs = Math.max(reloadPauseMs, 2 * this.#reloadTookMs);
-      const waitMs = this.#reloadedMs + pauseMs - this.#options.clock.monotonicMs();
-      if (waitMs > 0) return waitMs;
-      await this.#reload(state, key);
+    if (!this.#state && (await readOptional(this.#keyFile)) === keyOf(state)) this.#state = state;
+    if (await this.#changeTo(state)) {
+      await this.#record(state, keyOf(state));
+      return 0;
     }
-    this.#state = state;
-    await writeReplacing(this.#keyFile, key);
+    if (await this.#changeTowards(state)) return 0;
+    const pauseMs = Math.max(reloadPauseMs, 2 * this.#reloadTookMs);
+    const waitMs = this.#reloadedMs + pauseMs - this.#options.clock.monotonicMs();
+    if (waitMs > 0) return waitMs;
+    await this.#reload(state);
     return 0;
   }
 
@@ -142,7 +140,7 @@ export class Haproxy {
     const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: answerTimeoutMs });
     request.on('timeout', () => request.destroy(notResponding()));
     const [response] = (await once(request, 'response')) as [IncomingMessage];
-    return readAll(response);
+    return withBackendNames(await readAll(response), this.#spares);
   }
 
   /** Soft stop: haproxy releases its ports now, and exits once its connections have ended. */
@@ -161,8 +159,13 @@ export class Haproxy {
     this.#leaving.clear();
   }
 
-  async #change({ commands, leaving }: Changes): Promise<boolean> {
-    for (const { text, done } of commands) {
+  /** Applies the state by socket commands. False if that is impossible. */
+  async #changeTo(state: HaproxyState): Promise<boolean> {
+    const changes = this.#state && changesBetween(this.#state, state, this.#leaving, this.settings);
+    if (!changes) return false;
+    // If the agent ends now, the next one must not take the process for unchanged.
+    if (changes.commands.length > 0) await rm(this.#keyFile, { force: true });
+    for (const { text, done } of changes.commands) {
       const answer = await this.#ask(text);
       if (done.test(answer.trim())) continue;
       const command = text.split('\n')[0];
@@ -173,19 +176,26 @@ export class Haproxy {
       this.#state = undefined;
       return false;
     }
-    for (const server of leaving) this.#leaving.add(server);
+    for (const server of changes.leaving) this.#leaving.add(server);
+    this.#state = state;
     return true;
   }
 
-  /** Applies the changes that need no reload. */
-  async #changeMeanwhile(state: HaproxyState): Promise<void> {
-    if (!this.#state) return;
-    const interim = interimState(this.#state, state, this.#spares);
-    const changes = changesBetween(this.#state, interim, this.#leaving, this.settings);
-    if (changes && (await this.#change(changes))) this.#state = interim;
+  /** Applies the changes that need no reload, and returns whether those were all. */
+  async #changeTowards(wanted: HaproxyState): Promise<boolean> {
+    if (!this.#state) return false;
+    const { state, isComplete } = reachableState(this.#state, wanted, this.#spares);
+    return (await this.#changeTo(state)) && isComplete;
   }
 
-  async #begin(state: HaproxyState, key: string): Promise<void> {
+  /** Notes that the process has exactly this configuration. */
+  async #record(state: HaproxyState, key: string): Promise<void> {
+    this.#state = state;
+    this.#spares.clear();
+    await writeReplacing(this.#keyFile, key);
+  }
+
+  async #begin(state: HaproxyState): Promise<void> {
     const { executor, logger } = this.#options;
     const { exitCode } = await executor.run('sh', ['-c', `command -v ${program}`]);
     if (exitCode !== 0) throw new AgentError('CommandFailed', 'haproxy is not installed (apt-get install haproxy)', { program });
@@ -196,40 +206,36 @@ export class Haproxy {
     const script = `ulimit -n $(ulimit -Hn); echo ready >&3; log=$1; shift; exec ${program} "$@" >>"$log" 2>>"$0" 3>&-`;
     const args = [this.#errorFile, this.#accessLog, '-W', '-f', join(this.settings.dir, configFile), '-L'];
     await this.#process.keep('sh', ['-c', script, ...args], '');
-    await this.#started(key, state);
-    this.#state = state;
-    this.#leaving.clear();
-    this.#spares.clear();
-    await writeReplacing(this.#keyFile, key);
-    logger.info({ backends: state.backends.size - spareBackends.length }, 'haproxy is serving Ingresses');
+    await this.#started(state);
+    logger.info({}, 'haproxy is serving Ingresses');
   }
 
-  async #reload(state: HaproxyState, key: string): Promise<void> {
+  async #reload(state: HaproxyState): Promise<void> {
     const { clock, logger } = this.#options;
     this.#reloadedMs = clock.monotonicMs();
     // If the configuration is rejected, the process keeps running and must still get new pods.
     await this.#check(state);
     this.#state = undefined;
     await this.#process.signal('SIGUSR2');
-    await this.#started(key, state);
+    await this.#started(state);
     this.#reloadTookMs = clock.monotonicMs() - this.#reloadedMs;
-    this.#leaving.clear();
-    this.#spares.clear();
-    logger.debug({ backends: state.backends.size - spareBackends.length }, 'haproxy reloaded its configuration');
+    logger.debug({ tookMs: Math.round(this.#reloadTookMs) }, 'haproxy reloaded its configuration');
   }
 
   /** Resolves when the process with this configuration answers. */
-  async #started(key: string, { certificates }: HaproxyState): Promise<void> {
+  async #started(state: HaproxyState): Promise<void> {
     const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + startTimeoutMs + certificates.size * certificateTimeoutMs;
-    for (;;) {
-      if ((await this.#info()).includes(key)) return;
+    const key = keyOf(state);
+    const untilMs = clock.monotonicMs() + startTimeoutMs + state.certificates.size * certificateTimeoutMs;
+    while (!(await this.#info()).includes(key)) {
       if (clock.monotonicMs() > untilMs || !(await this.#process.isAlive())) {
         const why = alertsIn(await readFile(this.#errorFile, 'utf8'));
         throw new AgentError('CommandFailed', `failed to start haproxy: ${why || 'it is not responding'}`, { program });
       }
       await delay(clock, pollIntervalMs);
     }
+    this.#leaving.clear();
+    await this.#record(state, key);
   }
 
   /** Writes and validates the configuration: after reloading an invalid one, haproxy accepts no further reload. */

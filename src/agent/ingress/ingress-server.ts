@@ -74,8 +74,9 @@ const checkIntervalMs = 1_000;
 const settlePollMs = 10;
 /** Changes within this time are applied together. */
 const gatherMs = 30;
-/** Minimum interval between consecutive applies, per backend, since each backend adds to their cost. */
-const pauseMsEach = 0.25;
+/** The pause after an apply, per backend. It is about five times the CPU time that a backend adds to an apply of that kind. */
+const pauseMsEach = { pods: 0.25, routes: 1 };
+const pauseMsMax = 1_000;
 /** How long the first sync waits for the Gateways. */
 const gatewayTimeoutMs = 10_000;
 /** Interval for rechecking ports that others hold. */
@@ -165,10 +166,13 @@ export class IngressServer {
   #touch(what: 'routes' | 'pods'): void {
     if (this.#changed !== 'routes') this.#changed = what;
     this.#touches += 1;
-    if (!this.#signal || this.#gathering) return;
+    if (this.#signal) this.#keepAfter(gatherMs);
+  }
+
+  #keepAfter(delayMs: number): void {
+    if (this.#gathering) return;
     this.#gathering = true;
-    const { clock } = this.#options;
-    clock.setTimer(Math.max(gatherMs, this.#pauseEndsMs - clock.monotonicMs()), () => {
+    this.#options.clock.setTimer(delayMs, () => {
       this.#gathering = false;
       this.#keepSoon();
     });
@@ -186,6 +190,8 @@ export class IngressServer {
   #keepSoon(): void {
     this.#applying = this.#applying.then(async () => {
       if (this.#signal?.aborted) return;
+      const pauseMs = this.#pauseEndsMs - this.#options.clock.monotonicMs();
+      if (this.#changed && pauseMs > 0) return this.#keepAfter(Math.ceil(pauseMs));
       try {
         await this.#keep().catch((error) => this.#keepWithoutRejected(error));
         this.#warned = undefined;
@@ -213,7 +219,8 @@ export class IngressServer {
     this.#changed = undefined;
     this.#routed = known ?? (await this.#route());
     const { routing, state } = this.#routed;
-    this.#pauseEndsMs = clock.monotonicMs() + routing.backends.length * pauseMsEach;
+    this.#pauseEndsMs =
+      clock.monotonicMs() + Math.min(pauseMsMax, routing.backends.length * pauseMsEach[known ? 'pods' : 'routes']);
     if (known) this.#setDatagrams(routing);
     if (!state) await this.#haproxy.end();
     else {

@@ -37,6 +37,7 @@ export class ReferencedObjects<T extends KubeObject> {
   /** Keys, oldest first. */
   readonly #watched = new Set<string>();
   readonly #others = new Set<string>();
+  #isAwaited = false;
 
   constructor(options: ReferencedObjectsOptions<T>) {
     this.#options = options;
@@ -46,14 +47,19 @@ export class ReferencedObjects<T extends KubeObject> {
     return this.#entries.get(`${namespace}/${name}`)?.object;
   }
 
-  /** `named`: all that are needed now, as `NAMESPACE/NAME`. Resolves when they were looked up, or after a short time. */
+  /**
+   * `named`: all that are needed now, as `NAMESPACE/NAME`. Resolves when they were looked up, or after a short time. The caller
+   * then reads them, so changes until then do not call `onChange`.
+   */
   async hold(named: ReadonlySet<string>): Promise<void> {
     for (const key of this.#entries.keys()) if (!named.has(key)) this.#drop(key);
     const added = [...named].filter((key) => !this.#entries.has(key));
     if (added.length === 0) return;
     for (const key of added) this.#entries.set(key, { object: undefined });
     const timeout = AbortSignal.timeout(timeoutMs + added.length * objectTimeoutMs);
+    this.#isAwaited = true;
     await Promise.race([this.#readAll(added), once(timeout, 'abort')]);
+    this.#isAwaited = false;
   }
 
   /** Polls a few unwatched objects. Must be called every second. */
@@ -90,7 +96,7 @@ export class ReferencedObjects<T extends KubeObject> {
     const now = entry.held?.get();
     if (!entry.held || now?.metadata.resourceVersion === entry.object?.metadata.resourceVersion) return;
     entry.object = now;
-    this.#options.onChange();
+    if (!this.#isAwaited) this.#options.onChange();
   }
 
   /** Ends the oldest watch. Watches of missing objects end last, since those are awaited. */

@@ -44,11 +44,13 @@ export function servicesOf({ metadata, spec }: Ingress): string[] {
 export function secretsOf(ingress: Ingress, referred: Referred = {}, findService: FindService = () => undefined): string[] {
   const { namespace = '' } = ingress.metadata;
   const shown = (ingress.spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? `${namespace}/${secretName}` : []));
-  const { login, clients } = routeOptionsOf(ingress, referred);
+  const own = routeOptionsOf(ingress, referred);
+  const { login, clients } = own;
   const users = login?.secret ? [`${login.namespace}/${login.secret}`] : [];
   const services = servicesOf(ingress).flatMap((key) => findService(namespace, key.slice(namespace.length + 1)) ?? []);
   const annotated = services.filter(({ metadata }) => metadata.annotations);
-  const consumers = [undefined, ...annotated].flatMap((service) => routeOptionsOf(ingress, referred, service).consumers ?? []);
+  const options = [own, ...annotated.map((service) => routeOptionsOf(ingress, referred, service))];
+  const consumers = options.flatMap((one) => one.consumers ?? []);
   const all = [...shown, ...users, ...(clients ? [`${namespace}/${clients}`] : []), ...consumers.flatMap(secretsOfConsumers)];
   return [...new Set(all)];
 }

@@ -40,8 +40,7 @@ export function routingOf(
 ): IngressRouting {
   const table = new Table(findSecret, findService, referred);
   const all = ingresses.toSorted(oldestFirst);
-  const canaries = all.filter((one) => routeOptionsOf(one).canary);
-  const others = all.filter((one) => !canaries.includes(one));
+  const { canaries = [], others = [] } = Object.groupBy(all, (one) => (table.isCanary(one) ? 'canaries' : 'others'));
   for (const ingress of others) table.addRules(ingress);
   // Rules of all Ingresses take precedence over default backends.
   for (const ingress of others) table.addDefault(ingress);
@@ -84,6 +83,10 @@ class Table implements IngressRouting {
     const known = this.#routeOptions.get(ingress) ?? routeOptionsOf(ingress, this.#referred);
     this.#routeOptions.set(ingress, known);
     return known;
+  }
+
+  isCanary(ingress: Ingress): boolean {
+    return this.#routeOptionsOf(ingress).canary !== undefined;
   }
 
   addRules(ingress: Ingress): void {

@@ -493,10 +493,36 @@ test('a connection without a request stays open while backends are added', async
   };
   await askAgain();
   await makeService('further', ['a']);
-  await world.make('Ingress', ingressOf('further', 'further.test', [pathTo('further')]));
+  // A backend with rules of its own needs a reload.
+  await world.make('Ingress', ingressOf('further', 'further.test', [pathTo('further')], {}, { 'proxy-read-timeout': '7' }));
   await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'further.test' });
   await askAgain();
   client.stdin.end();
+});
+
+test('a new Ingress is served without a reload, and logged and counted under the name of its backend', async () => {
+  const readData = (file: string) => readFile(join(hosts.dir, 'data-1', file), 'utf8');
+  await agent.server.settled(clock, AbortSignal.timeout(timeoutMs));
+  await makeService('plain', ['b']);
+  await world.make('Ingress', ingressOf('plain', 'plain.test', [pathTo('plain')]));
+  await askUntil(`200 b / ${outside?.nodeIp} http`, { host: 'plain.test' });
+  const untilMs = clock.monotonicMs() + timeoutMs;
+  while (!(await readData('ingress-access.log')).includes('"plain.test" default_plain_http ')) {
+    assert.ok(clock.monotonicMs() < untilMs, 'no request is logged');
+    await delay(clock, 50);
+  }
+  const metrics = await agent.server.metrics();
+  assert.match(metrics, /^haproxy_backend_http_responses_total\{proxy="default_plain_http",code="2xx"\} 1$/m);
+  assert.not.match(metrics, 'spare_');
+  await agent.server.settled(clock, AbortSignal.timeout(timeoutMs));
+  assert.not.match(await readData('ingress/haproxy.cfg'), 'default_plain_http');
+
+  // The next agent does not know which spare serves it.
+  await agent.stop();
+  agent = startAgent();
+  await agent.server.settled(clock, AbortSignal.timeout(timeoutMs));
+  assert.match(await readData('ingress/haproxy.cfg'), 'default_plain_http');
+  await askUntil(`200 b / ${outside?.nodeIp} http`, { host: 'plain.test' });
 });
 
 test("a load balancer passes on the client's address; requests are logged and counted", async () => {

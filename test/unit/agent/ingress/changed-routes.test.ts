@@ -1,8 +1,9 @@
 /** The commands sent to haproxy when routes change, with and without a reload. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { changesBetween, interimState } from '../../../../src/agent/ingress/haproxy-changes.ts';
-import { haproxyState } from '../../../../src/agent/ingress/haproxy-config.ts';
+import { changesBetween, reachableState } from '../../../../src/agent/ingress/haproxy-changes.ts';
+import { type HaproxyState, haproxyState } from '../../../../src/agent/ingress/haproxy-config.ts';
+import { withBackendNames } from '../../../../src/agent/ingress/haproxy-spares.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 
 const settings = {
@@ -24,12 +25,12 @@ const none = new Set<string>();
 const commands = (...[before, after]: Parameters<typeof changesBetween>) =>
   changesBetween(before, after, none, settings)?.commands.map(({ text }) => text);
 
-test('new backends are served by spare ones until haproxy reloads', () => {
+test('new backends are served by spare ones', () => {
   const before = state(ingress('a'));
   const lent = new Map<string, string>();
   const after = state(ingress('a'), ingress('bb'));
   assert.is(changesBetween(before, after, none, settings), undefined);
-  const first = interimState(before, after, lent);
+  const first = reachableState(before, after, lent).state;
   assert.equal(commands(before, first, none, settings), [
     'add server spare_1/10.0.0.2:80 10.0.0.2:80',
     'set server spare_1/10.0.0.2:80 state ready',
@@ -37,20 +38,42 @@ test('new backends are served by spare ones until haproxy reloads', () => {
     'add map /f/prefix.map 443|bb.test/ spare_1',
   ]);
   // The backend keeps its spare when another is added, whatever their order.
-  const second = interimState(first, state(ingress('aaa'), ingress('a'), ingress('bb')), lent);
+  const second = reachableState(first, state(ingress('aaa'), ingress('a'), ingress('bb')), lent).state;
   assert.equal(
     commands(first, second, none, settings)?.map((text) => text.split(' ').slice(0, 3).join(' ')),
-    ['add server spare_2/10.0.0.3:80', 'set server spare_2/10.0.0.3:80', 'add map /f/prefix.map', 'add map /f/prefix.map'],
+    ['add server spare_10/10.0.0.3:80', 'set server spare_10/10.0.0.3:80', 'add map /f/prefix.map', 'add map /f/prefix.map'],
   );
-  const gone = commands(second, interimState(second, before, lent), none, settings) ?? [];
+  const gone = commands(second, reachableState(second, before, lent).state, none, settings) ?? [];
   assert.ok(gone.includes('del map /f/prefix.map 80|bb.test/'));
 });
 
 test('a new path waits for the reload if a backend that comes with it guards something', () => {
   const before = state(ingress('a'));
   const guarded = ingress('ccc', { 'nginx.ingress.kubernetes.io/whitelist-source-range': '10.0.0.0/8' });
-  const interim = interimState(before, state(ingress('a'), ingress('bb'), guarded), new Map());
-  assert.equal(commands(before, interim, none, settings), []);
+  const reachable = reachableState(before, state(ingress('a'), ingress('bb'), guarded), new Map());
+  assert.equal([commands(before, reachable.state, none, settings), reachable.isComplete], [[], false]);
+});
+
+test('added backends need no reload while there are spare ones, but a removed or changed one does', () => {
+  const numbered = (count: number) => state(...Array.from({ length: count }, (_, index) => ingress(`s${index}`)));
+  const spares = new Map<string, string>();
+  const first = reachableState(numbered(2), numbered(3), spares);
+  assert.ok(first.isComplete);
+  const isComplete = (after: HaproxyState) => reachableState(first.state, after, new Map(spares)).isComplete;
+  assert.equal([3, 67, 68].map(numbered).map(isComplete), [true, true, false]);
+  for (const kept of ['s0', 's2']) assert.not(isComplete(state(ingress('s1'), ingress(kept), ingress('new'))));
+  for (const name of ['default_s0_80', 'default_s2_80']) {
+    const same = numbered(3);
+    assert.not(isComplete({ ...same, backends: new Map(same.backends).set(name, '  mode tcp\n') }));
+    assert.not(isComplete({ ...same, serverOptions: new Map(same.serverOptions).set(name, 'proto h2') }));
+  }
+});
+
+test('metrics name the backend that a spare serves, and omit unused spares', () => {
+  const lines = (...proxies: string[]) => proxies.map((proxy) => `haproxy_backend_up{proxy="${proxy}",state="UP"} 1\n`).join('');
+  const spares = new Map([['default_b_80', 'spare_1']]);
+  const shown = withBackendNames(lines('default_a_80', 'spare_1', 'spare_10', 'spare_1_80'), spares);
+  assert.is(shown, lines('default_a_80', 'default_b_80', 'spare_1_80'));
 });
 
 test('a new certificate needs no reload, and neither does the path that comes with it', () => {
@@ -72,7 +95,7 @@ test('a new certificate needs no reload, and neither does the path that comes wi
     'commit ssl cert /f/default_a.pem',
     'add ssl crt-list /f/certificates-443.txt <<\n/f/default_a.pem a.test *.a.test\n',
   ]);
-  assert.is(interimState(before, after, new Map()).files, after.files);
+  assert.is(reachableState(before, after, new Map()).state.files, after.files);
   for (const other of [stateWith([]), stateWith([shown('b', 'c.test')]), stateWith([shown('a'), shown('b')], 'authorities')])
     assert.is(changesBetween(before, other, none, settings), undefined);
 });

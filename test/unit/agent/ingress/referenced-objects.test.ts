@@ -43,7 +43,7 @@ test('all of some thousand are known, the latest and the missing are watched, th
   assert.is(names.filter((name) => versionOf(held, name) === '1').length, 2_999);
   assert.is(watches.size, watchedMax);
   assert.ok(counts().most <= watchedMax + 50, `${counts().most} at once`);
-  const { changes } = counts();
+  assert.is(counts().changes, 0, 'the caller of hold reads them anyway');
   set('a/cert-0', 1);
   assert.is(versionOf(held, 'cert-0'), '1', 'a missing one is known at once');
   set('a/cert-1', 2);
@@ -53,7 +53,7 @@ test('all of some thousand are known, the latest and the missing are watched, th
     await settle();
   }
   assert.is(versionOf(held, 'cert-1'), '2');
-  assert.is(counts().changes, changes + 2, 'what stays as it is changes nothing');
+  assert.is(counts().changes, 2, 'what stays as it is changes nothing');
   await held.hold(new Set(['a/cert-7']));
   assert.equal([versionOf(held, 'cert-7'), versionOf(held, 'cert-8')], ['1', undefined]);
   held.release();
