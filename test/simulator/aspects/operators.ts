@@ -258,7 +258,7 @@ export const operators = defineAspect(weights, (cluster) => {
     async 'recover quorum'(random) {
       const first = server(random);
       if (!first) return false;
-      await Promise.all(cluster.members.filter((node) => node === first).map((node) => node.stop()));
+      await first.stop();
       const options = { config: first.config, from: [], onInspected: () => undefined, confirm: async () => true };
       return startOver(first, random, 'recovery', () => command(first, 'kontiki quorum recover', () => recover(options)));
     },
