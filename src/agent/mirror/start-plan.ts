@@ -55,6 +55,11 @@ export function planStart(record: ReplicaRecord, self: string, survey: Survey, a
   return { step: 'begin', change: { type: 'begin', machine: self, at, after } };
 }
 
+/** The nodes of a restored record whose replicas are gone. They may have had writes that the record does not know of. */
+export function lostSinceBackup({ unverified = [] }: ReplicaRecord, survey: Survey): string[] {
+  return unverified.filter((node) => survey.has(node) && !survey.get(node)?.common);
+}
+
 /** Whether a replica matches the record's in-sync set. After a clean end, each in-sync replica has seen the last term. */
 export function isAsRecorded(state: ReplicaState | undefined, { equal, term, current }: ReplicaRecord): boolean {
   return isUsable(state) && !(equal && state!.term < term && current.length > 1);

@@ -6,10 +6,10 @@ import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { changedReplicaRecord, type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import { listed } from '../../machinery/words.ts';
 import { AgentError } from '../errors.ts';
-import type { ReplicaState } from './history.ts';
+import { isUsable, type ReplicaState } from './history.ts';
 import type { ReplicaProcess } from './replica-host.ts';
 import { fileOf, type Replicas } from './replicas.ts';
-import { type Obstacle, obstacleOf, planStart } from './start-plan.ts';
+import { lostSinceBackup, type Obstacle, obstacleOf, planStart } from './start-plan.ts';
 import type { VolumeRecords } from './volume-record.ts';
 
 export interface TermStartOptions {
@@ -50,7 +50,17 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
     if (next.step === 'begin' && isReplaced(survey.get(nodeName)!, before)) throw refusal({ type: 'lost' }, volume, nodeName);
     // The plan holds only for the record that it was made for.
     const record = changedReplicaRecord(before, next.change);
-    if (!record || !(await records.replace(name, before, record)) || next.step === 'correct') continue;
+    if (!record || !(await records.replace(name, before, record))) continue;
+    const lost = lostSinceBackup(before, survey);
+    if (next.change.type === 'reconcile' && lost.length > 0 && isUsable(survey.get(next.change.newest))) {
+      const risk = `Writes that reached only ${listed(lost)} after the cluster's backup are lost, if there were any`;
+      warn(
+        volume,
+        'ReplicaUnverified',
+        `The volume continues from ${next.change.newest}, since other replicas are gone. ${risk}`,
+      );
+    }
+    if (next.step === 'correct') continue;
     if (before.equal && survey.get(nodeName)!.term < before.term) {
       warn(
         volume,

@@ -5,7 +5,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
-import { persistentVolumes } from '../../../src/machinery/resources.ts';
+import { events, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { isMissing } from '../../../src/machinery/volumes/lost.ts';
 import { changedReplicaRecord, replicaRecordOf, replicaRecordPatch } from '../../../src/machinery/volumes/replica-record.ts';
 import { containerHooks, runningContainers } from '../../simulator/agent/index.ts';
@@ -144,6 +144,25 @@ test('after a restore, a replica that was out of sync waits for accept-loss if t
     await eventually(cluster, () => !record().unverified);
     assert.equal(record().current, [writer!.name]);
     await eventually(cluster, () => isMissing(volume()));
+  }));
+
+test('after a restore, the loss of a replica that may have been the only one in sync is reported', () =>
+  withCluster(3, async (cluster) => {
+    const { state } = cluster;
+    await volumes.create(cluster).actions['volume: create'](seededRandom(2));
+    const volume = () => state.list(persistentVolumes)[0]!;
+    const record = () => replicaRecordOf(volume())!;
+    await eventually(cluster, () => runningContainers(cluster.world).length > 0 && record().current.length === 2);
+    const saved = record();
+    const [writer, follower] = saved.current.map((name) => cluster.nodes.find((node) => node.name === name)!);
+    follower!.host.powerOff();
+    await eventually(cluster, () => record().current.length === 1);
+    const patch = replicaRecordPatch(record(), changedReplicaRecord(saved, { type: 'restore' })!);
+    await cluster.client(writer!).patch(persistentVolumes, volume().metadata.name, 'json', patch);
+    rmSync(dataFilesOn(writer!.host).find(({ kind }) => kind === 'replica')!.path);
+    follower!.boot();
+    await eventually(cluster, () => state.list(events).some(({ reason }) => reason === 'ReplicaUnverified'));
+    assert.ok(record().current.includes(follower!.name));
   }));
 
 test('a volume whose node is removed during a move is reported as lost', () =>
