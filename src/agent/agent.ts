@@ -113,7 +113,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       claims.onReleased = tryAgain;
       await manager.start();
       mirrors.onLost = (volume, failure) => void loseVolume(manager.all(), volume, failure, { logger, mountsBelow });
-      watchesDone = Promise.all([watchesDone, mirrors.start(localVolumes.volumes, signal)]);
+      watchesDone = Promise.all([watchesDone, mirrors.start(signal)]);
       claimDrivers.onHealth = () => {
         for (const podUid of claims.podUids) manager.get(podUid)?.publish();
       };

@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { assert } from '../../lib/assert.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -87,12 +88,13 @@ export class Mirrors {
   }
 
   /**
-   * Reconciles the volumes until the signal is aborted. Call this once the pods are known: a new term would hide that a pod still
-   * has the mount of a dead process.
+   * Reconciles the volumes until the signal is aborted. Call this after `use`, once the pods are known: a new term would hide that
+   * a pod still has the mount of a dead process.
    */
-  async start(volumes: Informer<PersistentVolume>, signal: AbortSignal): Promise<void> {
+  async start(signal: AbortSignal): Promise<void> {
     const { process, clock, logger } = this.#options;
-    this.use(volumes);
+    const volumes = this.#volumes;
+    assert(volumes, 'the volumes are known');
     const reconcile = (volume: PersistentVolume) =>
       void this.#reconcile(volume).catch((error) => {
         // A volume that waits is reported in its pods' Events.

@@ -100,7 +100,8 @@ function startAgent(nodeName: string): void {
   const disk: LocalDisk = new LocalDisk({ ...parts, dir, mirrors, blanks: join(dataDir, 'blanks') });
   const volumes = new LocalVolumes({ ...parts, disk, read, recipient: async () => null });
   agents.set(nodeName, { dataDir, disk, volumes, mirrors });
-  ended.push(volumes.start(signal), mirrors.start(volumes.volumes, signal));
+  mirrors.use(volumes.volumes);
+  ended.push(volumes.start(signal), mirrors.start(signal));
 }
 
 test.before(async () => {

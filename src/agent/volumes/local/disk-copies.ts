@@ -119,7 +119,7 @@ export class DiskCopies {
     // It may have been copied while it grew.
     await writeFile(unfinishedGrowth(file), '');
     const lineage = await this.#lineageOf(handle);
-    // An append needs no new block, so it also works on a disk that the copy has filled.
+    // Unlike a new file, an append usually fits on a disk that the copy has filled. Otherwise the move waits for free space.
     if (lineage) await appendFile(`${file}.lineage`, `/${randomUUID().slice(0, 8)}`, { flush: true });
     await this.#orphan(file);
     await rename(`${file}.copied`, file);

@@ -30,7 +30,8 @@ async function stops(inInformer: ReplicaRecord, inCluster: ReplicaRecord): Promi
   } as never);
   const volume = replicatedVolume('data', inInformer);
   volume.metadata.creationTimestamp = new Date(clock.wallMs()).toISOString();
-  const ended = mirrors.start({ onChange() {}, list: () => [volume] } as never, stop.signal);
+  mirrors.use({ onChange() {}, list: () => [volume] } as never);
+  const ended = mirrors.start(stop.signal);
   await clock.advance(6_000);
   stop.abort();
   await ended;
@@ -65,10 +66,8 @@ test('a term for a resync that fails to start is retried at the next full reconc
     ...{ clock, logger: silentLogger, signal: stop.signal },
   } as never);
   let onChange!: (change: object) => void;
-  const ended = mirrors.start(
-    { onChange: (listener: never) => (onChange = listener), list: () => [volume] } as never,
-    stop.signal,
-  );
+  mirrors.use({ onChange: (listener: never) => (onChange = listener), list: () => [volume] } as never);
+  const ended = mirrors.start(stop.signal);
   for (let change = 0; change < 10; change++) {
     onChange({ type: 'modified', object: volume });
     await clock.advance(100);
