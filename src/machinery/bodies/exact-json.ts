@@ -61,13 +61,16 @@ export function mayHoldLong(text: string): boolean {
     while (isDigit(text, start - 1)) start--;
     let end = at + 1;
     while (isDigit(text, end)) end++;
-    if (end - start >= longDigits && beforeNumbers.has(text[text[start - 1] === '-' ? start - 2 : start - 1])) return true;
+    if (end - start < longDigits) continue;
+    if (beforeIntegers.has(text[text[start - 1] === '-' ? start - 2 : start - 1]) && afterIntegers.has(text[end])) return true;
   }
   return false;
 }
 
-/** What can precede a number in JSON. Digits in strings and fractions mostly follow something else. */
-const beforeNumbers = new Set([undefined, ':', ',', '[', ' ', '\t', '\n', '\r']);
+/** What can surround an integer in JSON. Digits in fractions, and in strings such as `sha256:1234…`, mostly have other neighbours. */
+const separators = [undefined, ',', ' ', '\t', '\n', '\r'];
+const beforeIntegers = new Set([...separators, ':', '[']);
+const afterIntegers = new Set([...separators, '}', ']']);
 
 function isDigit(text: string, at: number): boolean {
   const code = text.charCodeAt(at);

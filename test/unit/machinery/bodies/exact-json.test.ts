@@ -25,6 +25,8 @@ test('a text without long numbers is recognized by a quick scan', () => {
     assert.ok(mayHoldLong(`${space}${digits}`), `${before}`);
     assert.ok(mayHoldLong(`${space}-${digits} `), `${before}`);
     assert.not(mayHoldLong(`${space}"${digits}"`), `${before}`);
+    for (const end of ['}', ']', ',1]', '\n}']) assert.ok(mayHoldLong(`${space}:${digits}${end}`), `${before}`);
+    assert.not(mayHoldLong(`${space}"sha256:${digits}e0"`), `${before}`);
     assert.not(mayHoldLong(`${space}0.${digits}`), `${before}`);
     assert.not(mayHoldLong(`${space}${digits.slice(1)}`), `${before}`);
   }

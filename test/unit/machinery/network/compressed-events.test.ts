@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { compressEvent, decompressEvent, splitEvents } from '../../../../src/machinery/network/compressed-events.ts';
 
 async function eventsIn(chunks: Buffer[], bytesMax = 100_000): Promise<string[]> {
-  const events = await Array.fromAsync(splitEvents(Readable.from(chunks), bytesMax));
+  const events: Buffer[] = await Readable.from(splitEvents(Readable.from(chunks), bytesMax)).toArray();
   return events.map((data) => decompressEvent(data, bytesMax).toString());
 }
 
