@@ -99,9 +99,10 @@ export function haproxyState(
     files,
     certificates: new Map(certificates.map(({ name, pem }) => [certificateFile(name), pem])),
     maps: new Map([
+      // Maps change in this order, and a backend's first request must be logged with its name.
+      ...(settings.accessLog ? [[namesMap, new Map(backends.map(({ name }) => [name, name]))] as const] : []),
       [exactMap, exact],
       [prefixMap, prefix],
-      ...(settings.accessLog ? [[namesMap, new Map(backends.map(({ name }) => [name, name]))] as const] : []),
     ]),
     servers: serversBy(routing, serversOf),
     serverOptions: new Map(backends.map((one) => [one.name, optionsOf(one, dir)])),

@@ -69,6 +69,18 @@ test('added backends need no reload while there are spare ones, but a removed or
   }
 });
 
+test('the access log learns the name of a backend before requests reach its spare', () => {
+  const logged = (...names: string[]) => {
+    const routing = routingOf(
+      names.map((name) => ingress(name)),
+      () => undefined,
+    );
+    return haproxyState(routing, () => [], { ...settings, accessLog: true });
+  };
+  const { state: after } = reachableState(logged('a'), logged('a', 'b'), new Map());
+  assert.is(commands(logged('a'), after, none, settings)?.[0], 'add map /f/names.map spare_1 default_b_80');
+});
+
 test('metrics name the backend that a spare serves, and omit unused spares', () => {
   const lines = (...proxies: string[]) => proxies.map((proxy) => `haproxy_backend_up{proxy="${proxy}",state="UP"} 1\n`).join('');
   const spares = new Map([['default_b_80', 'spare_1']]);
