@@ -14,6 +14,7 @@ import { tokenKeyAnnotation } from '../../machinery/client/account-tokens.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import { retryDelayMs } from '../../machinery/client/retry-delay.ts';
+import { isReady } from '../../machinery/conditions.ts';
 import { type DeviceState, deviceAnnotations } from '../../machinery/device-users.ts';
 import { findingAnnotation } from '../../machinery/findings.ts';
 import { byPlugins, policiesAnnotation } from '../../machinery/network/policy-enforcement.ts';
@@ -81,6 +82,9 @@ const pollIntervalMs = 10_000;
 const repairIntervalMs = 30_000;
 /** Changes of Nodes arrive in bursts, and each pass goes over all Nodes. So the wait grows with their number. */
 const batchMsOf = (peers: number) => Math.max(10, peers / 2);
+/** A Node stays Ready this long while a restarted agent starts the pod network. An upgrade accepts a node after twice as long. */
+const networkStartMs = 5_000;
+const stillStarting = 'the pod network is not up: it is still starting';
 const retryMsMin = 200;
 const retryMsMax = 5_000;
 
@@ -230,6 +234,8 @@ export class NodeStatusUpdater {
       logger.info({ node: options.nodeName }, 'node registered');
     }
     const node = this.#node;
+    // The pods and their network outlive an agent. NotReady would taint the node, and evict those that do not tolerate it.
+    if (isReady(node) && this.#isNetworkStarting && !facts.switchedOff()) return;
     const missing = Object.entries(this.#wantedNode().metadata.labels!).filter(
       ([key, value]) => node.metadata.labels?.[key] !== value,
     );
@@ -283,7 +289,18 @@ export class NodeStatusUpdater {
   async #problem({ switchedOff }: NodeFacts): Promise<unknown> {
     if (switchedOff()) return 'node is shutting down';
     if (this.#networkUp) return this.#options.containers.problem() ?? (await this.#options.network.problem?.());
+    if (this.#isNetworkStarting) return stillStarting;
     return this.#networkError ?? 'the pod network is not up: the node has no podCIDR yet';
+  }
+
+  get #isNetworkStarting(): boolean {
+    return !this.#networkUp && !this.#networkError && Boolean(rangesOf(this.#node));
+  }
+
+  #setNetworkError(error: unknown): void {
+    // Only the first wakes the loops: each later one would cut the backoff short.
+    if (!this.#networkError) this.#waker.wake();
+    this.#networkError = error;
   }
 
   async #status(node: Node, { pressure, probed, kubeletPort, devices }: NodeFacts, problem: unknown) {
@@ -311,17 +328,20 @@ export class NodeStatusUpdater {
   }
 
   async #keepNetwork({ onNetworkStarted }: NodeFacts): Promise<void> {
-    const { network, options, logger } = this.#options;
+    const { network, options, clock, logger } = this.#options;
     const own = this.#own.get(undefined, options.nodeName);
     const podCidr = own && rangesOf(own);
     if (!podCidr) return;
     if (!this.#networkUp) {
+      const timeout = clock.setTimer(networkStartMs, () => this.#setNetworkError(this.#networkError ?? stillStarting));
       try {
         await network.start(podCidr, options.nodeIp);
         await onNetworkStarted();
       } catch (error) {
-        this.#networkError = new Error(`failed to start the pod network: ${errorMessage(error)}`, { cause: error });
+        this.#setNetworkError(new Error(`failed to start the pod network: ${errorMessage(error)}`, { cause: error }));
         throw error;
+      } finally {
+        timeout.cancel();
       }
       this.#podCidr = podCidr;
       this.#networkUp = true;
