@@ -6,8 +6,9 @@ import { hasFinalPhase } from '../pod-facts/status.ts';
 /** 'finished': the pod has reached a final phase that the record does not have. */
 export type RecordCheck = 'pending' | 'passed' | 'finished';
 
-export function checkRecord({ failed, status }: PodRecord, pod: Pod): RecordCheck {
-  const phase = failed ? 'Failed' : status?.phase;
+export function checkRecord({ failed, ended, status }: PodRecord, pod: Pod): RecordCheck {
+  // Until it has ended, an evicted pod reports Running.
+  const phase = failed && ended ? 'Failed' : status?.phase;
   return hasFinalPhase(pod) && pod.status?.phase !== phase ? 'finished' : 'passed';
 }
 

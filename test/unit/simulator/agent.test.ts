@@ -5,7 +5,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { pathsOf } from '../../../src/config/config.ts';
-import { isReady } from '../../../src/machinery/conditions.ts';
+import { conditionOf, isReady } from '../../../src/machinery/conditions.ts';
 import { nodes, pods, statefulSets } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { containerHooks, containerSpec, heldBy, nodeOf, runningContainers } from '../../simulator/agent/index.ts';
@@ -17,6 +17,8 @@ import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
 const timeoutMs = 30_000;
+
+const agentOn = (host: SimNode['host']) => [...host.processes].find(({ name }) => name.endsWith('/agent'));
 
 async function withPod(story: (cluster: SimCluster, node: SimNode, pod: () => Pod) => Promise<void>): Promise<void> {
   const cluster = new SimCluster(new World(1));
@@ -48,7 +50,7 @@ test('a container becomes ready although its start could not be recorded at firs
 
 test('the IP address of a pod is released although it ended before the pod network had started', () =>
   withPod(async (cluster, { host, daemon }, pod) => {
-    const agent = () => [...host.processes].find(({ name }) => name.endsWith('/agent'));
+    const agent = () => agentOn(host);
     assert.ok(await cluster.until(() => isReady(pod()), timeoutMs));
     agent()!.kill();
     runningContainers(cluster.world)[0]!.exit(0);
@@ -76,10 +78,67 @@ test('a pod does not run without an IP address after an eviction that a full dis
       host.disk.freeBytes = 0;
       return nodeOf(host).podIps.size === 0;
     });
-    [...host.processes].find(({ name }) => name.endsWith('/agent'))!.kill();
+    agentOn(host)!.kill();
     host.disk.freeBytes = undefined;
     await cluster.sleep(30_000);
     assert.equal(problems(), []);
+  }));
+
+test('an evicted pod stays Failed when a full disk has lost its record, and the next agent evicts it again', () =>
+  withCluster(1, async (cluster) => {
+    const { state } = cluster;
+    watchContainers(cluster, new Set());
+    const worker = cluster.install();
+    const { host, name: nodeName } = worker;
+    await cluster.join(worker, cluster.leader, true);
+    await eventually(cluster, () => state.get(nodes, nodeName));
+    const spec = { nodeName, containers: [containerSpec()] };
+    await cluster.client(cluster.leader!).create(pods, { metadata: { name: 'evicted', namespace: 'default' }, spec });
+    const pod = () => state.get(pods, 'default/evicted')!;
+    await eventually(cluster, () => isReady(pod()));
+    const onFullDisk = (holds: () => unknown) =>
+      eventually(cluster, () => {
+        host.disk.freeBytes = 0;
+        return holds();
+      });
+    await onFullDisk(() => pod().status?.phase === 'Failed');
+    // The next agent evicts the pod before it has read it from the API.
+    const heal = isolate(cluster, worker);
+    const agent = () => agentOn(host);
+    agent()!.kill();
+    await onFullDisk(agent);
+    await cluster.sleep(500);
+    heal();
+    await cluster.sleep(30_000);
+    assert.is(pod().status?.phase, 'Failed');
+  }));
+
+test('a node stays Ready while its agent restarts', () =>
+  withCluster(1, async (cluster) => {
+    const { state } = cluster;
+    const node = cluster.nodes[0]!;
+    const readiness = new Set<boolean>();
+    await cluster.sleep(5_000);
+    state.onChange(nodes, ({ object }) => void readiness.add(isReady(object!)));
+    agentOn(node.host)!.kill();
+    await cluster.sleep(15_000);
+    assert.not(readiness.has(false));
+  }));
+
+test('a node is not Ready as soon as its restarted agent fails to start the pod network', () =>
+  withCluster(1, async (cluster) => {
+    const worker = cluster.install();
+    const isWorkerReady = () => isReady(cluster.state.get(nodes, worker.name) ?? {});
+    await cluster.join(worker, cluster.leader, true);
+    await eventually(cluster, isWorkerReady);
+    await cluster.sleep(5_000);
+    agentOn(worker.host)!.kill();
+    const failsOnFullDisk = () => {
+      worker.host.disk.freeBytes = 0;
+      return !isWorkerReady();
+    };
+    await eventually(cluster, failsOnFullDisk, 5_000);
+    assert.match(conditionOf(cluster.state.get(nodes, worker.name)!, 'Ready')?.message ?? '', 'ENOSPC');
   }));
 
 for (const restartPolicy of ['OnFailure', 'Never'] as const) {
@@ -131,7 +190,7 @@ test('an agent that stalls past its lease does not start the container that it w
     const creating = () => cluster.nodes.find(({ host }) => nodeOf(host).created.size > 0);
     while (!creating()) await cluster.sleep(5);
     const node = creating()!;
-    [...node.host.processes].find(({ name }) => name.endsWith('/agent'))!.pause(20_000);
+    agentOn(node.host)!.pause(20_000);
     const heal = isolate(cluster, node);
     await eventually(cluster, () => runningContainers(world).length > 0, 15_000);
     // The lease is back when the agent resumes, but the agent has not heard of the deletion.
