@@ -430,6 +430,8 @@ export class Writer {
       const behind = await this.#changes.run('strike', async () => this.#record.behind[node]);
       if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, machine: node });
       signal.throwIfAborted();
+      // `follow` closes only registered links. This one would stay open, and never join if the node is placed again.
+      if (!this.#isReplica(node)) return false;
       this.#links.set(node, link);
       this.#scheduleCheck();
       const { regions, size } = replica;

@@ -130,6 +130,19 @@ test('a scrub in a term that has just begun for it waits for the other replica',
   assert.equal(found, { next: undefined, differing: { b: 0 } });
 });
 
+test('a replica that was dropped while the writer connected to it joins when it is placed again', async () => {
+  const pair = new Pair();
+  pair.change({ type: 'drop', machine: 'b' });
+  const writer = await pair.begin('a');
+  const place = { type: 'place', machine: 'b', at: 'then' } as const;
+  writer.follow(pair.change(place));
+  writer.follow(pair.change({ type: 'drop', machine: 'b' }));
+  await pair.wait(5_000);
+  writer.follow(pair.change(place));
+  await pair.wait(10_000);
+  assert.equal(pair.record.current, ['a', 'b']);
+});
+
 test('a writer on an outdated disk stops instead of overwriting the newer replica', async () => {
   const pair = new Pair();
   const first = await pair.begin('a');
