@@ -144,8 +144,11 @@ for (const kind of ['resting', 'copied']) {
   test(`a ${kind} file stays until the volume's node confirms that it has the volume`, async () => {
     const file = fileOn('two', `${kind}.ext4.${kind}`);
     writeFileSync(file, 'the only one');
+    setLineage(kind, 'one');
     // This node has not joined yet, so the volume is not reported missing.
     await restored(kind, 'three');
+    // Otherwise it could drop the lineage that it gets below.
+    await until('node one has dropped its lineage', () => !existsSync(fileOn('one', `${kind}.ext4.lineage`)));
     await until('it has asked twice', () => !existsSync(file) || asked.filter((path) => path.includes(kind)).length > 1);
     assert.ok((await leftOn('two')).includes(kind));
     writeFileSync(fileOn('one', `${kind}.ext4`), 'another one');
