@@ -1,11 +1,13 @@
 /** The lists and watches of a simulated node. Like a worker's, they share one connection. */
+
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import type { ResponseStream, SharedConnection } from '../src/api/relay/shared-connection.ts';
 import { errorMessage } from '../src/lib/errors.ts';
+import { framesOf } from '../src/lib/frames.ts';
 import type { List, ListOptions, WatchEvent, WatchOptions } from '../src/machinery/client/client.ts';
 import { listQuery, pathOf, queryText, watchQuery } from '../src/machinery/client/request-paths.ts';
-import { compressedEventsType, decompressEvent, splitEvents } from '../src/machinery/network/compressed-events.ts';
+import { compressedEventsType, decompressEvent } from '../src/machinery/network/compressed-events.ts';
 import type { Resource } from '../src/machinery/resources.ts';
 import { StatusError, serviceUnavailable } from '../src/machinery/status.ts';
 import type { KubeObject } from '../src/machinery/types.ts';
@@ -70,7 +72,7 @@ export class FleetReads {
       const isCompressed = answer.headers['content-type'] === compressedEventsType;
       let last: Buffer | string | undefined;
       try {
-        for await (last of isCompressed ? splitEvents(answer, eventBytesMax) : linesOf(answer));
+        for await (last of isCompressed ? framesOf(answer, eventBytesMax) : linesOf(answer));
       } finally {
         const json = Buffer.isBuffer(last) ? decompressEvent(last, eventBytesMax).toString() : last;
         // An error has no version, so the next call lists again.

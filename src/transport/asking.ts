@@ -2,11 +2,11 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import { abortable } from '../lib/deferred.ts';
 import { errorMessage } from '../lib/errors.ts';
+import { encodeFrame } from '../lib/frames.ts';
 import type { Logger } from '../lib/logger.ts';
 import { toDuplex } from './duplex.ts';
 import { readFrame } from './duplex-frame.ts';
 import { TransportError } from './errors.ts';
-import { encodeFrame } from './frames.ts';
 import type { AskHandler, PeerId } from './types.ts';
 
 export const askProtocol = '/kontiki/ask/1';

@@ -1,7 +1,7 @@
 /** Reads one frame from the start of a Duplex, and leaves everything after it in the stream. */
 import type { Duplex } from 'node:stream';
+import { frameHeaderBytes } from '../lib/frames.ts';
 import { TransportError } from './errors.ts';
-import { frameHeaderBytes } from './frames.ts';
 
 /**
  * Rejects with TransportError 'BadFrame' for a longer frame, with 'StreamReset' when the stream ends too early, and with the

@@ -5,8 +5,8 @@
  */
 import type { Stream, StreamMessageEvent } from '@libp2p/interface';
 import { type Deferred, deferred } from '../lib/deferred.ts';
+import { FrameReader, frameHeaderBytes } from '../lib/frames.ts';
 import { TransportError } from './errors.ts';
-import { FrameReader, frameHeaderBytes } from './frames.ts';
 import { updateWindowByHalves } from './stream-window.ts';
 
 /** The limit for the queue of one stream, and for a single frame. Further frames are dropped; Raft and gossip repeat theirs. */

@@ -5,11 +5,11 @@
 import type { Duplex } from 'node:stream';
 import type { Connection, Stream } from '@libp2p/interface';
 import { errorCode, errorMessage } from '../lib/errors.ts';
+import { encodeFrame } from '../lib/frames.ts';
 import type { Logger } from '../lib/logger.ts';
 import { toDuplex } from './duplex.ts';
 import { readFrame } from './duplex-frame.ts';
 import { TransportError } from './errors.ts';
-import { encodeFrame } from './frames.ts';
 import type { ServiceHandler } from './types.ts';
 
 export const serviceProtocol = '/kontiki/stream/1';

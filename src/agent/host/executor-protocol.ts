@@ -73,25 +73,8 @@ function listOf(parts: readonly (string | Uint8Array)[]): Buffer {
   return message;
 }
 
-/** Assembles replies from a stream that may be split anywhere. */
-export class ReplyReader {
-  #rest: Buffer = Buffer.alloc(0);
-
-  take(chunk: Buffer): ExecutorReply[] {
-    const replies: ExecutorReply[] = [];
-    let data = this.#rest.length ? Buffer.concat([this.#rest, chunk]) : chunk;
-    while (data.length >= lengthBytes) {
-      const end = lengthBytes + data.readUInt32BE();
-      if (data.length < end) break;
-      replies.push(replyOf(data.subarray(lengthBytes, end)));
-      data = data.subarray(end);
-    }
-    this.#rest = data;
-    return replies;
-  }
-}
-
-function replyOf(message: Buffer): ExecutorReply {
+/** `message`: the content of a frame. */
+export function replyOf(message: Buffer): ExecutorReply {
   const parts: Buffer[] = [];
   for (let at = 0; at < message.length; ) {
     const start = at + lengthBytes;

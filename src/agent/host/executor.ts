@@ -8,11 +8,12 @@ import { fileURLToPath } from 'node:url';
 import { BoundedQueue } from '../../lib/bounded-queue.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { type Deferred, deferred } from '../../lib/deferred.ts';
+import { FrameReader } from '../../lib/frames.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { activityOf, describeProcess } from '../../lib/process-state.ts';
 import { Watchdog } from '../../lib/watchdog.ts';
 import { AgentError } from '../errors.ts';
-import { type DetachRequest, type ExecutorReply, encodeRequest, ReplyReader, type RunRequest } from './executor-protocol.ts';
+import { type DetachRequest, type ExecutorReply, encodeRequest, type RunRequest, replyOf } from './executor-protocol.ts';
 import { callNumbers } from './system-calls.ts';
 import type { CommandOptions, CommandResult, DetachOptions, Executor } from './types.ts';
 
@@ -99,10 +100,8 @@ export class ExecutorClient implements Executor {
     const child = spawn('perl', [program, ...numbers], { stdio: ['pipe', 'pipe', 'inherit'], env });
     this.#child = child;
     this.#startedMs = performance.now();
-    const reader = new ReplyReader();
-    child.stdout.on('data', (chunk: Buffer) => {
-      for (const reply of reader.take(chunk)) this.#receive(reply);
-    });
+    const reader = new FrameReader(Number.POSITIVE_INFINITY, (message) => this.#receive(replyOf(message)));
+    child.stdout.on('data', (chunk: Buffer) => reader.push(chunk));
     // A request that cannot be sent means that the process is ending; its exit settles the job.
     child.stdin.on('error', () => {});
     // Starting or killing failed; 'exit' reports the rest.

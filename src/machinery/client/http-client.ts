@@ -8,8 +8,9 @@ import http from 'node:http';
 import https from 'node:https';
 import { Readable } from 'node:stream';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { framesOf } from '../../lib/frames.ts';
 import { readJson } from '../bodies/exact-json.ts';
-import { compressedEventsType, decompressEvent, splitEvents } from '../network/compressed-events.ts';
+import { compressedEventsType, decompressEvent } from '../network/compressed-events.ts';
 import { apiVersionOf, type Resource } from '../resources.ts';
 import { failure, internalError, type Status, StatusError, type StatusReason, serviceUnavailable } from '../status.ts';
 import type { KubeObject } from '../types.ts';
@@ -298,7 +299,7 @@ async function* watchEvents<T extends KubeObject>(
   });
   try {
     const isCompressed = response.headers['content-type'] === compressedEventsType;
-    for await (const data of isCompressed ? splitEvents(response, eventBytesMax) : lines(response)) {
+    for await (const data of isCompressed ? framesOf(response, eventBytesMax) : lines(response)) {
       const json = isCompressed ? decompressEvent(data, eventBytesMax) : data;
       const event = readJson(json.toString()) as WatchEvent<T> | { type: 'ERROR'; object: Status };
       if (event.type === 'ERROR') throw new StatusError(event.object);

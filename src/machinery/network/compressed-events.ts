@@ -1,9 +1,10 @@
 /**
- * The compressed form of the watches that every node has. Each event is four bytes of length (big-endian) and its JSON as raw
- * DEFLATE data. Events are compressed separately, so the server does it once for all nodes. They are too short to repeat
- * themselves, so the gain comes from a preset dictionary.
+ * The compressed form of the watches that every node has. Each event is a frame with its JSON as raw DEFLATE data.
+ * Events are compressed separately, so the server does it once for all nodes. They are too short to repeat themselves, so the
+ * gain comes from a preset dictionary.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { encodeFrame } from '../../lib/frames.ts';
 
 /** Names the dictionary too. Another dictionary needs another type, since nodes of different releases talk to each other. */
 export const compressedEventsType = 'application/vnd.kontiki.events.v1+deflate';
@@ -28,32 +29,12 @@ const dictionary = Buffer.from(
 
 /** With zlib's defaults, each call would allocate 270 KB. */
 const zlibOptions = { dictionary, windowBits: 12, memLevel: 4, chunkSize: 1024 };
-const lengthBytes = 4;
 
 export function compressEvent(json: Buffer): Buffer {
-  const data = deflateRawSync(json, zlibOptions);
-  const frame = Buffer.allocUnsafe(lengthBytes + data.length);
-  frame.writeUInt32BE(data.length);
-  data.copy(frame, lengthBytes);
-  return frame;
+  return encodeFrame(deflateRawSync(json, zlibOptions));
 }
 
-/** `data`: an item of `splitEvents`. Throws if it is damaged, or if its JSON exceeds `bytesMax`. */
+/** `data`: the content of a frame. Throws if it is damaged, or if its JSON exceeds `bytesMax`. */
 export function decompressEvent(data: Buffer, bytesMax: number): Buffer {
   return inflateRawSync(data, { ...zlibOptions, maxOutputLength: bytesMax });
-}
-
-/** The compressed data of each event. Throws if one exceeds `bytesMax`. */
-export async function* splitEvents(stream: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
-  let rest: Buffer = Buffer.alloc(0);
-  for await (const chunk of stream) {
-    rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
-    while (rest.length >= lengthBytes) {
-      const length = rest.readUInt32BE(0);
-      if (length > bytesMax) throw new Error(`watch event exceeds ${bytesMax} bytes`);
-      if (rest.length < lengthBytes + length) break;
-      yield rest.subarray(lengthBytes, lengthBytes + length);
-      rest = rest.subarray(lengthBytes + length);
-    }
-  }
 }

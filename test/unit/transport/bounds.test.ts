@@ -7,11 +7,11 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { encodeFrame } from '../../../src/lib/frames.ts';
 import { askBytesMax, askProtocol } from '../../../src/transport/asking.ts';
 import { Connections } from '../../../src/transport/connections.ts';
 import { toDuplex } from '../../../src/transport/duplex.ts';
 import { readFrame } from '../../../src/transport/duplex-frame.ts';
-import { encodeFrame } from '../../../src/transport/frames.ts';
 import { errorCodeOf, never, withPeers } from './peers.ts';
 
 /** A stub with what connection tracking needs; `aborted` shows whether it was closed. */

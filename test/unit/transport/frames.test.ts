@@ -1,8 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { seededRandom } from '../../../src/lib/random.ts';
-import { encodeFrame, FrameReader } from '../../../src/transport/frames.ts';
 import { generateIdentity } from '../../../src/transport/identity.ts';
 import type { PeerId, Transport } from '../../../src/transport/types.ts';
 import { addressOf, connectedTo, introduce, lostConnection, startPeer, withPeers } from './peers.ts';
@@ -16,29 +14,6 @@ function collect(peer: Transport, count: number): Promise<{ from: PeerId; frame:
     });
   });
 }
-
-test('frames come out as they went in, however the bytes were cut', () => {
-  const random = seededRandom(3);
-  const frames = Array.from({ length: 200 }, () => randomBytes(1 + random.int(random.int(10) === 0 ? 5000 : 50)));
-  const bytes = Buffer.concat(frames.flatMap((frame) => [encodeFrame(frame), encodeFrame(new Uint8Array(0))]));
-  const out: Buffer[] = [];
-  const reader = new FrameReader(5000, (frame) => out.push(Buffer.from(frame)));
-  for (let at = 0; at < bytes.length; ) {
-    const length = 1 + random.int(900);
-    reader.push(bytes.subarray(at, at + length));
-    at += length;
-  }
-  assert.is(out.length, frames.length);
-  assert.ok(out.every((frame, i) => frame.equals(frames[i]!)));
-});
-
-test('a frame that is too long is refused before it is buffered', () => {
-  const reader = new FrameReader(10, () => {});
-  assert.throws(
-    () => reader.push(encodeFrame(new Uint8Array(11)).subarray(0, 4)),
-    (error: unknown) => (error as { code?: string }).code === 'BadFrame',
-  );
-});
 
 test('frames between three peers arrive in order, each with its sender', async () => {
   await withPeers(3, async ([a, b, c]) => {

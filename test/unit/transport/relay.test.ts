@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
-import { encodeFrame } from '../../../src/transport/frames.ts';
+import { encodeFrame } from '../../../src/lib/frames.ts';
 import type { Transport } from '../../../src/transport/types.ts';
 import { addressOf, connectedTo, errorCodeOf, lostConnection, never, startPeer } from './peers.ts';
 

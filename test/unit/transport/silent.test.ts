@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { encodeFrame } from '../../../src/lib/frames.ts';
 import { FrameWriter, readFrames } from '../../../src/transport/frame-stream.ts';
-import { encodeFrame } from '../../../src/transport/frames.ts';
 import { addressOf, connectedTo, lostConnection, startPeer } from './peers.ts';
 
 test('a peer that hangs is noticed although its connection stands, and found again when it goes on', async () => {

@@ -3,10 +3,11 @@ import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { compressEvent, decompressEvent, splitEvents } from '../../../../src/machinery/network/compressed-events.ts';
+import { framesOf } from '../../../../src/lib/frames.ts';
+import { compressEvent, decompressEvent } from '../../../../src/machinery/network/compressed-events.ts';
 
 async function eventsIn(chunks: Buffer[], bytesMax = 100_000): Promise<string[]> {
-  const events: Buffer[] = await Readable.from(splitEvents(Readable.from(chunks), bytesMax)).toArray();
+  const events: Buffer[] = await Readable.from(framesOf(Readable.from(chunks), bytesMax)).toArray();
   return events.map((data) => decompressEvent(data, bytesMax).toString());
 }
 

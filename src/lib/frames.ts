@@ -1,5 +1,4 @@
 /** Frames on a byte stream: four bytes of length (big-endian), then the data. An empty frame is a keepalive. */
-import { TransportError } from './errors.ts';
 
 export const frameHeaderBytes = 4;
 
@@ -23,7 +22,7 @@ export class FrameReader {
     this.#onFrame = onFrame;
   }
 
-  /** Throws TransportError 'BadFrame' for a frame that is too long, and what `onFrame` throws. */
+  /** Throws RangeError for a frame that is too long, and what `onFrame` throws. */
   push(chunk: Uint8Array): void {
     this.#parts.push(chunk);
     this.#bytes += chunk.length;
@@ -35,9 +34,7 @@ export class FrameReader {
       this.#needed = frameHeaderBytes;
       if (bytes.length - at < this.#needed) break;
       const length = bytes.readUInt32BE(at);
-      if (length > this.#frameBytesMax) {
-        throw new TransportError('BadFrame', `a frame of ${length} bytes exceeds ${this.#frameBytesMax}`);
-      }
+      if (length > this.#frameBytesMax) throw new RangeError(`a frame of ${length} bytes exceeds ${this.#frameBytesMax}`);
       this.#needed += length;
       if (bytes.length - at < this.#needed) break;
       if (length > 0) this.#onFrame(bytes.subarray(at + frameHeaderBytes, at + this.#needed));
@@ -52,5 +49,15 @@ export class FrameReader {
     const [first] = this.#parts;
     if (first && this.#parts.length === 1) return Buffer.from(first.buffer, first.byteOffset, first.byteLength);
     return Buffer.concat(this.#parts, this.#bytes);
+  }
+}
+
+/** The frames of a stream. An incomplete last one is dropped. Throws RangeError for a frame that is too long. */
+export async function* framesOf(stream: AsyncIterable<Uint8Array>, frameBytesMax: number): AsyncGenerator<Buffer> {
+  const frames: Buffer[] = [];
+  const reader = new FrameReader(frameBytesMax, (frame) => frames.push(frame));
+  for await (const chunk of stream) {
+    reader.push(chunk);
+    for (const frame of frames.splice(0)) yield frame;
   }
 }
