@@ -79,15 +79,14 @@ const sameTexts = (a: ReadonlyMap<string, string>, b: ReadonlyMap<string, string
 
 export interface Reachable {
   state: HaproxyState;
+  spares: AssignedSpares;
   /** Whether it serves exactly what was wanted, so that no reload is needed. */
   isComplete: boolean;
 }
 
-/**
- * The part of `after` that can be applied without a reload: pods of known backends, and new backends if all are plain. Those are
- * added to `spares`.
- */
-export function reachableState(before: HaproxyState, after: HaproxyState, spares: AssignedSpares): Reachable {
+/** The part of `after` that can be applied without a reload: pods of known backends, and new backends if all are plain. */
+export function reachableState(before: HaproxyState, after: HaproxyState, assigned: AssignedSpares): Reachable {
+  const spares = new Map(assigned);
   const wanted = [...after.backends].filter(([name]) => !isSpare(name));
   const missing = wanted.filter(([name]) => !before.backends.has(name) && !spares.has(name));
   const taken = new Set(spares.values());
@@ -101,7 +100,7 @@ export function reachableState(before: HaproxyState, after: HaproxyState, spares
   const nameOf = (name: string) => spares.get(name) ?? name;
   const servers = new Map(before.servers);
   for (const [name, own] of after.servers) if (!isSpare(name) && servers.has(nameOf(name))) servers.set(nameOf(name), own);
-  if (!fits) return { state: { ...before, servers }, isComplete: false };
+  if (!fits) return { state: { ...before, servers }, spares, isComplete: false };
 
   const maps = [...after.maps].map(([file, map]) => {
     const entries = [...map].map(([key, to]): [string, string] => (file === namesMap ? [nameOf(key), to] : [key, nameOf(to)]));
@@ -112,6 +111,7 @@ export function reachableState(before: HaproxyState, after: HaproxyState, spares
   const inUse = before.backends.size - free.length + missing.length;
   return {
     state: { ...before, servers, files: after.files, certificates: after.certificates, maps: new Map(maps) },
+    spares,
     isComplete: inUse === wanted.length && wanted.every(isServed),
   };
 }

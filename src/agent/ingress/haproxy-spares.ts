@@ -4,7 +4,7 @@
  */
 
 /** The spare backend that serves each new backend, by the name of that backend. */
-export type AssignedSpares = Map<string, string>;
+export type AssignedSpares = ReadonlyMap<string, string>;
 
 /** The map by which the access log names each backend. */
 export const namesMap = 'names.map';

@@ -71,7 +71,7 @@ export class Haproxy {
   #state: HaproxyState | undefined;
   /** Draining servers. */
   readonly #leaving = new Set<string>();
-  readonly #spares: AssignedSpares = new Map();
+  #spares: AssignedSpares = new Map();
   #reloadedMs = Number.NEGATIVE_INFINITY;
   /** A reload takes seconds with thousands of certificates, so reloads are limited to half of the time. */
   #reloadTookMs = 0;
@@ -184,14 +184,15 @@ export class Haproxy {
   /** Applies the changes that need no reload, and returns whether those were all. */
   async #changeTowards(wanted: HaproxyState): Promise<boolean> {
     if (!this.#state) return false;
-    const { state, isComplete } = reachableState(this.#state, wanted, this.#spares);
+    const { state, spares, isComplete } = reachableState(this.#state, wanted, this.#spares);
+    this.#spares = spares;
     return (await this.#changeTo(state)) && isComplete;
   }
 
   /** Notes that the process has exactly this configuration. */
   async #record(state: HaproxyState, key: string): Promise<void> {
     this.#state = state;
-    this.#spares.clear();
+    this.#spares = new Map();
     await writeReplacing(this.#keyFile, key);
   }
 

@@ -27,10 +27,9 @@ const commands = (...[before, after]: Parameters<typeof changesBetween>) =>
 
 test('new backends are served by spare ones', () => {
   const before = state(ingress('a'));
-  const lent = new Map<string, string>();
   const after = state(ingress('a'), ingress('bb'));
   assert.is(changesBetween(before, after, none, settings), undefined);
-  const first = reachableState(before, after, lent).state;
+  const { state: first, spares } = reachableState(before, after, new Map());
   assert.equal(commands(before, first, none, settings), [
     'add server spare_1/10.0.0.2:80 10.0.0.2:80',
     'set server spare_1/10.0.0.2:80 state ready',
@@ -38,12 +37,12 @@ test('new backends are served by spare ones', () => {
     'add map /f/prefix.map 443|bb.test/ spare_1',
   ]);
   // The backend keeps its spare when another is added, whatever their order.
-  const second = reachableState(first, state(ingress('aaa'), ingress('a'), ingress('bb')), lent).state;
+  const { state: second, spares: both } = reachableState(first, state(ingress('aaa'), ingress('a'), ingress('bb')), spares);
   assert.equal(
     commands(first, second, none, settings)?.map((text) => text.split(' ').slice(0, 3).join(' ')),
     ['add server spare_10/10.0.0.3:80', 'set server spare_10/10.0.0.3:80', 'add map /f/prefix.map', 'add map /f/prefix.map'],
   );
-  const gone = commands(second, reachableState(second, before, lent).state, none, settings) ?? [];
+  const gone = commands(second, reachableState(second, before, both).state, none, settings) ?? [];
   assert.ok(gone.includes('del map /f/prefix.map 80|bb.test/'));
 });
 
@@ -56,10 +55,9 @@ test('a new path waits for the reload if a backend that comes with it guards som
 
 test('added backends need no reload while there are spare ones, but a removed or changed one does', () => {
   const numbered = (count: number) => state(...Array.from({ length: count }, (_, index) => ingress(`s${index}`)));
-  const spares = new Map<string, string>();
-  const first = reachableState(numbered(2), numbered(3), spares);
+  const first = reachableState(numbered(2), numbered(3), new Map());
   assert.ok(first.isComplete);
-  const isComplete = (after: HaproxyState) => reachableState(first.state, after, new Map(spares)).isComplete;
+  const isComplete = (after: HaproxyState) => reachableState(first.state, after, first.spares).isComplete;
   assert.equal([3, 67, 68].map(numbered).map(isComplete), [true, true, false]);
   for (const kept of ['s0', 's2']) assert.not(isComplete(state(ingress('s1'), ingress(kept), ingress('new'))));
   for (const name of ['default_s0_80', 'default_s2_80']) {
@@ -110,6 +108,18 @@ test('a new certificate needs no reload, and neither does the path that comes wi
   assert.is(reachableState(before, after, new Map()).state.files, after.files);
   for (const other of [stateWith([]), stateWith([shown('b', 'c.test')]), stateWith([shown('a'), shown('b')], 'authorities')])
     assert.is(changesBetween(before, other, none, settings), undefined);
+});
+
+test('many commands give way to a reload, but later if that would parse many certificates', () => {
+  const needsReload = (certificates: number) => {
+    const pems = new Map(Array.from({ length: certificates }, (_, index) => [`${index}.pem`, 'pem']));
+    const withPods = (count: number): HaproxyState => {
+      const addresses = Array.from({ length: count }, (_, index) => `10.0.0.1:${index + 1}`);
+      return { ...state(ingress('a')), certificates: pems, servers: new Map([['default_a_80', addresses]]) };
+    };
+    return changesBetween(withPods(0), withPods(400), none, settings) === undefined;
+  };
+  assert.equal([0, 100].map(needsReload), [true, false]);
 });
 
 test.run();

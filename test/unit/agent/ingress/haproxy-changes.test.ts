@@ -16,7 +16,7 @@ import { haproxyState } from '../../../../src/agent/ingress/haproxy-config.ts';
 import { IngressServer } from '../../../../src/agent/ingress/ingress-server.ts';
 import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
 import { sliceIndex } from '../../../../src/agent/services/service-proxy.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
+import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { Informer } from '../../../../src/machinery/client/informer.ts';
@@ -181,10 +181,19 @@ async function edgeIn(dir: string) {
   slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
   const labels: Record<string, string> = {};
   const syncEvents = new EventEmitter();
+  let frozenMs: number | undefined;
+  const clock: Clock = {
+    wallMs: () => systemClock.wallMs(),
+    monotonicMs: () => frozenMs ?? systemClock.monotonicMs(),
+    setTimer(delayMs, callback) {
+      syncEvents.emit(`timer ${delayMs}`);
+      return systemClock.setTimer(delayMs, callback);
+    },
+  };
   /** What it has synced, in order. */
   const synced: string[] = [];
   const server = new IngressServer({
-    ...{ ...common, client, services, slices, objects: new Objects({ ...common, client }), executor },
+    ...{ ...common, clock, client, services, slices, objects: new Objects({ ...common, client }), executor },
     ...{ topology: () => ({ nodeName: 'm1', zone: undefined }), labels: () => labels, warn: () => undefined },
     ...{ dataDir: dir, socket: join(dir, 's'), setDatagrams: () => void synced.push('pods') },
     ports: {
@@ -205,6 +214,11 @@ async function edgeIn(dir: string) {
   await settled();
   return {
     ...{ client, commands, synced, nextPorts, settled },
+    /** Timers still expire. */
+    freezeClock(atMs: number) {
+      frozenMs = atMs;
+    },
+    timerOf: (delayMs: number) => once(syncEvents, `timer ${delayMs}`),
     becomeEdge() {
       labels.edge = 'yes';
       server.labelsChanged();
@@ -244,6 +258,26 @@ test("pod changes do not recompute a node's routes, and unrelated Services cost 
     await settled();
     assert.equal(synced, ['pods']);
     assert.match(commands.join('\n'), /add server \S+ 10\.42\.0\.5:8080/);
+  }));
+
+test('a burst of changes waits for a pause that grows with the backends, and is routed once', () =>
+  withEdge(async ({ client, becomeEdge, synced, settled, freezeClock, timerOf }) => {
+    const addIngress = (name: string) => {
+      const paths = [{ path: `/${name}`, pathType: 'Prefix', backend: { service: { name, port: { number: 80 } } } }];
+      return client.create(r.ingresses, { metadata: { name }, spec: { rules: [{ http: { paths } }] } });
+    };
+    for (let index = 0; index < 19; index++) await addIngress(`old-${index}`);
+    await settled();
+    const nowMs = Math.ceil(systemClock.monotonicMs());
+    freezeClock(nowMs);
+    becomeEdge();
+    await settled();
+    synced.length = 0;
+    for (const name of ['a', 'b']) await Promise.all([timerOf(20), addIngress(name)]);
+    assert.equal(synced, []);
+    freezeClock(nowMs + 20);
+    await settled();
+    assert.equal(synced, ['pods', 'ports']);
   }));
 
 test.run();
