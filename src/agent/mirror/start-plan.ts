@@ -56,7 +56,7 @@ export function planStart(record: ReplicaRecord, self: string, survey: Survey, a
 }
 
 /** The nodes of a restored record whose replicas are gone. They may have had writes that the record does not know of. */
-export function lostSinceBackup({ unverified = [] }: ReplicaRecord, survey: Survey): string[] {
+export function lostUnverified({ unverified = [] }: ReplicaRecord, survey: Survey): string[] {
   return unverified.filter((node) => survey.has(node) && !survey.get(node)?.common);
 }
 

@@ -9,7 +9,7 @@ import { AgentError } from '../errors.ts';
 import { isUsable, type ReplicaState } from './history.ts';
 import type { ReplicaProcess } from './replica-host.ts';
 import { fileOf, type Replicas } from './replicas.ts';
-import { lostSinceBackup, type Obstacle, obstacleOf, planStart } from './start-plan.ts';
+import { lostUnverified, type Obstacle, obstacleOf, planStart } from './start-plan.ts';
 import type { VolumeRecords } from './volume-record.ts';
 
 export interface TermStartOptions {
@@ -51,9 +51,9 @@ export async function startTerm(options: TermStartOptions, volume: PersistentVol
     // The plan holds only for the record that it was made for.
     const record = changedReplicaRecord(before, next.change);
     if (!record || !(await records.replace(name, before, record))) continue;
-    const lost = lostSinceBackup(before, survey);
+    const lost = lostUnverified(before, survey);
     if (next.change.type === 'reconcile' && lost.length > 0 && isUsable(survey.get(next.change.newest))) {
-      const risk = `Writes that reached only ${listed(lost)} after the cluster's backup are lost, if there were any`;
+      const risk = `Writes that reached only ${listed(lost)} are lost, if there were any`;
       warn(
         volume,
         'ReplicaUnverified',
