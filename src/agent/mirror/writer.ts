@@ -6,7 +6,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { Backoff } from '../../lib/backoff.ts';
-import { type Clock, delay, type Timer } from '../../lib/clock.ts';
+import { type Clock, delay } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
@@ -21,6 +21,7 @@ import { Marks } from './marks.ts';
 import type { ToReplica } from './messages.ts';
 import { RangeLocks } from './range-locks.ts';
 import { dirtyRegions } from './regions.ts';
+import { ReplicaHealth } from './replica-health.ts';
 import { LinkEnded, type ReplicaChannel, ReplicaLink } from './replica-link.ts';
 import type { VolumeReplica } from './volume-replica.ts';
 import { diskTimeoutSeconds, WriterReplica } from './writer-replica.ts';
@@ -47,12 +48,6 @@ export interface WriterOptions {
   logger: Logger;
 }
 
-/** How long writes wait for an unresponsive replica. */
-const holdMs = 2_000;
-/** How long a responsive replica may take to persist something. */
-const slowMs = 10_000;
-/** Replica health-check interval, with and without requests in flight. */
-const healthCheckIntervalMs = { busy: 250, idle: 10_000 };
 /** The reconnect backoff. */
 const retryMs = { first: 250, longest: 5_000 };
 const markEveryMs = 30_000;
@@ -73,21 +68,18 @@ export class Writer {
   readonly #replicating = new Set<string>();
   /** Joining nodes. Nothing is acknowledged without them, as the record may already list them as in sync. */
   readonly #joining = new Set<string>();
-  /** When each in-sync replica last had all data. */
-  readonly #wholeMs = new Map<string, number>();
   readonly #progress = new Map<string, Progress>();
   readonly #flushes = new Flushes(this.#links, () => this.#needed());
   readonly #checkpoints: Checkpoints;
   readonly #marks: Marks;
   readonly #stopping = new AbortController();
-  readonly #startedMs: number;
+  readonly #health: ReplicaHealth;
   #record: ReplicaRecord;
   /** Counts changes. Starts at 1 for those of earlier terms, which may not be on disk. */
   #made = 1;
   /** The number of changes that all required replicas have persisted. */
   #safe = 0;
   #hasFailed = false;
-  #nextCheck: { atMs: number; timer: Timer } | undefined;
 
   constructor(options: WriterOptions) {
     this.#options = options;
@@ -107,8 +99,15 @@ export class Writer {
     });
     const parts = { replica: this.#replica, links: this.#links, locks: this.#locks, flushes: this.#flushes };
     this.#marks = new Marks({ ...parts, checkpoints: this.#checkpoints, clock });
-    this.#startedMs = options.clock.monotonicMs();
-    this.#scheduleCheck();
+    this.#health = new ReplicaHealth({
+      links: this.#links,
+      inSync: () => this.#record.current.filter((node) => node !== options.nodeName),
+      isWaiting: () => this.#flushes.isWaiting || this.#needed().some((node) => !this.#links.get(node)?.isWhole),
+      onCheck: (late) => this.#onHealthCheck(late),
+      clock,
+      signal,
+    });
+    this.#health.scheduleCheck();
     this.#replicateToAll();
   }
 
@@ -141,7 +140,7 @@ export class Writer {
     if (record.step <= this.#record.step) return;
     const left = this.#record.current.filter((node) => !record.current.includes(node));
     this.#record = record;
-    this.#scheduleCheck();
+    this.#health.scheduleCheck();
     if (record.term !== this.#term || record.writer !== this.#options.nodeName) this.stop();
     if (this.isStopped) return;
     // A replica that has left the in-sync set learns of it from the next hello.
@@ -211,7 +210,7 @@ export class Writer {
     this.#stopping.signal.throwIfAborted();
     const made = this.#made;
     const answered = this.#flushes.request(history);
-    this.#scheduleCheck();
+    this.#health.scheduleCheck();
     const own = this.#replica.sync().then(() => (history && !this.isStopped ? this.#replica.setState({ history }) : undefined));
     await this.#untilStopped(Promise.all([own, answered]));
     // The disk may have lost earlier writes meanwhile.
@@ -226,9 +225,7 @@ export class Writer {
 
   /** Fails over only to a responsive replica. Otherwise a slow disk is better than none. */
   #onHang(): void {
-    const links = this.#record.current.flatMap((node) => this.#links.get(node) ?? []);
-    if (links.some((link) => link.isOpen && link.owedMs < holdMs))
-      this.fail(new Error(`the disk has not responded for ${diskTimeoutSeconds} s`));
+    if (this.#health.hasResponsiveReplica) this.fail(new Error(`the disk has not responded for ${diskTimeoutSeconds} s`));
   }
 
   /**
@@ -263,7 +260,6 @@ export class Writer {
     if (this.#stopping.signal.aborted) return;
     const over = new TermOver('this node may no longer write to the volume');
     this.#stopping.abort(over);
-    this.#nextCheck?.timer.cancel();
     for (const link of this.#links.values()) link.close();
     this.#flushes.fail(over);
   }
@@ -295,7 +291,7 @@ export class Writer {
         this.#made++;
       }
       const full = links.map((link) => link.drained());
-      if (full.length > 0) this.#scheduleCheck();
+      if (full.length > 0) this.#health.scheduleCheck();
       await Promise.all(full);
     });
     await this.#untilStopped(modified);
@@ -345,32 +341,8 @@ export class Writer {
     });
   }
 
-  /** Schedules the next health check, sooner while something is outstanding. */
-  #scheduleCheck(): void {
-    const { clock } = this.#options;
-    const isBusy = this.#flushes.isWaiting || this.#needed().some((node) => !this.#links.get(node)?.isWhole);
-    const ms =
-      isBusy || [...this.#links.values()].some((link) => link.isOwing) ? healthCheckIntervalMs.busy : healthCheckIntervalMs.idle;
-    const atMs = clock.monotonicMs() + ms;
-    if (this.#stopping.signal.aborted || (this.#nextCheck && this.#nextCheck.atMs <= atMs)) return;
-    this.#nextCheck?.timer.cancel();
-    const timer = clock.setTimer(ms, () => {
-      this.#nextCheck = undefined;
-      this.#checkReplicas();
-      this.#scheduleCheck();
-    });
-    this.#nextCheck = { atMs, timer };
-  }
-
-  #checkReplicas(): void {
-    const { clock, logger, nodeName: self } = this.#options;
-    const nowMs = clock.monotonicMs();
-    for (const link of this.#links.values()) if (link.silentMs > holdMs || link.owedMs > slowMs) link.close();
-    const late = this.#record.current.filter((node) => {
-      if (node === self) return false;
-      if (this.#links.get(node)?.isWhole) this.#wholeMs.set(node, nowMs);
-      return nowMs - (this.#wholeMs.get(node) ?? this.#startedMs) > holdMs;
-    });
+  #onHealthCheck(late: readonly string[]): void {
+    const { logger } = this.#options;
     // While this disk hangs, nothing is acknowledged anyway, and the volume may soon need the others.
     const isHanging = this.#replica.busySeconds > 1 && this.#replica.busySeconds <= diskTimeoutSeconds + 1;
     if (late.length > 0 && !isHanging)
@@ -433,7 +405,7 @@ export class Writer {
       // `follow` closes only registered links. This one would stay open, and never join if the node is placed again.
       if (!this.#isReplica(node)) return false;
       this.#links.set(node, link);
-      this.#scheduleCheck();
+      this.#health.scheduleCheck();
       const { regions, size } = replica;
       const { line } = this.#record;
       const state = { ...regions.state, history: this.#checkpoints.history };
@@ -471,7 +443,7 @@ export class Writer {
       const known = this.#marks.beginNow().then(() => this.#flushAll());
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
       await this.#joined(node);
-      this.#wholeMs.set(node, this.#options.clock.monotonicMs());
+      this.#health.noteInSync(node);
       this.#options.logger.info({ machine: node }, 'replica is in sync');
     } finally {
       this.#joining.delete(node);
