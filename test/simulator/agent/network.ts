@@ -19,7 +19,8 @@ export function fakeNetwork(agent: SimProcess, dataDir: string): NodeNetwork {
   };
   return {
     families: ['IPv4'],
-    start: (podCidr, nodeIp) => allocator.open(parseRange(podCidr.split(',')[0]!), nodeIp),
+    start: (podCidr, nodeIp) =>
+      node.isNetworkHung ? new Promise(() => undefined) : allocator.open(parseRange(podCidr.split(',')[0]!), nodeIp),
     async attach(podUid) {
       const ip = await allocator.claim(podUid);
       node.podIps.set(podUid, ip);

@@ -25,6 +25,8 @@ export class NodeState {
   /** Notifies the latest agent. */
   onExit: ((id: string) => void) | undefined;
   leaseGuard: SimProcess | undefined;
+  /** A start of the pod network never ends. */
+  isNetworkHung = false;
   /** How often the node was reset or has left the cluster. */
   resets = 0;
 }

@@ -4,6 +4,7 @@ import { mkdirSync, rmdirSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
+import { timeoutMs as upgradeTimeoutMs } from '../../../src/cluster/upgrade/plan.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { conditionOf, isReady } from '../../../src/machinery/conditions.ts';
 import { nodes, pods, statefulSets } from '../../../src/machinery/resources.ts';
@@ -139,6 +140,16 @@ test('a node is not Ready as soon as its restarted agent fails to start the pod 
     };
     await eventually(cluster, failsOnFullDisk, 5_000);
     assert.match(conditionOf(cluster.state.get(nodes, worker.name)!, 'Ready')?.message ?? '', 'ENOSPC');
+  }));
+
+test('a node whose pod network hangs at its start is not Ready before an upgrade would accept it', () =>
+  withCluster(1, async (cluster) => {
+    const { host, name } = cluster.nodes[0]!;
+    const readiness = () => conditionOf(cluster.state.get(nodes, name)!, 'Ready');
+    await cluster.sleep(5_000);
+    nodeOf(host).isNetworkHung = true;
+    agentOn(host)!.kill();
+    await eventually(cluster, () => readiness()?.status === 'False', upgradeTimeoutMs.good);
   }));
 
 for (const restartPolicy of ['OnFailure', 'Never'] as const) {
