@@ -12,6 +12,7 @@ import {
   settingsName,
   settingsSchema,
 } from '../../../machinery/settings/cluster-settings.ts';
+import { encryptionWarnings } from '../../../machinery/settings/encrypted-resources.ts';
 import type { JsonSchema as FileSchema } from '../../../machinery/settings/schema-check.ts';
 import { omitted } from '../../../machinery/status.ts';
 import type { ClusterSettings } from '../../../machinery/types.ts';
@@ -83,11 +84,8 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     const detail = `only the object named ${settingsName} takes effect: kubectl edit clustersettings ${settingsName}`;
     return metadata.name === settingsName ? [] : [notPermitted('metadata.name', detail)];
   },
-  warnings(next, previous) {
-    const encrypts = ({ spec }: ClusterSettings) => encryptsSecrets(spec?.encryption);
-    if (encrypts(next) || (previous && !encrypts(previous))) return [];
-    return ['spec.encryption.resources: Secrets will now be stored unencrypted; to encrypt them at rest, add secrets'];
-  },
+  warnings: (next, previous) =>
+    encryptionWarnings(next.spec?.encryption, previous?.spec?.encryption).map((text) => `spec.${text}`),
   columns: [
     nameColumn,
     column(
@@ -98,8 +96,6 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     ageColumn,
   ],
 };
-
-const encryptsSecrets = ({ resources }: { resources?: readonly string[] } = {}) => resources?.includes('secrets') ?? true;
 
 /** `kubectl edit` leaves a null where the lines below a key were deleted. */
 function withoutNulls<T>(value: T): T {

@@ -1,5 +1,6 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { kinds } from '../../../../../src/api/kinds/index.ts';
 import type { ClusterSettings } from '../../../../../src/machinery/types.ts';
 import { created, kindOf, updated } from '../support.ts';
 
@@ -13,6 +14,18 @@ test('who would store Secrets readable is warned, once', () => {
   assert.equal([warnings?.(all!, none), warnings?.(none!, some), warnings?.(some!, some)], [[], [], []]);
   assert.match(String(warnings?.(some!, all)), /^spec\.encryption\.resources: Secrets will now be stored unencrypted/);
   assert.is(warnings?.(some!, undefined).length, 1);
+});
+
+test('a name that matches no resource gets a warning, and no core resource does', () => {
+  const warningsOf = (...names: string[]) =>
+    kindOf('ClusterSettings').warnings?.(created('ClusterSettings', ofResources(...names)), undefined);
+  assert.match(
+    String(warningsOf('secrets', 'configmap')),
+    /^spec\.encryption\.resources: configmap .* did you mean configmaps\?$/,
+  );
+  assert.is(warningsOf('secrets', 'deployments')?.length, 1);
+  const core = kinds.filter(({ group }) => group === '').map(({ plural }) => plural);
+  assert.equal(warningsOf(...core, 'widgets.example.com'), []);
 });
 
 test('a removed section stays as an empty one, so its defaults apply', () => {
