@@ -1,6 +1,6 @@
 /** Reads a node's configuration: validates a YAML file against cluster-config/schema.json, then adds host-specific defaults. */
 import { isIPv6 } from 'node:net';
-import { resolve } from 'node:path';
+import { normalize, resolve } from 'node:path';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
 import type { ConfiguredDevice } from '../agent/devices/configured-devices.ts';
 import type { RuntimeName } from '../agent/host/types.ts';
@@ -11,9 +11,9 @@ import { errorMessage } from '../lib/errors.ts';
 import type { LogLevel } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { readYaml, type YamlText } from '../machinery/bodies/yaml-text.ts';
-import { isLabelOfNode } from '../machinery/node-labels.ts';
 import type { ReceiverConfig } from '../machinery/settings/alert-receivers.ts';
 import { ruleProblems } from '../machinery/settings/cluster-settings.ts';
+import { encryptionWarnings } from '../machinery/settings/encrypted-resources.ts';
 import type { ManifestsConfig } from '../machinery/settings/repositories.ts';
 import { checkSchema, problemText } from '../machinery/settings/schema-check.ts';
 import type { SchedulerSettings } from '../scheduler/index.ts';
@@ -23,6 +23,7 @@ import { mirrorProblems } from './mirror-settings.ts';
 import { familiesOf, type Ranges, rangesFor } from './ranges.ts';
 import { valueAt } from './reference.ts';
 import { remembered } from './remembered.ts';
+import { dropUnusableValues } from './unusable-values.ts';
 
 /** These are in a file of their own, since a witness loads no configuration. */
 export { type NodePaths, pathsOf } from './paths.ts';
@@ -149,6 +150,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   }
   if (problems.length === 0) problems.push(...ruleProblems(config).map(problemText));
   if (problems.length === 0) problems.push(...imageCollectionProblems(config.agent));
+  if (problems.length === 0) problems.push(...cgroupProblems(config.agent));
   if (problems.length === 0) problems.push(...mirrorProblems(config.agent));
   if (problems.length === 0) problems.push(...evictionProblems(config.agent.eviction));
   if (problems.length === 0) problems.push(...lxcfsProblems(files, config.agent.lxcfs));
@@ -175,7 +177,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   const known = remembered(files, config.dataDir);
   config.isNodeNameGiven = config.nodeName !== undefined;
   config.nodeName ??= known?.nodeName ?? host.hostname().toLowerCase();
-  leaveOutLabels(config);
+  config.warnings.push(...dropUnusableValues(config), ...encryptionWarnings(config.encryption));
   config.isNodeIpGiven = config.nodeIp !== undefined;
   const rangeKeys = (['podCidr', 'serviceCidr'] as const).filter((key) => valueAt(yaml.value, ['cluster', key]) != null);
   config.givenRanges = Object.fromEntries(rangeKeys.map((key) => [key, config.cluster[key]]));
@@ -185,16 +187,6 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   // Without a network only loopback is left; the daemon refuses to start with that.
   setNodeIp(config, config.nodeIp ?? kept() ?? usual() ?? '127.0.0.1');
   return config;
-}
-
-/** The API would reject the whole Node for a label that only administrators may set. */
-function leaveOutLabels({ agent: { labels }, nodeName, warnings }: NodeConfig): void {
-  for (const [key, value] of Object.entries(labels)) {
-    if (isLabelOfNode(key)) continue;
-    delete labels[key];
-    const fix = `kubectl label node ${nodeName} ${key}=${value}`;
-    warnings.push(`agent.labels: ignoring ${key}, because only administrators may set this label on a node: ${fix}`);
-  }
 }
 
 export function setNodeIp(config: NodeConfig, nodeIp: string): void {
@@ -221,6 +213,12 @@ function imageCollectionProblems(agent: NodeConfig['agent']): string[] {
     problems.push('agent.imageMaximumGCAgeSeconds must be 0 or greater than agent.imageMinimumGCAgeSeconds');
   }
   return problems;
+}
+
+/** `kontiki reset` kills every process below this cgroup. */
+function cgroupProblems({ cgroupRoot }: NodeConfig['agent']): string[] {
+  const isBelowRoot = !/^\.\.?(\/|$)/.test(normalize(cgroupRoot));
+  return isBelowRoot ? [] : [`agent.cgroupRoot must be a cgroup below the root, such as kontiki; got "${cgroupRoot}"`];
 }
 
 function resolverProblems(files: Files, { resolvConf }: NodeConfig['agent']): string[] {

@@ -104,6 +104,8 @@ export function configurationPage(schema: JsonSchema): string {
 
 Each node reads one YAML file, \`/etc/kontiki/config.yaml\`. The Debian package installs it; elsewhere, create it yourself or pass another file with \`--config\`. Every key is optional. \`cluster-config/reference.yaml\` lists them all, ready to copy. Unless noted otherwise, a change takes effect when the daemon restarts; pods keep running.
 
+An invalid value is an error. Some values that cannot work are ignored with a warning instead, such as a label that the API would reject. \`kontiki config check\` and the daemon's log show these warnings.
+
 For keys marked as a cluster setting, [ClusterSettings](../user/settings.md) applies to all nodes. The file is used only until the setting exists there.
 
 \`\`\`
