@@ -11,6 +11,7 @@ import { ownAddresses, ownNetworks } from '../../../host/linux/network.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { unreachable } from '../../../lib/unreachable-addresses.ts';
+import { isDns1123Subdomain } from '../../../machinery/names.ts';
 import { rangeProblems } from '../cidrs.ts';
 
 /**
@@ -24,20 +25,17 @@ export async function checkStart(
   { checksKernel = true } = {},
 ): Promise<void> {
   if (identity?.removed) throw new NodeError('Removed', removedMessage(identity.nodeName));
-  const { nodeName, nodeIp, peer, api, cluster } = config;
+  const { nodeIp, peer, api, cluster } = config;
   const problems: string[] = [];
-  // A configured name was validated with the configuration, and a member's name never changes.
-  if (!identity?.member && !new RegExp(schema.properties.nodeName.pattern).test(nodeName)) {
-    problems.push(
-      `the hostname ${nodeName} is not a valid node name: set nodeName, using only lowercase letters, digits, - and .`,
-    );
-  }
+  // A member's name never changes.
+  if (!identity?.member) problems.push(...nameProblems(config));
   if (unreachable.check(nodeIp, isIPv6(nodeIp) ? 'ipv6' : 'ipv4') && !isKnownAs(config, identity)) {
     problems.push(`nodeIp ${nodeIp} is not reachable from other nodes; ${present()}`);
   } else {
     problems.push(...(await listenProblems('nodeIp', nodeIp, 'peer.port', peer.port)));
   }
-  if (!config.witness) problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)));
+  if (!config.witness)
+    problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)), ...portProblems(config));
   if (!identity?.member && !joins) problems.push(...rangeProblems(cluster, nodeIp, ownNetworks()));
   // A member always starts: its vote and its data are needed, even while it cannot run pods.
   if (checksKernel && !identity?.member && !config.witness && !identity?.witness) {
@@ -46,6 +44,19 @@ export async function checkStart(
     if (missing.length > 0) problems.push(`this kernel lacks features that pods need: ${missing.join(', ')}; ${kernelFix}`);
   }
   if (problems.length > 0) throw new NodeError('InvalidConfig', problems.join('; '), { problems });
+}
+
+/** The schema's pattern also admits names that the API rejects for a Node, such as a..b. */
+function nameProblems({ nodeName, isNodeNameGiven }: NodeConfig): string[] {
+  if (new RegExp(schema.properties.nodeName.pattern).test(nodeName) && isDns1123Subdomain(nodeName).length === 0) return [];
+  const fix = 'set nodeName, using only lowercase letters, digits and -, with a letter or digit on both sides of each dot';
+  return [`${isNodeNameGiven ? '' : 'the hostname '}${nodeName} is not a valid node name: ${fix}`];
+}
+
+/** Each port is tried alone, so that check misses a clash between the two. */
+function portProblems({ nodeIp, peer, api }: NodeConfig): string[] {
+  const clashes = api.port === peer.port && [nodeIp, '::', ...(isIPv6(nodeIp) ? [] : ['0.0.0.0'])].includes(api.address);
+  return clashes ? [`api.port and peer.port are both ${api.port}: change one of them`] : [];
 }
 
 /** Whether this node is already a member under this address. It must then still start: earlier versions allowed these addresses. */

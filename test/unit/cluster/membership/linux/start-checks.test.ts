@@ -20,11 +20,17 @@ const member: Identity = { id: 'a', privateKey: '', incarnation: 1, nodeName: 'n
 
 /** The problem; empty if the node may start. */
 async function problem(
-  change: { nodeIp?: string; peerPort?: number; apiPort?: number; apiAddress?: string },
+  change: { nodeName?: string; nodeIp?: string; peerPort?: number; apiPort?: number; apiAddress?: string },
   identity?: Identity,
 ) {
   const { nodeIp = '127.0.0.1', apiAddress = '127.0.0.1', peerPort = await freePort(), apiPort = await freePort() } = change;
-  const text = JSON.stringify({ nodeIp, dataDir, peer: { port: peerPort }, api: { address: apiAddress, port: apiPort } });
+  const text = JSON.stringify({
+    nodeName: change.nodeName,
+    nodeIp,
+    dataDir,
+    peer: { port: peerPort },
+    api: { address: apiAddress, port: apiPort },
+  });
   try {
     await checkStart(parseConfig(text, 'x'), identity, false);
     return '';
@@ -64,6 +70,20 @@ test('a hostname that is invalid for a Node is reported before a cluster is boot
   const expectedMessage = (identity?: Identity) => checkStart(config, identity, false).then(String, String);
   assert.match(await expectedMessage(), /the hostname db_1 is not a valid node name: set nodeName/);
   assert.not.match(await expectedMessage(member), /hostname/);
+});
+
+test('a configured name that the API would reject is reported before the node joins', async () => {
+  for (const nodeName of ['a..b', 'a-.b']) {
+    assert.match(await problem({ nodeName }), `${nodeName} is not a valid node name`);
+    assert.not.match(await problem({ nodeName }, member), 'node name');
+  }
+});
+
+test('the API and the peers cannot share a port, unless their addresses differ', async () => {
+  const port = await freePort();
+  const problemAt = (apiAddress: string) => problem({ peerPort: port, apiPort: port, apiAddress });
+  assert.match(await problemAt('127.0.0.1'), `api.port and peer.port are both ${port}`);
+  assert.not.match(await problemAt('127.0.0.2'), 'both');
 });
 
 test('a removed node reports its removal first', async () => {
