@@ -23,6 +23,7 @@ export function openIdSettings(
   const read = (path: string): string => {
     const text = files.read(path);
     if (text === undefined) throw new Error('ENOENT: no such file or directory');
+    if (text.includes('\0')) throw new Error('it is not UTF-8 text; save it as UTF-8');
     return text;
   };
   const clientSecret = () => secret ?? read(clientSecretFile ?? '').trim();

@@ -5,7 +5,7 @@
 
 import { errorMessage } from '../../lib/errors.ts';
 import { isObject } from '../../lib/json.ts';
-import { decodeText } from '../../machinery/bodies/text-encoding.ts';
+import { decodeText } from '../../lib/text-encoding.ts';
 import { AgentError } from '../errors.ts';
 import { about } from '../findings.ts';
 

@@ -1,6 +1,8 @@
 /** Reads S3 credentials from a file or the environment, as other S3 clients do. */
+
 import { readFile, stat } from 'node:fs/promises';
 import { errorMessage } from '../../lib/errors.ts';
+import { lenientText } from '../../lib/text-encoding.ts';
 import { type S3Settings, TargetError, type TargetSettings } from '../target.ts';
 
 export interface S3Credentials {
@@ -47,14 +49,14 @@ async function valuesOf(file: string, profile: string): Promise<Record<string, s
     if (mode & readableByAll) {
       throw new TargetError('Credentials', `the credentials file ${file} is world-readable: run chmod 600 ${file}`);
     }
-    text = await readFile(file, 'utf8');
+    text = lenientText(await readFile(file));
   } catch (error) {
     if (error instanceof TargetError) throw error;
     throw new TargetError('Credentials', `failed to read the credentials: ${errorMessage(error)}`, {}, error);
   }
   const found: Record<string, string> = {};
   let section = profile;
-  for (const line of text.split(/\r?\n/)) {
+  for (const line of text.split('\n')) {
     const heading = /^\s*\[\s*(.*?)\s*\]/.exec(line);
     if (heading) section = heading[1] ?? '';
     const [, name, value] = /^\s*([A-Za-z_]+)\s*=\s*(.*?)\s*$/.exec(line) ?? [];

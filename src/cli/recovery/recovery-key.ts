@@ -5,6 +5,7 @@ import type { Command } from 'commander';
 import { beginsEncrypted, type Secrets, secretsIn } from '../../backup/encryption.ts';
 import { loadSnapshotFiles } from '../../cluster/backup/cli.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { lenientText } from '../../lib/text-encoding.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';
 import type { SnapshotSource } from './snapshot-source.ts';
@@ -50,7 +51,7 @@ function keysIn(text: string, where: string): readonly string[] {
 
 function textOf(file: string): string {
   try {
-    return readFileSync(file, 'utf8');
+    return lenientText(readFileSync(file));
   } catch (error) {
     throw usageError(`cannot read the recovery key: ${errorMessage(error)}`, error);
   }

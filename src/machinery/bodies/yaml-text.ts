@@ -19,10 +19,10 @@ import {
   type Tags,
   type YAMLError,
 } from 'yaml';
+import { decodeText } from '../../lib/text-encoding.ts';
 import { isDeep, jsonDepthMax } from './depth.ts';
 import { jsonInteger, readJson } from './exact-json.ts';
 import { duplicateKeys } from './json-text.ts';
-import { decodeText } from './text-encoding.ts';
 import { looseLexemes } from './yaml-lexemes.ts';
 
 /** Aliases can expand a small text into a huge object. More uses of nested aliases get 400. */

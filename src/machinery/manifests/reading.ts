@@ -1,7 +1,7 @@
 /** Parses manifest files: multiple documents, lists, JSON. Each object keeps its source location. Pure. */
 import { isObject } from '../../lib/json.ts';
+import { decodeText } from '../../lib/text-encoding.ts';
 import { isDeep } from '../bodies/depth.ts';
-import { decodeText } from '../bodies/text-encoding.ts';
 import { readYaml, type YamlLocation, YamlProblem } from '../bodies/yaml-text.ts';
 import { ManifestError } from '../errors.ts';
 import type { KubeObject } from '../types.ts';

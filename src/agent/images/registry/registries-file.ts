@@ -1,8 +1,10 @@
 /** The node's registries.yaml, in the format of k3s: mirrors with rewrites, and credentials and TLS settings for each host. */
+
 import { scryptSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { trimTrailingSlashes } from '../../../lib/slashes.ts';
+import { lenientText } from '../../../lib/text-encoding.ts';
 import { readYaml, Unquoted, YamlProblem } from '../../../machinery/bodies/yaml-text.ts';
 import { AgentError } from '../../errors.ts';
 import type { PullCredentials } from '../types.ts';
@@ -35,7 +37,7 @@ export class RegistriesFile {
   /** A missing file is empty. Throws AgentError 'ImagePull' for an invalid one: ignoring it would bypass the mirrors. */
   read(): Registries {
     try {
-      const text = this.#path ? readFileSync(this.#path, 'utf8') : '';
+      const text = this.#path ? lenientText(readFileSync(this.#path)) : '';
       if (text !== this.#last.text) this.#last = { text, registries: parseRegistries(text) };
     } catch (error) {
       if (errorCode(error) !== 'ENOENT') throw new AgentError('ImagePull', `${this.#path}: ${errorMessage(error)}`);

@@ -2,7 +2,7 @@
 import { createDecipheriv, createHash } from 'node:crypto';
 import { stringify } from 'yaml';
 import { isObject, type JsonObject } from '../../../lib/json.ts';
-import { decodeText } from '../../../machinery/bodies/text-encoding.ts';
+import { decodeText } from '../../../lib/text-encoding.ts';
 import type { YamlLocation } from '../../../machinery/bodies/yaml-text.ts';
 import { ManifestError } from '../../../machinery/errors.ts';
 import { isManifestFile, type Manifest, valuesIn } from '../../../machinery/manifests/reading.ts';

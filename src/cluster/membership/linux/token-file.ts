@@ -1,7 +1,9 @@
 /** Reads the join token from a file or the environment. As an argument, every user of the host could read it. */
+
 import { createReadStream } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import { lenientText } from '../../../lib/text-encoding.ts';
 
 /** Far longer than any token; a longer file is the wrong one. */
 const charactersMax = 4_096;
@@ -14,10 +16,12 @@ export async function readGivenToken(file: string): Promise<string> {
   const isInput = file === '-';
   const name = isInput ? 'standard input' : file;
   if (isInput && process.stdin.isTTY) process.stderr.write('join token: ');
+  const chunks: Buffer[] = [];
   let text = '';
   try {
     for await (const chunk of isInput ? process.stdin : createReadStream(file)) {
-      text += chunk;
+      chunks.push(chunk);
+      text = lenientText(Buffer.concat(chunks));
       if (text.length > charactersMax || text.trimStart().includes('\n')) break;
     }
   } catch (error) {

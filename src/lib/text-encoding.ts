@@ -17,7 +17,10 @@ export function decodeText(bytes: Uint8Array): { text: string; problem?: string 
   return { text: evenLines(text.startsWith('\ufeff') ? text.slice(1) : text) };
 }
 
-function wideEncoding([first, second]: Buffer): 'utf-16le' | 'utf-16be' | undefined {
+/** Replaces what is unreadable. For files of keys and passwords, which a comment in another encoding must not make unusable. */
+export const lenientText = (bytes: Uint8Array): string => evenLines(new TextDecoder(wideEncoding(bytes)).decode(bytes));
+
+function wideEncoding([first, second]: Uint8Array): 'utf-16le' | 'utf-16be' | undefined {
   if (first === undefined || second === undefined) return undefined;
   if ((first === 0xff && second === 0xfe) || (first > 0 && second === 0)) return 'utf-16le';
   return (first === 0xfe && second === 0xff) || (first === 0 && second > 0) ? 'utf-16be' : undefined;
