@@ -194,6 +194,7 @@ export function kubeconfig(options: {
   const base64 = (text: string) => Buffer.from(text).toString('base64');
   // YAML would parse some names as another type, such as a number.
   const name = (text: string) => (/^[a-z][\w.@+-]*$/i.test(text) ? text : JSON.stringify(text));
+  const url = /^https:\/\/\S+\w$/.test(server) ? server : JSON.stringify(server);
   const where = namespace === undefined ? '' : `\n    namespace: ${name(namespace)}`;
   const owner = name(`${cluster}-${user}`);
   return `apiVersion: v1
@@ -202,7 +203,7 @@ current-context: ${cluster}
 clusters:
 - name: ${cluster}
   cluster:
-    server: ${server}
+    server: ${url}
     certificate-authority-data: ${base64(ca)}
 contexts:
 - name: ${cluster}

@@ -73,6 +73,8 @@ export function addNodeCommands(program: Command): void {
     .action(async ({ config, server: named, at, kubeconfig, ...output }) => {
       const isJson = wantsJson(output);
       if (kubeconfig !== undefined && at === undefined) throw usageError('--kubeconfig requires --at');
+      if (/\s/.test(named ?? ''))
+        throw usageError(`--server must be a URL such as https://10.0.0.1:6443; got ${JSON.stringify(named)}`);
       const revision = at === undefined ? undefined : await revisionAt({ config, kubeconfig }, at);
       const show = (text: string, dir?: string) => {
         const shown = revision === undefined ? text : textAtRevision(text, revision, dir);

@@ -2,10 +2,11 @@
 import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { parse } from 'yaml';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { certificateLibrary } from '../../../src/machinery/access/certificate-library.ts';
 import { certificateRequest, requestedKey, subjectName } from '../../../src/records/certificate-form.ts';
-import { createCa, issueCertificate, renewCa } from '../../../src/records/pki.ts';
+import { adminKubeconfig, createCa, issueCertificate, renewCa } from '../../../src/records/pki.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -59,6 +60,12 @@ test('requests for certificates are those of the library with which earlier rele
   const bytes = Buffer.from(theirs.rawData);
   bytes[bytes.length - 1]! ^= 1;
   assert.is(requestedKey(new Pkcs10CertificateRequest(bytes).toString('pem')), undefined);
+});
+
+test("a server's URL stays text in a kubeconfig", async () => {
+  const ca = await createCa(hostWith(clock), 'ca');
+  for (const server of ['https://[fd00::1]:6443', '[fd00::1]:6443', 'https://a:', '*.example.org', 'https://a\nx: y'])
+    assert.is(parse(await adminKubeconfig(ca, server, hostWith(clock))).clusters[0].cluster.server, server);
 });
 
 test.run();
