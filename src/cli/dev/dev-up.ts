@@ -42,7 +42,8 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
   const diskMiB = options.disk === undefined ? undefined : Number(options.disk);
   if (diskMiB !== undefined && !(Number.isInteger(diskMiB) && diskMiB >= diskMiBMin && diskMiB <= diskMiBMax))
     throw usageError(`--disk must be a number from ${diskMiBMin} to ${diskMiBMax}`);
-  const settings = options.config === undefined ? [] : readSettings(options.config);
+  const settings =
+    options.config === undefined ? [] : readSettings(options.config, (text) => process.stderr.write(`warning: ${text}\n`));
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'a local cluster creates namespaces and cgroups: run this as root');
   const startedMs = systemClock.monotonicMs();
   const report = (line: string) => say(`${((systemClock.monotonicMs() - startedMs) / 1000).toFixed(1).padStart(5)} s  ${line}`);

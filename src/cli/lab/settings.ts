@@ -21,7 +21,7 @@ const controlledKeys = new Set([
 ]);
 
 /** Throws NodeError 'InvalidConfig' for an invalid file, and CliError 'Usage' for one that sets a controlled key. */
-export function readSettings(file: string): Setting[] {
+export function readSettings(file: string, warn: (text: string) => void): Setting[] {
   // Checked, and with the types that the schema wants.
   const config = loadConfig(file);
   const given = readYaml(readFileSync(file)).value;
@@ -31,6 +31,8 @@ export function readSettings(file: string): Setting[] {
   const taken = settings.map(({ path }) => path.join('.')).filter((key) => controlledKeys.has(key));
   if (taken.length > 0)
     throw usageError(`${file}: the local cluster manages these settings, so remove them from the file: ${taken.join(', ')}`);
+  // The nodes get only the usable values, so they would not repeat these.
+  for (const text of config.warnings) warn(text);
   return settings;
 }
 

@@ -15,10 +15,12 @@ function fileOf(text: string): string {
   return file;
 }
 
+const settingsIn = (file: string) => readSettings(file, assert.unreachable);
+
 const own = { nodeName: 'peer-1', agent: { cgroupRoot: 'here', eviction: { hard: { 'nodefs.available': '0%' } } } };
 
 test("the file's settings extend or replace a node's, with the types that the configuration requires", () => {
-  const settings = readSettings(
+  const settings = settingsIn(
     fileOf('agent: {labels: {zone: 1.10}, eviction: {hard: {memory.available: 5%}}}\nhistory: {keep: 2d}'),
   );
   const config = withSettings(own, settings);
@@ -31,12 +33,12 @@ test("the file's settings extend or replace a node's, with the types that the co
     },
     history: { keep: '2d' },
   });
-  const replaced = withSettings(own, readSettings(fileOf('agent: {eviction: {hard: {nodefs.available: 3%}}}')));
+  const replaced = withSettings(own, settingsIn(fileOf('agent: {eviction: {hard: {nodefs.available: 3%}}}')));
   assert.equal(replaced, { ...own, agent: { cgroupRoot: 'here', eviction: { hard: { 'nodefs.available': '3%' } } } });
 });
 
 test('whether a node has the settings is detected', () => {
-  const settings = readSettings(fileOf('agent: {podsMax: 20}'));
+  const settings = settingsIn(fileOf('agent: {podsMax: 20}'));
   const configFile = join(dir, 'config.yaml');
   for (const [config, has] of [
     [own, false],
@@ -49,13 +51,19 @@ test('whether a node has the settings is detected', () => {
 });
 
 test('settings that the local cluster controls, or that no node would accept, are rejected by name', () => {
-  const refused = (text: string, reason: RegExp) => assert.throws(() => readSettings(fileOf(text)), reason);
+  const refused = (text: string, reason: RegExp) => assert.throws(() => settingsIn(fileOf(text)), reason);
   refused(
     'nodeName: mine\ncluster: {podCidr: 10.1.0.0/16}',
     /settings\.yaml: the local cluster manages these settings, so remove them from the file: nodeName, cluster\.podCidr/,
   );
   refused('agent: {podMax: 20}', /podsMax/);
-  assert.throws(() => readSettings(join(dir, 'missing')), /cannot read the configuration/);
+  assert.throws(() => settingsIn(join(dir, 'missing')), /cannot read the configuration/);
+});
+
+test('values that the nodes would ignore are reported', () => {
+  const warnings: string[] = [];
+  const settings = readSettings(fileOf('agent: {labels: {room: living room}}'), (text) => warnings.push(text));
+  assert.equal([settings.map(({ value }) => value), warnings.length], [[{}], 1]);
 });
 
 test.run();
