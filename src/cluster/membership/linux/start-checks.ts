@@ -34,8 +34,8 @@ export async function checkStart(
   } else {
     problems.push(...(await listenProblems('nodeIp', nodeIp, 'peer.port', peer.port)));
   }
-  if (!config.witness)
-    problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)), ...portProblems(config));
+  if (!config.witness) problems.push(...(await listenProblems('api.address', api.address, 'api.port', api.port)));
+  if (!config.witness && !identity?.witness) problems.push(...portProblems(config));
   if (!identity?.member && !joins) problems.push(...rangeProblems(cluster, nodeIp, ownNetworks()));
   // A member always starts: its vote and its data are needed, even while it cannot run pods.
   if (checksKernel && !identity?.member && !config.witness && !identity?.witness) {

@@ -81,9 +81,10 @@ test('a configured name that the API would reject is reported before the node jo
 
 test('the API and the peers cannot share a port, unless their addresses differ', async () => {
   const port = await freePort();
-  const problemAt = (apiAddress: string) => problem({ peerPort: port, apiPort: port, apiAddress });
+  const problemAt = (apiAddress: string, identity?: Identity) => problem({ peerPort: port, apiPort: port, apiAddress }, identity);
   assert.match(await problemAt('127.0.0.1'), `api.port and peer.port are both ${port}`);
   assert.not.match(await problemAt('127.0.0.2'), 'both');
+  assert.not.match(await problemAt('127.0.0.1', { ...member, witness: true }), 'both', 'a witness serves no API');
 });
 
 test('a removed node reports its removal first', async () => {
