@@ -70,11 +70,14 @@ function dropDnsNames({ agent: { dns } }: CheckedValues): string[] {
   );
 }
 
-/** Entries are compared with the registry part of an image's name. */
+/** Entries are compared with the registry part of an image's name. The warning omits the value, since a URL may hold a password. */
 function dropRegistries({ agent }: CheckedValues): string[] {
-  const dropped = agent.insecureRegistries.filter((name) => /[/\s*]/.test(name));
-  agent.insecureRegistries = agent.insecureRegistries.filter((name) => !dropped.includes(name));
-  return dropped.map((name) => `agent.insecureRegistries: ignoring "${name}"; write host or host:port, as in an image's name`);
+  const isUsable = (name: string) => !/[/\s*@]/.test(name);
+  const warnings = agent.insecureRegistries.flatMap((name, index) =>
+    isUsable(name) ? [] : `agent.insecureRegistries: ignoring entry ${index + 1}; write host or host:port, as in an image's name`,
+  );
+  agent.insecureRegistries = agent.insecureRegistries.filter(isUsable);
+  return warnings;
 }
 
 const dnsName = /^(\*\.)?[\w-]+(\.[\w-]+)*\.?$/;

@@ -19,6 +19,6 @@ export function encryptionWarnings(next: Encryption = {}, previous: Encryption =
     return `${name} matches no resource; ${near ? `did you mean ${near}?` : 'write it as kubectl api-resources -o name lists it'}`;
   });
   if (encryptsSecrets(previous) && !encryptsSecrets(next))
-    warnings.push('Secrets will now be stored unencrypted; to encrypt them at rest, add secrets');
+    warnings.push('this list leaves Secrets unencrypted; to encrypt them at rest, add secrets');
   return warnings.map((text) => `encryption.resources: ${text}`);
 }

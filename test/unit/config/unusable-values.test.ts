@@ -28,7 +28,7 @@ test('registries and DNS names that can never match are reported', () => {
   const usable = { 'corp.example.': ips, '0/25.2.0.192.in-addr.arpa': ips };
   const dns = { hosts: { '*.lan': ips }, forward: { ...usable, '.': ips } };
   const { agent, warnings } = parsed({
-    agent: { dns, insecureRegistries: ['a:5000', '[fd00::1]:5000', 'http://b', '10.0.0.0/8'] },
+    agent: { dns, insecureRegistries: ['a:5000', '[fd00::1]:5000', 'http://u:hunter2@b', '10.0.0.0/8'] },
   });
   assert.equal([agent.dns, agent.insecureRegistries], [{ hosts: {}, forward: usable }, ['a:5000', '[fd00::1]:5000']]);
   assert.equal(keysOf(warnings), [
@@ -37,6 +37,7 @@ test('registries and DNS names that can never match are reported', () => {
     'agent.insecureRegistries',
     'agent.insecureRegistries',
   ]);
+  assert.not.match(warnings.join(), 'hunter2');
 });
 
 test('a typo that would leave Secrets unencrypted is reported', () => {

@@ -12,7 +12,7 @@ test('who would store Secrets readable is warned, once', () => {
     created('ClusterSettings', fields),
   );
   assert.equal([warnings?.(all!, none), warnings?.(none!, some), warnings?.(some!, some)], [[], [], []]);
-  assert.match(String(warnings?.(some!, all)), /^spec\.encryption\.resources: Secrets will now be stored unencrypted/);
+  assert.match(String(warnings?.(some!, all)), /^spec\.encryption\.resources: this list leaves Secrets unencrypted/);
   assert.is(warnings?.(some!, undefined).length, 1);
 });
 
