@@ -39,7 +39,7 @@ import { disposalOf, nodesOf } from './disposal.ts';
 import type { LocalDisk } from './local-disk.ts';
 import { isRaw } from './raw-devices.ts';
 import { ScheduledBackups, type ScheduledBackupsOptions } from './scheduled-backups.ts';
-import { type StoredVolume, storedVolumes, VolumeClaims } from './stored-volumes.ts';
+import { isReplica, type StoredVolume, storedVolumes, VolumeClaims } from './stored-volumes.ts';
 import { initialAllocation, isSparse } from './thin-provisioner.ts';
 import { VolumeBackups } from './volume-backups.ts';
 import { VolumeMoves } from './volume-moves.ts';
@@ -148,28 +148,33 @@ export class LocalVolumes {
   /** Orphaned volumes: on this disk, but without a PersistentVolume here. The cluster never uses or removes them. */
   async left(signal: AbortSignal): Promise<StoredVolume[]> {
     await this.volumes.synced(signal);
-    const known = new Set(this.volumes.list().map((volume) => this.#handleHere(volume)));
-    return storedVolumes(this.#options.dataDir).filter(({ handle, isTrashed }) => !isTrashed && !known.has(handle));
+    const byHandle = Map.groupBy(this.volumes.list(), (volume) => localVolumeOf(volume)?.handle);
+    const isUsed = (stored: StoredVolume) => byHandle.get(stored.handle)?.some((volume) => this.#uses(volume, stored));
+    return storedVolumes(this.#options.dataDir).filter((stored) => !stored.isTrashed && !isUsed(stored));
   }
 
   /** Erases a trashed volume, or else an orphaned one. StatusError 404 when it is neither, 409 when it is in use. */
   async purge(handle: string, signal: AbortSignal): Promise<void> {
     const { disk, client, dataDir } = this.#options;
     const reason = { type: 'command', command: 'kontiki volume purge' } as const;
-    if (!storedVolumes(dataDir).some((stored) => stored.handle === handle)) throw notFound(persistentVolumes, handle);
+    const files = () => storedVolumes(dataDir).filter((stored) => stored.handle === handle);
+    if (files().length === 0) throw notFound(persistentVolumes, handle);
     if (await disk.trash.erase(handle, reason)) return;
     // The informer cache may be stale.
     const { items } = await client.list(persistentVolumes, { signal });
-    const user = items.find((volume) => this.#handleHere(volume) === handle);
+    const [user] = files().flatMap((stored) => items.filter((volume) => this.#uses(volume, stored)));
     if (user) throw conflict(persistentVolumes, user.metadata.name, 'it uses this file');
     if (!(await disk.remove(handle, reason))) throw conflict(persistentVolumes, handle, 'its file is mounted');
     this.#claims.forget(handle);
   }
 
-  /** Undefined for a volume of another node, as when a cluster restore has lost a move. Mirrors handles replicas. */
-  #handleHere(volume: PersistentVolume): string | undefined {
-    const isHere = this.#isOurs(volume) || moveOf(volume)?.to === this.#options.nodeName || replicaRecordOf(volume) !== undefined;
-    return isHere ? localVolumeOf(volume)?.handle : undefined;
+  /** False for a file that a restore has left on another node than the volume's, as when it has undone a move. */
+  #uses(volume: PersistentVolume, stored: StoredVolume): boolean {
+    const { nodeName } = this.#options;
+    if (localVolumeOf(volume)?.handle !== stored.handle) return false;
+    if (this.#isOurs(volume) || nodesOf(volume).includes(nodeName) || moveOf(volume)?.to === nodeName) return true;
+    // Mirrors deletes a replica that the record does not list, or keeps it as an orphan.
+    return isReplica(stored) && replicaRecordOf(volume) !== undefined;
   }
 
   /** The volume does not record which nodes have its files. */

@@ -4,7 +4,7 @@
  */
 
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { writeDurably } from '../../../host/linux/durable-file.ts';
 import { tryParse } from '../../../lib/json.ts';
 import { rawSuffix } from '../../../machinery/volumes/local.ts';
@@ -50,6 +50,8 @@ export function storedVolumes(agentDir: string): StoredVolume[] {
   });
   return [...live, ...trashed];
 }
+
+export const isReplica = ({ file }: StoredVolume): boolean => basename(dirname(file)) === replicasDir;
 
 /** Stores the PVC names of volumes next to their files. */
 export class VolumeClaims {

@@ -10,7 +10,7 @@ import { leaveRuntime } from '../../../agent/cri/leave-runtime.ts';
 import { isAgentError } from '../../../agent/errors.ts';
 import { childCgroups, processesIn, removeCgroup } from '../../../agent/host/cgroup-hierarchies.ts';
 import { thawPausedVolumes } from '../../../agent/volumes/local/disk-guard.ts';
-import { replicasDir, storedVolumes, volumesDir } from '../../../agent/volumes/local/stored-volumes.ts';
+import { isReplica, storedVolumes, volumesDir } from '../../../agent/volumes/local/stored-volumes.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { foreignAgentNames } from '../../../data-dir/linux/agent-entries.ts';
 import { requireUnlocked } from '../../../data-dir/linux/lock.ts';
@@ -97,7 +97,7 @@ function volumeEntriesIn({ path: agent, foreign }: Directory): string[] {
 export const volumesOf = ({ dataDir }: NodeConfig) => storedVolumes(realDir(pathsOf(dataDir).agent));
 
 /** Those that are replicas of a replicated volume. */
-export const replicasOf = (config: NodeConfig) => volumesOf(config).filter(({ file }) => basename(dirname(file)) === replicasDir);
+export const replicasOf = (config: NodeConfig) => volumesOf(config).filter(isReplica);
 
 /** The directory itself stays if anything in it is kept. */
 function removeDir(dir: string, kept: readonly string[]): void {

@@ -16,6 +16,7 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../../../src/machinery/resources.ts';
+import { isReason } from '../../../../../src/machinery/status.ts';
 import { fullInMs } from '../../../../../src/machinery/volumes/filling-up.ts';
 import { localFinalizer, localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { isMissing } from '../../../../../src/machinery/volumes/lost.ts';
@@ -48,7 +49,7 @@ async function withVolumes(
     remove: async (handle: string) => removed.push(handle) > 0,
     moveToTrash: async (handle: string) => removed.push(`${handle} to the trash`) > 0,
     freeSpaceForReplica: async () => {},
-    trash: { run: async () => {}, bytes: () => 0, has: async (handle: string) => handle === 'trashed' },
+    trash: { run: async () => {}, erase: async () => false, bytes: () => 0, has: async (handle: string) => handle === 'trashed' },
     restore: async (handle: string) => removed.push(`${handle} from the trash`),
     has: async (handle: string) => handle !== 'trashed' || removed.includes('trashed from the trash'),
     used: async () => new Map(),
@@ -143,6 +144,38 @@ test('volumes on disk without a PersistentVolume are reported, with their former
         ['db', 'default/db'],
         ['stranger', undefined],
       ]);
+    },
+  ));
+
+test("a file of a replicated volume is reported and can be purged only where it is neither a replica nor on a replica's node", () =>
+  withVolumes(
+    async () => 1,
+    async (client, clock, removed, volumes, dataDir) => {
+      const { signal } = new AbortController();
+      const cases = [
+        ['stray', 'volumes', ['two']],
+        ['listed', 'volumes', ['two', 'one']],
+        ['dropped', 'volume-copies', ['two']],
+      ] as const;
+      for (const [name, dir, current] of cases) {
+        mkdirSync(join(dataDir, dir), { recursive: true });
+        writeFileSync(join(dataDir, dir, `${name}.ext4`), 'x');
+        const copies = replicaRecordText({ ...initialReplicaRecord('two', 2), current });
+        const metadata = { name, annotations: { [localSize]: '1', [replicaRecordAnnotation]: copies } };
+        await client.create<PersistentVolume>(persistentVolumes, { metadata, spec: { csi: localSource(name, 'two') } });
+      }
+      await clock.advance(1_000);
+      assert.equal(
+        (await volumes.left(signal)).map(({ handle }) => handle),
+        ['stray'],
+      );
+      const outcomes = cases.map(([name]) =>
+        volumes.purge(name, signal).then(
+          () => 'purged',
+          (error) => isReason(error, 'Conflict'),
+        ),
+      );
+      assert.equal([await Promise.all(outcomes), removed], [['purged', true, true], ['stray']]);
     },
   ));
 
