@@ -47,6 +47,10 @@ export const volumes = defineAspect(weights, (cluster) => {
   let cleared: VolumeAudit[] | undefined;
   let isEnding = false;
   const rolledBack = new Set<SimHost>();
+  /** The files of volumes that were provisioned again on another node, after a restore. They may have data, so they are kept. */
+  const forgotten = new Set<string>();
+  /** The epoch of each volume's latest change. */
+  const epochs = new Map<string, number>();
 
   const auditOf = ({ metadata }: PersistentVolume) => audits.get(metadata.name)!;
   const isOnMember = ({ host }: DataFile) => cluster.members.some((node) => node.host === host);
@@ -67,6 +71,10 @@ export const volumes = defineAspect(weights, (cluster) => {
     if (differingReplicas(volume).length > 0) world.fail('in-sync replicas are equal', `a scrub of ${name} found differences`);
     if (deletionTimestamp && audits.get(name)?.latest && !users.deleted.has(claimOf(volume)))
       world.fail('nothing is deleted unasked', `the volume of ${claimOf(volume)} is being deleted`);
+    const earlier = !before && epochs.get(name) !== state.epoch ? (audits.get(name)?.files() ?? []) : [];
+    epochs.set(name, state.epoch);
+    for (const { kind, host, path } of earlier)
+      if (kind === 'plain' && host.name !== localVolumeOf(volume)?.node) forgotten.add(path);
     if (!audits.has(name)) audits.set(name, new VolumeAudit(cluster, name, () => users.deleted.has(claimOf(volume))));
   });
 
@@ -174,7 +182,7 @@ export const volumes = defineAspect(weights, (cluster) => {
     // An old image may bring back a file from before the volume was replicated. Nothing proves that it is unwanted.
     const isFromImage = ({ kind, host }: DataFile) => kind !== 'replica' && rolledBack.has(host);
     const left = (cleared ?? []).flatMap((audit) => audit.files());
-    const leaked = left.filter((file) => isLive(file) && isOnMember(file) && !isFromImage(file));
+    const leaked = left.filter((file) => isLive(file) && isOnMember(file) && !isFromImage(file) && !forgotten.has(file.path));
     return [
       ...claims.map(({ metadata, status }) => `PVC ${metadata.name} is ${status?.phase}`),
       ...users.volumes.flatMap((volume) => problemsOf(volume).map((text) => `the volume of ${claimOf(volume)} ${text}`)),
