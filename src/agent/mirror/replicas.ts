@@ -8,6 +8,7 @@ import { ifFound } from '../../machinery/status.ts';
 import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
 import { replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
+import { AgentError } from '../errors.ts';
 import type { ReplicaState } from './history.ts';
 import type { ServedVolume } from './process-calls.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
@@ -62,8 +63,12 @@ export class Replicas {
 
   /** Whether anything of a replica is on the disk. It starts no process. */
   async hasFiles(file: string): Promise<boolean> {
+    return (await this.#exists(`${file}.json`)) || this.#exists(file);
+  }
+
+  async #exists(name: string): Promise<boolean> {
     const { process, files } = this.#options;
-    return (await files.sizeOf(join(process.dir, `${file}.json`))) !== undefined || this.hasData(file);
+    return (await files.sizeOf(join(process.dir, name))) !== undefined;
   }
 
   /** See Mirrors.remove. */
@@ -128,12 +133,13 @@ export class Replicas {
     const { name } = known.metadata;
     const file = fileOf(known);
     const own = await this.stateOf(file);
-    if (!own && !(await this.hasData(file))) return;
+    if (!own && !(await this.#exists(file))) return;
     // A volume that is gone leaves its file where `kontiki volume list` shows it.
     const volume = await ifFound(records.latest(name));
     const record = volume && replicaRecordOf(volume);
     if (!volume || volume.metadata.deletionTimestamp || (record && replicaNodesOf(record).includes(nodeName))) return;
     const unnamed = "is not among the volume's recorded replicas, and may have data that the others lack";
+    if (!own && !(await this.hasData(file))) return this.#removeEmpty(file, name);
     if (!own || !record) return this.orphan(volume, unnamed);
     if (differingReplicas(volume).includes(nodeName))
       return this.orphan(volume, 'differs from the others, and may be the intact one');
@@ -144,5 +150,16 @@ export class Replicas {
     if (next.step === 'delete') {
       await this.remove(file, (path) => files.remove(path, { reason: { type: 'superseded', by: next.supersededBy }, logger }));
     }
+  }
+
+  /** A full disk leaves a file of zero bytes when a replica is created. It would keep the replication process running. */
+  async #removeEmpty(file: string, volumeName: string): Promise<void> {
+    const { files, logger } = this.#options;
+    const reason = { type: 'superseded', by: `PersistentVolume ${volumeName}` } as const;
+    await this.remove(file, async (path) => {
+      // The node may have got a replica again meanwhile.
+      if (await this.hasData(file)) throw new AgentError('Volume', `${path} is no longer empty`);
+      await files.remove(path, { reason, logger });
+    });
   }
 }

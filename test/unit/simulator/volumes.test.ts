@@ -1,6 +1,7 @@
 /** Runs in which the simulator found faults of volumes. */
 import '../../simulator/kernel/index.ts';
-import { rmSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -163,6 +164,22 @@ test('after a restore, the loss of a replica that may have been the only one in 
     follower!.boot();
     await eventually(cluster, () => state.list(events).some(({ reason }) => reason === 'ReplicaUnverified'));
     assert.ok(record().current.includes(follower!.name));
+  }));
+
+test('the empty file of a replica that a full disk kept from being created is removed once the node is dropped', () =>
+  withCluster(3, async (cluster) => {
+    await volumes.create(cluster).actions['volume: create'](seededRandom(2));
+    const current = () => replicaRecordOf(cluster.state.list(persistentVolumes)[0]!)!.current;
+    await eventually(cluster, () => runningContainers(cluster.world).length > 0 && current().length === 2);
+    const { host } = runningContainers(cluster.world)[0]!;
+    const other = cluster.nodes.find(({ name }) => !current().includes(name))!.host;
+    const replicaOn = (on: typeof host) => dataFilesOn(on).find(({ kind }) => kind === 'replica');
+    const path = replicaOn(host)!.path.replace(host.root, other.root);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, '');
+    assert.ok(replicaOn(other));
+    await eventually(cluster, () => dataFilesOn(other).length === 0);
+    assert.is(current().length, 2);
   }));
 
 test('a volume whose node is removed during a move is reported as lost', () =>
