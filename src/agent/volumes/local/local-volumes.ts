@@ -157,12 +157,12 @@ export class LocalVolumes {
   async purge(handle: string, signal: AbortSignal): Promise<void> {
     const { disk, client, dataDir } = this.#options;
     const reason = { type: 'command', command: 'kontiki volume purge' } as const;
-    const files = () => storedVolumes(dataDir).filter((stored) => stored.handle === handle);
-    if (files().length === 0) throw notFound(persistentVolumes, handle);
+    const files = storedVolumes(dataDir).filter((stored) => stored.handle === handle);
+    if (files.length === 0) throw notFound(persistentVolumes, handle);
     if (await disk.trash.erase(handle, reason)) return;
     // The informer cache may be stale.
     const { items } = await client.list(persistentVolumes, { signal });
-    const [user] = files().flatMap((stored) => items.filter((volume) => this.#uses(volume, stored)));
+    const [user] = files.flatMap((stored) => items.filter((volume) => this.#uses(volume, stored)));
     if (user) throw conflict(persistentVolumes, user.metadata.name, 'it uses this file');
     if (!(await disk.remove(handle, reason))) throw conflict(persistentVolumes, handle, 'its file is mounted');
     this.#claims.forget(handle);

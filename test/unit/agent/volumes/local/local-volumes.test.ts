@@ -175,6 +175,8 @@ test("a file of a replicated volume is reported and can be purged only where it 
           (error) => isReason(error, 'Conflict'),
         ),
       );
+      // A file that is renamed meanwhile can be missing from a listing. Its volume is still in use.
+      rmSync(join(dataDir, 'volumes', 'listed.ext4'));
       assert.equal([await Promise.all(outcomes), removed], [['purged', true, true], ['stray']]);
     },
   ));
