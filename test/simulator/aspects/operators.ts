@@ -57,6 +57,11 @@ export const operators = defineAspect(weights, (cluster) => {
       .concat(strangers.map(({ name }) => `${name} is still a member`));
   }
 
+  async function voterNames(): Promise<string[]> {
+    const views = (await cluster.call(cluster.leader, 'GET /members', undefined)) ?? [];
+    return views.filter(({ role }) => role === 'leader' || role === 'voter').map(({ name }) => name);
+  }
+
   async function insist(what: string, holds: () => unknown): Promise<void> {
     if (!(await cluster.until(holds, timeoutMs))) world.fail('convergence', `${what}: ${await membershipProblems()}`);
   }
@@ -124,9 +129,8 @@ export const operators = defineAspect(weights, (cluster) => {
 
   /** The manual promises this for fewer than half of the voters. */
   async function replaceDisk(random: Random, isImage: boolean): Promise<boolean> {
-    const views = (await cluster.call(cluster.leader, 'GET /members', undefined)) ?? [];
+    const voters = (await voterNames()).length;
     const node = pick(random, cluster.members)!;
-    const voters = views.filter(({ role }) => role === 'leader' || role === 'voter').length;
     if (voters < 3 || !node.host.isOn) return false;
     const image = node.host.disk.takeImage();
     if (isImage) await cluster.sleep(durationMs(random));
@@ -256,7 +260,12 @@ export const operators = defineAspect(weights, (cluster) => {
       });
     },
     async 'recover quorum'(random) {
-      const first = server(random);
+      // A demoted node serves the API until it learns of it, and then drops its log.
+      const voters = await voterNames();
+      const first = pick(
+        random,
+        cluster.servers.filter(({ name }) => voters.includes(name)),
+      );
       if (!first) return false;
       await first.stop();
       const options = { config: first.config, from: [], onInspected: () => undefined, confirm: async () => true };
