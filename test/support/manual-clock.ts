@@ -17,6 +17,8 @@ async function settleWithFiles(): Promise<void> {
 }
 
 export class ManualClock implements Clock {
+  /** How far the wall clock is wrong. */
+  offMs = 0;
   #nowMs = 0;
   #timers = new Set<{ atMs: number; order: number; callback: () => void }>();
   #order = 0;
@@ -30,7 +32,7 @@ export class ManualClock implements Clock {
   }
 
   wallMs(): number {
-    return this.startMs + this.#nowMs;
+    return this.startMs + this.#nowMs + this.offMs;
   }
 
   monotonicMs(): number {

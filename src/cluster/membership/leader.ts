@@ -10,7 +10,7 @@ import { setLogRole } from '../../records/member-record.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { Reconciler, records } from '../part.ts';
-import { deleteExpiredTokens } from './join/tokens.ts';
+import { TokenCleaner } from './join/tokens.ts';
 import { changeOf, nextMembershipStep } from './plan.ts';
 import { plannedRestartRecords } from './planned-restart.ts';
 import type { MembershipView, RecordedMember } from './view.ts';
@@ -33,17 +33,19 @@ export interface MembershipTaskOptions {
   logger: Logger;
 }
 
-export const tokenCleanup = ({ store, clock, logger }: MembershipTaskOptions) =>
-  new Reconciler({
+export function tokenCleanup({ store, clock, logger }: MembershipTaskOptions): Reconciler {
+  const cleaner = new TokenCleaner(store, clock);
+  return new Reconciler({
     logger,
     clock,
     intervalMs: cleanUpMs,
     async reconcile(signal) {
-      const deleted = await deleteExpiredTokens(store, clock.wallMs(), signal);
+      const deleted = await cleaner.deleteExpired(signal);
       if (deleted > 0) logger.info({ deleted }, 'deleted expired join tokens');
     },
     failure: 'failed to delete expired join tokens; retrying',
   });
+}
 
 export class MembershipTask extends Reconciler {
   readonly #options: MembershipTaskOptions;

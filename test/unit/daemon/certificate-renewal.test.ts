@@ -32,19 +32,10 @@ const dayMs = 86_400_000;
 const config = { nodeName: 'one', nodeIp: '127.0.0.1', api: { port: 6443, extraNames: [] as string[] } } as NodeConfig;
 const settings = { serviceCidr: '10.43.0.0/16' } as SettingsRecord;
 
-/** Its wall time can be set, as on a host whose clock was wrong or that was suspended. */
-class SetClock extends ManualClock {
-  offMs = 0;
-
-  override wallMs(): number {
-    return super.wallMs() + this.offMs;
-  }
-}
-
 test('a daemon that runs for more than a year has good certificates, and keeps its connections', async () => {
   const dir = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
   const paths = pathsOf(dir);
-  const clock = new SetClock();
+  const clock = new ManualClock();
   const ca = await createCa(hostWith(clock), 'ca');
   const service = {
     userOf: () => anonymous,
@@ -134,7 +125,7 @@ test("a node's revoked kubeconfig is reissued within a minute, and is known to t
 test('certificates are made anew when the clock was ahead or behind at the start', async () => {
   const dir = mkdtempSync(`${tmpdir()}/kontiki-renewal-`);
   const paths = pathsOf(dir);
-  const clock = new SetClock();
+  const clock = new ManualClock();
   for (const offMs of [2 * 3_600_000, 700 * dayMs, -700 * dayMs]) {
     clock.offMs = offMs;
     const ca = await createCa(hostWith(clock), 'ca');

@@ -96,4 +96,21 @@ test('a voter whose disk image is from its time as a worker catches up', () =>
     await eventually(cluster, () => cluster.servers.includes(node) && node.isReady);
   }));
 
+test('a leader whose clock is wrong after a boot keeps the join tokens', () =>
+  withCluster(1, async (cluster) => {
+    const node = cluster.nodes[0]!;
+    const valid = async () => (await cluster.call(cluster.leader, 'GET /tokens', undefined))?.filter(({ expired }) => !expired);
+    await cluster.call(node, 'POST /members/add', {});
+    for (const skewMs of [86_400_000, -86_400_000]) {
+      await cluster.sleep(5_000);
+      node.host.powerOff();
+      node.host.skewMs = skewMs;
+      node.boot();
+      await eventually(cluster, valid);
+      await cluster.sleep(5_000);
+      node.host.skewMs = 0;
+      assert.is((await valid())?.length, 1);
+    }
+  }));
+
 test.run();

@@ -1,4 +1,5 @@
 /** Lists and revokes join tokens, and deletes them some time after they have expired. */
+import type { Clock } from '../../../lib/clock.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { isInFuture } from '../../../lib/stored-time.ts';
 import { type TokenRecord, tokenRecords } from '../../../records/cluster-records.ts';
@@ -10,9 +11,9 @@ const expiredKeptMs = 3_600_000;
 /** Expired tokens that one transaction deletes. The next round deletes the others. */
 const deletedAtOnceMax = 128;
 
-/** Also true for a token issued in the future: a wrong clock made it, and it would last too long. Tolerates a skew of `skewMs`. */
-export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: TokenRecord, nowMs: number, skewMs = 0): boolean {
-  return expiresMs < nowMs - skewMs || isInFuture(expiresMs - ttlMs, nowMs + skewMs);
+/** Also true for a token issued in the future: a wrong clock made it, and it would last too long. */
+export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: TokenRecord, nowMs: number): boolean {
+  return expiresMs < nowMs || isInFuture(expiresMs - ttlMs, nowMs);
 }
 
 export function listTokens(store: StoreReader, nowMs: number): TokenView[] {
@@ -30,10 +31,26 @@ export async function revokeToken(store: ClusterStore, id: string, signal?: Abor
   await store.write({ conditions: [], operations: [token.delete()] }, signal);
 }
 
-/** Returns how many were deleted. */
-export async function deleteExpiredTokens(store: ClusterStore, nowMs: number, signal: AbortSignal): Promise<number> {
-  const expired = tokenRecords.list(store).filter((token) => isExpired(token, nowMs, expiredKeptMs));
-  const operations = expired.slice(0, deletedAtOnceMax).map(({ id }) => tokenRecords.at(id).delete());
-  if (operations.length > 0) await store.write({ conditions: [], operations }, signal);
-  return operations.length;
+/** Deletes the tokens that it has seen expired for an hour on the monotonic clock, so that a briefly wrong wall clock deletes none. */
+export class TokenCleaner {
+  readonly #store: ClusterStore;
+  readonly #clock: Clock;
+  /** By token ID. */
+  #expiredSinceMs = new Map<string, number>();
+
+  constructor(store: ClusterStore, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /** Returns how many were deleted. */
+  async deleteExpired(signal: AbortSignal): Promise<number> {
+    const nowMs = this.#clock.monotonicMs();
+    const expired = tokenRecords.list(this.#store).filter((token) => isExpired(token, this.#clock.wallMs()));
+    this.#expiredSinceMs = new Map(expired.map(({ id }) => [id, this.#expiredSinceMs.get(id) ?? nowMs]));
+    const due = [...this.#expiredSinceMs].filter(([, sinceMs]) => nowMs - sinceMs >= expiredKeptMs);
+    const operations = due.slice(0, deletedAtOnceMax).map(([id]) => tokenRecords.at(id).delete());
+    if (operations.length > 0) await this.#store.write({ conditions: [], operations }, signal);
+    return operations.length;
+  }
 }

@@ -1,7 +1,7 @@
 /** Around the membership reconciler: refreshing and removing records, tokens, learned addresses, and how a node detects its removal. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { deleteExpiredTokens, listTokens, revokeToken } from '../../../../src/cluster/membership/join/tokens.ts';
+import { listTokens, revokeToken, TokenCleaner } from '../../../../src/cluster/membership/join/tokens.ts';
 import { MembershipTask, recordedMembers } from '../../../../src/cluster/membership/leader.ts';
 import { RemovalWatch } from '../../../../src/cluster/membership/leave/removal-watch.ts';
 import { announceRestart } from '../../../../src/cluster/membership/planned-restart.ts';
@@ -55,21 +55,22 @@ test('tokens are listed, revoked, and cleaned up well after they have expired', 
       ['old', true],
     ],
   );
-  assert.is(await deleteExpiredTokens(store, now, new AbortController().signal), 1);
-  assert.is(store.get(tokenKey('old')), undefined);
   for (let n = 0; n < 130; n++) await put(tokenKey(`t${n}`), encodeRecord({ id: `t${n}`, secretHash: 'ab', expiresMs: 0 }));
   const early = (id: string, startMs: number): TokenRecord => ({ id, secretHash: 'ab', expiresMs: startMs + hour, ttlMs: hour });
   await put(tokenKey('early'), encodeRecord(early('early', now + hour / 2)));
   await put(tokenKey('absurd'), encodeRecord(early('absurd', now + 9 * hour)));
   const ofWrongClock = listTokens(store, now).filter(({ id }) => ['early', 'absurd'].includes(id));
   assert.ok(ofWrongClock.every(({ expired }) => expired));
-  const cleaned = () => deleteExpiredTokens(store, now, new AbortController().signal);
-  assert.equal([await cleaned(), await cleaned(), await cleaned()], [128, 3, 0], 'clocks may differ by an hour');
-  await revokeToken(store, 'early');
+  const clock = new ManualClock(now);
+  const cleaner = new TokenCleaner(store, clock);
+  const cleaned = () => cleaner.deleteExpired(new AbortController().signal);
+  assert.is(await cleaned(), 0, 'the clock may be wrong');
+  await clock.advance(hour);
+  assert.equal([await cleaned(), await cleaned(), await cleaned()], [128, 5, 0]);
   await revokeToken(store, 'fresh');
   assert.equal(
     listTokens(store, now).map(({ id }) => id),
-    ['late'],
+    ['early'],
   );
   await revokeToken(store, 'fresh').then(
     () => assert.unreachable(),
