@@ -10,6 +10,7 @@ import { decodeJson } from '../../lib/bytes.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { SettledClock } from '../../lib/settled-clock.ts';
 import { isInFuture } from '../../lib/stored-time.ts';
 import { badRequest, failure, unauthorized } from '../../machinery/status.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
@@ -64,11 +65,13 @@ export interface RestoreRunsOptions {
 
 export class RestoreRuns {
   readonly #options: RestoreRunsOptions;
+  readonly #settled: SettledClock;
   readonly #running = new Map<string, Running>();
   readonly #closing = new AbortController();
 
   constructor(options: RestoreRunsOptions) {
     this.#options = options;
+    this.#settled = new SettledClock(options.clock);
   }
 
   readonly own: OwnPaths = new Map<string, OwnPath>([
@@ -150,7 +153,7 @@ export class RestoreRuns {
       written: 0,
       steps: steps.length,
     };
-    const operations = [put(run), ...this.#outdated(nowMs)];
+    const operations = [put(run), ...this.#outdated()];
     const isNew = await store.write({ conditions: [{ key: prefix + id, modRevision: 0 }], operations }, signal);
     // Another node has started it meanwhile.
     if (!isNew.ok) return { run: this.#stored(id) ?? run, over: new Promise(() => undefined) };
@@ -244,7 +247,8 @@ export class RestoreRuns {
     return records.toSorted((a, b) => b.createRevision - a.createRevision).map(({ value }) => decodeJson(value));
   }
 
-  #outdated(nowMs: number): Operation[] {
+  #outdated(): Operation[] {
+    const nowMs = this.#settled.wallMs();
     const old = this.#all().filter(({ seenMs }, index) => index >= keptMax - 1 || nowMs - seenMs > keptMs);
     return old.slice(0, keptMax).map(({ id }) => ({ type: 'delete', key: prefix + id }));
   }

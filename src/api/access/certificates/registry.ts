@@ -5,6 +5,7 @@
 import { X509Certificate } from 'node:crypto';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
+import { SettledClock } from '../../../lib/settled-clock.ts';
 import { authenticatedGroup, caId, fingerprintOf, userIn } from '../../../machinery/access/credentials.ts';
 import type { Purpose } from '../../../machinery/access/user-access.ts';
 import type { ClusterStore, Operation, StoreRecord, Watch } from '../../../store/types.ts';
@@ -52,6 +53,8 @@ export type CompromisedSince = (ca: string | undefined) => number | undefined;
 export class CertificateRegistry {
   readonly #store: ClusterStore;
   readonly #clock: Clock;
+  /** Deleting or skipping a record by a clock that is ahead would leave a certificate valid that was to be revoked. */
+  readonly #settled: SettledClock;
   readonly #lostSinceMs: CompromisedSince;
   /** Keyed by fingerprint. */
   readonly #known = new Map<string, Stored<CertificateRecord>>();
@@ -64,6 +67,7 @@ export class CertificateRegistry {
     this.#lostSinceMs = options.lostSinceMs ?? (() => undefined);
     this.#store = options.store;
     this.#clock = options.clock;
+    this.#settled = new SettledClock(options.clock);
     this.#watch = followPrefix(options.store.local, certificatePrefix, {
       onReset: (records) => {
         this.#known.clear();
@@ -205,16 +209,17 @@ export class CertificateRegistry {
   async #revokeWhere(isMeant: (one: KnownCertificate) => boolean, signal?: AbortSignal): Promise<number> {
     await this.#store.barrier(signal);
     const revokedMs = this.#clock.wallMs();
-    const meant = this.live().filter(isMeant);
+    const settledMs = this.#settled.wallMs();
+    const meant = this.list().filter((one) => isLive(one, settledMs) && isMeant(one));
     const operations = meant.map(({ id, ...record }) => put(certificateKey(id), { ...record, revokedMs }));
     for (let from = 0; from < operations.length; from += batchSizeMax) {
       await this.#store.write({ conditions: [], operations: operations.slice(from, from + batchSizeMax) }, signal);
     }
-    return operations.length;
+    return meant.filter((one) => isLive(one, revokedMs)).length;
   }
 
   #sweep(): Operation[] {
-    const nowMs = this.#clock.wallMs();
+    const nowMs = this.#settled.wallMs();
     const certificates = [...this.#known].filter(([, { record }]) => isRecordExpired(record, nowMs));
     const marks = [...this.#marks].filter(([, { record }]) => isMarkExpired(record, nowMs));
     const keys = [...certificates.map(([id]) => certificateKey(id)), ...marks.map(([name]) => markKey(name))];

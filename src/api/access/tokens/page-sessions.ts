@@ -6,6 +6,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { decodeJson } from '../../../lib/bytes.ts';
 import type { Clock } from '../../../lib/clock.ts';
+import { SettledClock } from '../../../lib/settled-clock.ts';
 import { isInFuture } from '../../../lib/stored-time.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
 import { objectOf } from '../../objects/stored-objects.ts';
@@ -39,10 +40,12 @@ interface SessionRecord {
 export class DashboardSessions {
   readonly #store: ClusterStore;
   readonly #clock: Clock;
+  readonly #settled: SettledClock;
 
   constructor(options: { store: ClusterStore; clock: Clock }) {
     this.#store = options.store;
     this.#clock = options.clock;
+    this.#settled = new SettledClock(options.clock);
   }
 
   /** Unique per cluster. */
@@ -133,21 +136,15 @@ export class DashboardSessions {
     if (!this.#store.get(key)) await this.#store.barrier(signal);
     const stored = this.#store.get(key);
     const record = stored && decodeJson<SessionRecord>(stored.value);
-    if (!record || this.#hasEnded(key, record)) return undefined;
+    const nowMs = this.#clock.wallMs();
+    // A future timestamp comes from a skewed clock and would extend the session.
+    if (!record || isInFuture(record.usedMs, nowMs) || hasEnded(key, record, nowMs)) return undefined;
     return { key, modRevision: stored.modRevision, record };
   }
 
-  #hasEnded(key: string, { identity, madeMs, usedMs }: SessionRecord): boolean {
-    const nowMs = this.#clock.wallMs();
-    // A future timestamp comes from a skewed clock and would extend the session.
-    if (isInFuture(usedMs, nowMs)) return true;
-    if (key.startsWith(codePrefix)) return nowMs - madeMs > codeMs;
-    const untilMs = 'token' in identity ? Number.POSITIVE_INFINITY : (identity.untilMs ?? madeMs + lifeMsMax);
-    return nowMs - usedMs > idleMsMax || nowMs > untilMs;
-  }
-
   #sweep(): Operation[] {
-    const ended = this.#store.list(pagePrefix).records.filter(({ key, value }) => this.#hasEnded(key, decodeJson(value)));
+    const nowMs = this.#settled.wallMs();
+    const ended = this.#store.list(pagePrefix).records.filter(({ key, value }) => hasEnded(key, decodeJson(value), nowMs));
     return ended.slice(0, sweptMax).map(({ key }) => ({ type: 'delete', key }));
   }
 }
@@ -156,6 +153,12 @@ interface Found {
   key: string;
   modRevision: number;
   record: SessionRecord;
+}
+
+function hasEnded(key: string, { identity, madeMs, usedMs }: SessionRecord, nowMs: number): boolean {
+  if (key.startsWith(codePrefix)) return nowMs - madeMs > codeMs;
+  const untilMs = 'token' in identity ? Number.POSITIVE_INFINITY : (identity.untilMs ?? madeMs + lifeMsMax);
+  return nowMs - usedMs > idleMsMax || nowMs > untilMs;
 }
 
 /** Hashed, so that reading the store does not allow signing in. */

@@ -161,4 +161,24 @@ test('records of long-expired certificates are deleted, and node certificates ar
   assert.is(registry.find(id), undefined);
 });
 
+test('a clock that is briefly years ahead does not make a revoked certificate valid again', async () => {
+  const { registry, clock, issued } = await setUp();
+  const ann = await issued('ann');
+  await registry.revoke([ann.id]);
+  await clock.advance(hour);
+  clock.offMs = 3_000 * day;
+  await issued('bob');
+  clock.offMs = 0;
+  assert.ok(registry.refuses(ann.user));
+});
+
+test('a node whose clock is ahead revokes the certificates that only it takes for expired', async () => {
+  const { registry, clock, issued } = await setUp();
+  const ann = await issued('ann');
+  clock.offMs = 400 * day;
+  await registry.revokeName('ann');
+  clock.offMs = 0;
+  assert.ok(registry.refuses(ann.user));
+});
+
 test.run();

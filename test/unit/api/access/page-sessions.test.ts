@@ -1,0 +1,35 @@
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { DashboardSessions, pagePrefix } from '../../../../src/api/access/tokens/page-sessions.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryCluster } from '../memory-cluster.ts';
+
+const day = 86_400_000;
+const { signal } = new AbortController();
+
+async function setUp() {
+  const [clock, store] = [new ManualClock(), await MemoryCluster.open()];
+  const sessions = new DashboardSessions({ store, clock });
+  return { clock, store, sessions, open: (name: string) => sessions.open(name, { token: name }, signal) };
+}
+
+test('a sign-in on a node with a wrong clock ends no other session', async () => {
+  const { clock, sessions, open } = await setUp();
+  const secret = await open('ann');
+  for (const offMs of [100 * day, -100 * day]) {
+    clock.offMs = offMs;
+    await open('bob');
+  }
+  clock.offMs = 0;
+  assert.equal(await sessions.identityOf(secret, signal), { token: 'ann' });
+});
+
+test('a sign-in deletes the sessions that have ended', async () => {
+  const { clock, store, open } = await setUp();
+  await open('ann');
+  await clock.advance(8 * day);
+  await open('bob');
+  assert.is(store.list(pagePrefix).records.length, 1);
+});
+
+test.run();
