@@ -1,6 +1,7 @@
 /**
  * Removes configuration values that cannot work, and returns a warning for each. They are not errors, because earlier releases
- * started with them, and a voter must still start after an upgrade.
+ * started with them, and a voter must still start after an upgrade. Where a URL is a likely mistake, the warning omits the value:
+ * it may hold a password.
  */
 import { isIP } from 'node:net';
 import { domainToASCII } from 'node:url';
@@ -54,9 +55,13 @@ function dropCapacities({ agent: { capacity } }: CheckedValues): string[] {
 /** kubectl, like every Go client, rejects the whole certificate if one of its names is not ASCII. */
 function dropExtraNames({ api }: CheckedValues): string[] {
   const usable = (name: string) => (isIP(name) ? name : asciiName(name));
-  const dropped = api.extraNames.filter((name) => usable(name) === undefined);
+  const warnings = api.extraNames.flatMap((name, index) =>
+    usable(name)
+      ? []
+      : `api.extraNames: ignoring entry ${index + 1}; write a DNS name or an IP address, without a scheme or port`,
+  );
   api.extraNames = api.extraNames.flatMap((name) => usable(name) ?? []);
-  return dropped.map((name) => `api.extraNames: ignoring "${name}"; write a DNS name or an IP address, without a scheme or port`);
+  return warnings;
 }
 
 /** Queries are compared with these names literally, so a wildcard, the root or a URL never matches. */
@@ -70,7 +75,7 @@ function dropDnsNames({ agent: { dns } }: CheckedValues): string[] {
   );
 }
 
-/** Entries are compared with the registry part of an image's name. The warning omits the value, since a URL may hold a password. */
+/** Entries are compared with the registry part of an image's name. */
 function dropRegistries({ agent }: CheckedValues): string[] {
   const isUsable = (name: string) => !/[/\s*@]/.test(name);
   const warnings = agent.insecureRegistries.flatMap((name, index) =>

@@ -23,6 +23,12 @@ test("the API's certificate gets internationalized names as Punycode, and nothin
   );
 });
 
+test('a warning does not repeat the password in a URL', () => {
+  const urls = ['https://ann:hunter2@a.example'];
+  const { warnings } = parsed({ api: { extraNames: urls }, agent: { insecureRegistries: urls } });
+  assert.equal([warnings.length, warnings.filter((text) => text.includes('hunter2'))], [2, []]);
+});
+
 test('registries and DNS names that can never match are reported', () => {
   const ips = ['10.0.0.9'];
   const usable = { 'corp.example.': ips, '0/25.2.0.192.in-addr.arpa': ips };
