@@ -26,6 +26,7 @@ export async function preflight(
   reachedAt?: string,
 ): Promise<NodeKeys> {
   const config = loadDaemonConfig(undefined, keys);
+  for (const warning of config.warnings) process.stderr.write(`warning: ${warning}\n`);
   const paths = pathsOf(config.dataDir);
   const identity = readIdentity(linuxFiles, paths);
   if (identity?.removed) throw usageError(removedMessage(identity.nodeName));

@@ -65,4 +65,11 @@ test('uninstall checks the replicas on this node before it changes anything', ()
   assert.equal(lines, ['1', 'kontiki']);
 });
 
+test('install shows the warnings about the configuration', () => {
+  const lines =
+    onHost(`mount -t tmpfs tmpfs /var/lib; mkdir /etc/kontiki; echo 'api: {extraNames: [a b]}' >/etc/kontiki/config.yaml
+    unshare --net env HOME=/run KONTIKI_BUILT=1 /mnt/kontiki install --join nowhere:x 2>&1 </dev/null | grep -c api.extraNames || true`);
+  assert.equal(lines, ['1']);
+});
+
 test.run();
