@@ -5,6 +5,8 @@ export type AddressProblem =
   | { type: 'own'; machine: string }
   /** Another device answers for it, with this MAC address. */
   | { type: 'taken'; by: string }
+  /** It is the network or broadcast address of this subnet. */
+  | { type: 'reserved'; network: string }
   /** It is in none of the node's subnets. */
   | { type: 'elsewhere'; machine: string; networks: readonly string[] };
 
@@ -15,6 +17,8 @@ export function addressProblemText(problem: AddressProblem): string {
       return `is the IP address of node ${problem.machine}: choose an unused IP address`;
     case 'taken':
       return `is in use by the device with MAC address ${problem.by}: choose an unused IP address`;
+    case 'reserved':
+      return `is the first or last address of the subnet ${problem.network}: choose an unused IP address between them`;
     case 'elsewhere':
       return `is not in a subnet of node ${problem.machine}: choose an unused IP address in ${problem.networks.join(' or ') || 'its subnet'}`;
   }
