@@ -11,10 +11,9 @@ import type { Client } from '../../../machinery/client/client.ts';
 import { Informer } from '../../../machinery/client/informer.ts';
 import { WorkQueue } from '../../../machinery/client/work-queue.ts';
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { formatBytes, quantityValue } from '../../../machinery/quantity.ts';
-import { nodes, persistentVolumes } from '../../../machinery/resources.ts';
+import { quantityValue } from '../../../machinery/quantity.ts';
+import { persistentVolumes } from '../../../machinery/resources.ts';
 import { conflict, ifFound, notFound } from '../../../machinery/status.ts';
-import { fillsUpAnnotation, fillsUpValue, fullText } from '../../../machinery/volumes/filling-up.ts';
 import {
   isAwaitingBackup,
   isProvisioned,
@@ -34,13 +33,13 @@ import type { ReadFromNode, ReadRecipient } from '../../api-queries.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import { type PodEvents, warnClaim } from '../../pod-facts/pod-events.ts';
 import { succeeds } from '../../promises.ts';
-import { DiskFullForecast } from './disk-full-forecast.ts';
 import { disposalOf, nodesOf } from './disposal.ts';
 import type { LocalDisk } from './local-disk.ts';
 import { isRaw } from './raw-devices.ts';
 import { ScheduledBackups, type ScheduledBackupsOptions } from './scheduled-backups.ts';
 import { isReplica, type StoredVolume, storedVolumes, VolumeClaims } from './stored-volumes.ts';
 import { initialAllocation, isSparse } from './thin-provisioner.ts';
+import { UsageReporter } from './usage-reporter.ts';
 import { VolumeBackups } from './volume-backups.ts';
 import { VolumeMoves } from './volume-moves.ts';
 
@@ -74,10 +73,6 @@ const backupTimeoutMs = 5 * 60_000;
 const workers = 4;
 /** How often volume usage is measured for the PersistentVolumes. */
 const usageEveryMs = 60_000;
-/** A smaller change, as a fraction of the volume's size, is not written. */
-const usageChange = 0.01;
-/** The reason of Events that forecast a full disk or volume. */
-const fillsUp = 'FillsUp';
 
 export class LocalVolumes {
   readonly #options: LocalVolumesOptions;
@@ -91,7 +86,7 @@ export class LocalVolumes {
   readonly backups: VolumeBackups;
   readonly #scheduled: ScheduledBackups | undefined;
   readonly #claims: VolumeClaims;
-  readonly #filling: DiskFullForecast;
+  readonly #usage: UsageReporter;
 
   constructor(options: LocalVolumesOptions) {
     const { client, clock, random, logger } = options;
@@ -105,10 +100,11 @@ export class LocalVolumes {
     this.backups = new VolumeBackups(shared);
     this.#scheduled = options.scheduled && new ScheduledBackups({ ...shared, ...options.scheduled, warn });
     this.#claims = new VolumeClaims(options.dataDir);
-    this.#filling = new DiskFullForecast({
-      clock,
-      reportDisk: (inMs) => this.#reportDiskForecast(inMs),
-      reportVolume: (handle, inMs) => this.#reportVolumeForecast(handle, inMs),
+    this.#usage = new UsageReporter({
+      ...options,
+      ownVolumes: () => this.volumes.list().filter((volume) => this.#isOurs(volume)),
+      // A measurement is valid whatever else has changed, even if the informer cache is stale.
+      annotate: (volume, annotations) => this.#report(volume, { metadata: { resourceVersion: undefined, annotations } }),
     });
     this.volumes.onChange(({ type, object }) => {
       const { name, uid = '' } = object.metadata;
@@ -198,41 +194,11 @@ export class LocalVolumes {
         await delay(clock, usageEveryMs, signal);
         // A file may be lost while its PersistentVolume does not change.
         for (const volume of this.volumes.list()) if (this.#isOurs(volume)) this.#queue.add(volume.metadata.name);
-        await this.#reportUsage();
-        const { space, trash } = this.#options.disk;
-        await this.#filling.check((await space.free()) + trash.bytes(), space.list());
+        await this.#usage.report();
       } catch (error) {
         if (!signal.aborted) logger.warn({ error }, 'failed to report volume usage; retrying');
       }
     }
-  }
-
-  async #reportUsage(): Promise<void> {
-    const used = await this.#options.disk.used();
-    for (const volume of this.volumes.list()) {
-      const bytes = this.#isOurs(volume) ? used.get(localVolumeOf(volume)!.handle) : undefined;
-      const { [usedSize]: reported, [localSize]: size } = volume.metadata.annotations ?? {};
-      if (bytes === undefined) continue;
-      if (reported && Math.abs(bytes - quantityValue(reported)) < Number(size) * usageChange) continue;
-      await this.#reportMeasurement(volume, { [usedSize]: formatBytes(bytes) });
-    }
-  }
-
-  async #reportDiskForecast(inMs: number | undefined): Promise<void> {
-    const { client, clock, events, nodeName } = this.#options;
-    const annotations = { [fillsUpAnnotation]: inMs === undefined ? null : fillsUpValue(clock.wallMs(), inMs) };
-    await client.patch(nodes, nodeName, 'merge', { metadata: { annotations } }, { subresource: 'status' });
-    if (inMs === undefined) return;
-    const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: nodeName, uid: nodeName } };
-    events.record(node, 'Warning', fillsUp, `the disk of ${nodeName} ${fullText(inMs)}`);
-  }
-
-  async #reportVolumeForecast(handle: string, inMs: number | undefined): Promise<void> {
-    const volume = this.volumes.list().find((each) => this.#isOurs(each) && localVolumeOf(each)?.handle === handle);
-    if (!volume || (inMs === undefined && !volume.metadata.annotations?.[fillsUpAnnotation])) return;
-    const value = inMs === undefined ? null : fillsUpValue(this.#options.clock.wallMs(), inMs);
-    await this.#reportMeasurement(volume, { [fillsUpAnnotation]: value });
-    if (inMs !== undefined && volume.spec?.claimRef) this.#warn(volume, fillsUp, `the volume ${fullText(inMs)}`);
   }
 
   /** `key`: the name of a volume, or the uid of one that is gone. */
@@ -403,11 +369,6 @@ export class LocalVolumes {
         : await disk.moveToTrash(handle, { volume: volume.metadata.name, ...claim, retentionMs: trashRetentionOf(volume) });
     if (isDone) this.#claims.forget(handle);
     return isDone;
-  }
-
-  /** A measurement is valid whatever else has changed, even if the informer cache is stale. */
-  #reportMeasurement(volume: PersistentVolume, annotations: object): Promise<void> {
-    return this.#report(volume, { metadata: { resourceVersion: undefined, annotations } });
   }
 
   async #report(volume: PersistentVolume, { metadata, status }: { metadata?: object; status?: object }): Promise<void> {
