@@ -48,7 +48,7 @@ export function usersOf(
   const id = idOf(cert);
   const own = live
     .filter((one) => one.authority === id && (lostMs === undefined || isTrusted(one, lostMs)))
-    .filter(({ purpose, usedMs = 0 }) => purpose !== 'machine' || nowMs - usedMs < copyMs);
+    .filter(({ purpose, usedMs }) => purpose !== 'machine' || (usedMs !== undefined && nowMs - usedMs < copyMs));
   const old = pods.filter((pod) => readsCa(pod) && runsSinceMs(pod) < replacedMs + publishedMs);
   return {
     certificates: [...new Set(own.map(({ name }) => name))].sort(),

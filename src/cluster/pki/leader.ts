@@ -10,6 +10,7 @@ import type { Api } from '../../api/types.ts';
 import { type ClusterKeyFile, newClusterKey } from '../../data-dir/cluster-key-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { SettledClock } from '../../lib/settled-clock.ts';
 import { caId } from '../../machinery/access/credentials.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { caRecord, memberKey, tokenPrefix } from '../../records/cluster-records.ts';
@@ -57,6 +58,8 @@ export class RotationTask extends Reconciler {
   readonly #options: RotationTaskOptions;
   /** For how long this leader has waited for the same thing. */
   readonly #waitedMs: (what: string) => number;
+  /** By a clock that is ahead, the certificates of a former CA look expired. */
+  readonly #settled: SettledClock;
   #formerAtMs = 0;
 
   constructor(options: RotationTaskOptions) {
@@ -68,6 +71,7 @@ export class RotationTask extends Reconciler {
     });
     this.#options = options;
     this.#waitedMs = unchangedFor(options.clock);
+    this.#settled = new SettledClock(options.clock);
   }
 
   /** Takes at most one step. */
@@ -183,12 +187,13 @@ export class RotationTask extends Reconciler {
 
   /** Oldest first: the clients of each need the cross-certificates of all later ones. */
   async #forgetFormer(signal: AbortSignal): Promise<void> {
-    const { encryption, api, clock, logger } = this.#options;
+    const { encryption, api, logger } = this.#options;
     const { store } = encryption;
+    const nowMs = this.#settled.wallMs();
     const { unchanged } = caRecord.read(store);
     const { former = [], ...ca } = caOf(store);
     if (former.length === 0) return;
-    const users = await formerUsers(former, api, clock.wallMs());
+    const users = await formerUsers(former, api, nowMs);
     const isUsed = users.map(({ certificates, pods }) => certificates.length + pods.length > 0);
     const kept = former.slice(0, isUsed.lastIndexOf(true) + 1);
     if (kept.length === former.length) return;

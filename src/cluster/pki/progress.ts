@@ -1,4 +1,5 @@
 /** The progress of a key rotation, for `kontiki status`. */
+import { isLive } from '../../api/access/certificates/records.ts';
 import type { Api } from '../../api/types.ts';
 import { signingKeyOf, tokenKeyAnnotation } from '../../machinery/client/account-tokens.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -35,7 +36,7 @@ export async function rotationProgress(
 export async function formerUsers(former: readonly FormerCa[], api: RotationApi, nowMs: number): Promise<Users[]> {
   if (former.length === 0) return [];
   const { items } = await api.client().list(pods, { resourceVersion: '0' });
-  const live = api.certificates.live();
+  const live = api.certificates.list().filter((one) => isLive(one, nowMs));
   return former.map((each) => usersOf(each, { live, pods: items, nowMs }));
 }
 

@@ -7,12 +7,14 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CertificateRegistry } from '../../../../src/api/access/certificates/registry.ts';
 import { lostSinceMs, usersOf } from '../../../../src/cluster/pki/former-cas.ts';
+import { RotationTask } from '../../../../src/cluster/pki/leader.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
 import { type CertifiedUser, caId, certifiedUser, fingerprintOf } from '../../../../src/machinery/access/credentials.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
-import type { CaRecord } from '../../../../src/records/cluster-records.ts';
-import { acceptedCas, createCa, issueCertificate, replaceCa } from '../../../../src/records/pki.ts';
+import { type CaRecord, caRecord } from '../../../../src/records/cluster-records.ts';
+import { acceptedCas, caOf, createCa, issueCertificate, replaceCa } from '../../../../src/records/pki.ts';
 import { hostWith } from '../../../support/host.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
@@ -123,6 +125,27 @@ test('the fingerprint is that of the first certificate, even if others follow it
   const user = await seenBy(present, client);
   assert.is(fingerprintOf(user), new X509Certificate(client.cert).fingerprint256.replaceAll(':', '').toLowerCase());
   assert.is(user.certificate.authority, caId(present.cert));
+});
+
+test('a former CA stays while a wrong clock makes its certificates look expired, and goes once they are', async () => {
+  const clock = new ManualClock(systemClock.wallMs());
+  const store = await MemoryCluster.open();
+  const old = await createCa(hostWith(clock), 'ca');
+  const certificates = new CertificateRegistry({ store, clock });
+  await certificates.add((await clientOf(old, 'ann')).cert, { purpose: 'access', nodeName: 'one', caCert: old.cert });
+  await caRecord.write(store, await replaceCa(old, hostWith(clock)));
+  const api = { certificates, client: () => ({ list: async () => ({ items: [] }) }) };
+  const task = new RotationTask({ store, encryption: { store }, api, clock, logger: silentLogger } as never);
+  async function formerAfter(minutes: number): Promise<number> {
+    for (let minute = 0; minute < minutes; minute++) {
+      await task.round(signal);
+      await clock.advance(60_000);
+    }
+    return caOf(store).former?.length ?? 0;
+  }
+  clock.offMs = 31 * 86_400_000;
+  assert.is(await formerAfter(10), 1);
+  assert.is(await formerAfter(60), 0);
 });
 
 test.run();

@@ -64,6 +64,7 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
       }),
     }),
     certificates: {
+      list: () => [],
       live: () => [
         { id: 'ann', purpose: 'access', knownMs: clock.wallMs() },
         { id: 'thief', purpose: 'seen', knownMs: clock.wallMs() },
