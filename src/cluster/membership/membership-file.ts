@@ -4,7 +4,8 @@
  * identity.
  */
 
-import { type NodeConfig, pathsOf } from '../../config/config.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import { pathsOf } from '../../config/paths.ts';
 import { type Identity, readIdentity, saveIdentity } from '../../data-dir/identity.ts';
 import { type RetryContext, retriedWriter } from '../../data-dir/retried-write.ts';
 import type { Files } from '../../host/host.ts';

@@ -1,6 +1,7 @@
 /** The parts of a witness. */
 
 import { RemovalWatch } from '../../cluster/membership/leave/removal-watch.ts';
+import { membershipFileWriter } from '../../cluster/membership/membership-file.ts';
 import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
 import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
 import { Reconciler } from '../../cluster/part.ts';
@@ -130,7 +131,8 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
 }
 
 /** A witness cannot read the state, so it polls other nodes for the members that hold the log. */
-export function memberListPart({ paths, transport, peer, host, logger, run }: Node) {
+export function memberListPart({ options, paths, identity, transport, peer, host, logger, signal, run }: Node) {
+  const writeNote = membershipFileWriter({ host, clock: host.clock, config: options, identity, logger, signal });
   async function reconcile(): Promise<void> {
     for (const id of transport.connected()) {
       const reply = await transport
@@ -142,6 +144,7 @@ export function memberListPart({ paths, transport, peer, host, logger, run }: No
       if (text === host.files.read(paths.members)) return;
       // The transport needs the members even if the disk is full. The next run retries the write.
       peer.setMembers(members);
+      writeNote(members);
       return host.files.write(paths.members, text);
     }
   }

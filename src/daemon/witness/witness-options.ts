@@ -3,6 +3,8 @@ import type { LogLevel } from '../../lib/logger.ts';
 /** A witness's options: its last argument, as JSON. The earlier arguments are those of `kontiki up`. */
 export interface WitnessOptions {
   dataDir: string;
+  /** The membership file. */
+  noteFile: string;
   nodeIp: string;
   isNodeIpGiven: boolean;
   /** The external address of 1:1 NAT. */

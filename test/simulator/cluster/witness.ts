@@ -23,7 +23,7 @@ interface Start {
 
 export async function startWitness(process: SimProcess, network: Network, { config, join, program, exit }: Start) {
   const { host, logger, pid } = process;
-  const { dataDir, nodeIp, peer } = config;
+  const { dataDir, noteFile, nodeIp, peer } = config;
   const paths = pathsOf(dataDir);
   const identity = () => readIdentity(host.files, paths)!;
   const openTransport = async () => new SimTransport(network, process, identity().id, peerAddress(nodeIp, peer.port));
@@ -33,7 +33,7 @@ export async function startWitness(process: SimProcess, network: Network, { conf
   const end = (cause: string) => scope.close().finally(() => exit(cause));
   await witness.start({
     ...scope,
-    options: { dataDir, nodeIp, isNodeIpGiven: true, peerPort: peer.port, logLevel: 'debug', program: [] },
+    options: { dataDir, noteFile, nodeIp, isNodeIpGiven: true, peerPort: peer.port, logLevel: 'debug', program: [] },
     paths,
     identity: identity(),
     host,

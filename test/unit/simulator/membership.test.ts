@@ -54,6 +54,18 @@ test('nodes whose data directories were wiped rejoin by themselves, a voter as w
 test('a witness that lost its data rejoins, although its service still has --join', () =>
   passes({ seed: 1, nodes: 2, witness: true, steps: [[0, 'lost disk', 2]] }));
 
+test('a witness that lost its data rejoins, although both nodes got new identities since it started', () =>
+  passes({
+    seed: 1,
+    nodes: 2,
+    witness: true,
+    steps: [
+      [0, 'lost disk', 1],
+      [20_000, 'lost disk', 3],
+      [40_000, 'lost disk', 2],
+    ],
+  }));
+
 test('a reset survives a power failure right after it', () =>
   withCluster(1, async (cluster) => {
     const node = cluster.nodes[0]!;

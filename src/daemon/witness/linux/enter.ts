@@ -43,6 +43,7 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
   await prepareWitness(config, join, { host: linuxHost(), chooseNodeIp, checkStart, logger });
   const options: WitnessOptions = {
     dataDir,
+    noteFile: config.noteFile,
     nodeIp: config.nodeIp,
     isNodeIpGiven: config.isNodeIpGiven,
     externalIp: config.nodeExternalIp,

@@ -36,7 +36,15 @@ async function started(network: Partial<Transport>) {
   const transport = new MemoryNetwork(clock).transport('w');
   const node = await witness.start({
     ...createScope(),
-    options: { dataDir, nodeIp: '192.0.2.9', isNodeIpGiven: true, peerPort: 7420, logLevel: 'error', program: [] },
+    options: {
+      dataDir,
+      noteFile: `${dataDir}.member.json`,
+      nodeIp: '192.0.2.9',
+      isNodeIpGiven: true,
+      peerPort: 7420,
+      logLevel: 'error',
+      program: [],
+    },
     identity: { id: 'w', nodeName: 'w', privateKey: '', incarnation: 1, member: true, founder: false, witness: true },
     paths,
     host,
