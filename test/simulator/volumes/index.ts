@@ -164,8 +164,8 @@ export const volumes = defineAspect(weights, (cluster) => {
     )
       return [`is not in sync: ${JSON.stringify(record)}`];
     const replicas = audit.files().filter((file) => file.kind === 'replica' && isOnMember(file));
-    // The only replica goes on in its deleted file, for as long as that is open.
-    if (audit.hasLostFile && current.length === 1 && replicas.length === 0) return [];
+    // The only replica goes on in its deleted file, for as long as that is open. Former replicas are kept meanwhile.
+    if (audit.hasLostFile && current.length === 1 && !replicas.some(({ host }) => host.name === current[0])) return [];
     const contents = replicas.map((file) => `${file.host.name} has ${numbersIn(file)}`).join(', ');
     if (
       replicas
