@@ -18,6 +18,8 @@ export class StoppedNodes {
 
   constructor(context: ControllerContext) {
     this.#context = context;
+    // A Node may register and be deleted again between two checks.
+    context.nodes.onChange(({ object }) => this.#missingSinceMs.delete(object.metadata.name));
   }
 
   /** The node is unreachable, and has certainly detected its partition. */
@@ -41,10 +43,7 @@ export class StoppedNodes {
   /** Time until a host without a Node object counts as missing; undefined while it has one. A Node may re-register. */
   missingInMs(name: string): number | undefined {
     const { clock, nodes } = this.#context;
-    if (nodes.get(undefined, name)) {
-      this.#missingSinceMs.delete(name);
-      return undefined;
-    }
+    if (nodes.get(undefined, name)) return undefined;
     const nowMs = clock.monotonicMs();
     const sinceMs = this.#missingSinceMs.get(name) ?? nowMs;
     this.#missingSinceMs.set(name, sinceMs);
