@@ -1,6 +1,6 @@
 /** Decides what becomes of this node's file of a deleted PersistentVolume. Pure. */
 import type { PersistentVolume } from '../../../machinery/kind-types.ts';
-import { localVolumeOf } from '../../../machinery/volumes/local.ts';
+import { isProvisioned, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../../machinery/volumes/replica-record.ts';
 import { isSnapshot } from '../../../machinery/volumes/snapshots.ts';
 import { trashRetentionOf } from '../../../machinery/volumes/trash.ts';
@@ -22,8 +22,9 @@ export function disposalOf(volume: PersistentVolume, node: string, all: readonly
       nodesOf(other).includes(node),
   );
   if (spec?.persistentVolumeReclaimPolicy !== 'Delete' || isShared) return 'keep';
-  // The scheduler abandoned this node before the PVC was bound, so no pod has written to the volume.
-  const isUnused = metadata.name === `pvc-${spec.claimRef?.uid}` && status?.phase === 'Pending';
+  // The scheduler abandoned this node before the PVC was bound, so no pod has written to the volume. If a volume that is not
+  // provisioned has a file, it may be from a backup, and the file may have been used since.
+  const isUnused = metadata.name === `pvc-${spec.claimRef?.uid}` && status?.phase === 'Pending' && isProvisioned(volume);
   // Rotating snapshots would push deleted volumes out of the trash.
   if (isUnused || isSnapshot(volume) || trashRetentionOf(volume) === 0) return 'erase';
   const record = replicaRecordOf(volume);

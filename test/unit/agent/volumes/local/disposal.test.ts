@@ -3,7 +3,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { disposalOf } from '../../../../../src/agent/volumes/local/disposal.ts';
 import type { PersistentVolume } from '../../../../../src/machinery/kind-types.ts';
-import { localSource } from '../../../../../src/machinery/volumes/local.ts';
+import { localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
 import {
   initialReplicaRecord,
   replicaRecordAnnotation,
@@ -32,8 +32,12 @@ test('retained and shared files stay; snapshots and volumes that were never boun
   assert.is(of(volume({}, { persistentVolumeReclaimPolicy: 'Retain' })), 'keep');
   assert.is(of(volume(), 'one', [volume({}, {}, 'Bound', 'other')]), 'keep');
   assert.is(of(volume({}, { claimRef: { kind: 'VolumeSnapshot' } })), 'erase');
-  assert.is(of(volume({}, {}, 'Pending')), 'erase');
+  assert.is(of(volume({ [localSize]: '1024' }, {}, 'Pending')), 'erase');
   assert.is(of(volume({}, { claimRef: { name: 'restored' } }, 'Pending')), 'trash');
+});
+
+test('a file goes to the trash if a restored volume is from before it was provisioned', () => {
+  assert.is(of(volume({}, {}, 'Pending')), 'trash');
 });
 
 test('in-sync replicas go to the trash, outdated ones stay, and incomplete ones are erased', () => {
