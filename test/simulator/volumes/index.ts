@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import type { Random } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import * as r from '../../../src/machinery/resources.ts';
-import { localVolumeOf } from '../../../src/machinery/volumes/local.ts';
+import { isProvisioned, localVolumeOf } from '../../../src/machinery/volumes/local.ts';
 import { lossOf } from '../../../src/machinery/volumes/lost.ts';
 import { moveOf, replicaMoveOf } from '../../../src/machinery/volumes/moving.ts';
 import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
@@ -69,7 +69,8 @@ export const volumes = defineAspect(weights, (cluster) => {
       world.log('state', 'info', { ...record }, claimOf(volume));
     if (record?.conflict) world.count('volumes: diverged');
     if (differingReplicas(volume).length > 0) world.fail('in-sync replicas are equal', `a scrub of ${name} found differences`);
-    if (deletionTimestamp && audits.get(name)?.latest && !users.deleted.has(claimOf(volume)))
+    // A restored volume that was not provisioned yet is provisioned elsewhere if its node is missing. The audit guards its files.
+    if (deletionTimestamp && isProvisioned(volume) && audits.get(name)?.latest && !users.deleted.has(claimOf(volume)))
       world.fail('nothing is deleted unasked', `the volume of ${claimOf(volume)} is being deleted`);
     const earlier = !before && epochs.get(name) !== state.epoch ? (audits.get(name)?.files() ?? []) : [];
     epochs.set(name, state.epoch);
