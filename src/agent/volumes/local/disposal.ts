@@ -22,8 +22,8 @@ export function disposalOf(volume: PersistentVolume, node: string, all: readonly
       nodesOf(other).includes(node),
   );
   if (spec?.persistentVolumeReclaimPolicy !== 'Delete' || isShared) return 'keep';
-  // The scheduler abandoned this node before the PVC was bound, so no pod has written to the volume. If a volume that is not
-  // provisioned has a file, it may be from a backup, and the file may have been used since.
+  // The scheduler abandoned this node before the PVC was bound, so no pod has written to the volume. An object that is not
+  // provisioned proves nothing: it may come from a backup, and pods may have written to the file since.
   const isUnused = metadata.name === `pvc-${spec.claimRef?.uid}` && status?.phase === 'Pending' && isProvisioned(volume);
   // Rotating snapshots would push deleted volumes out of the trash.
   if (isUnused || isSnapshot(volume) || trashRetentionOf(volume) === 0) return 'erase';
