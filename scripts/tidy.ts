@@ -178,7 +178,8 @@ function importCycles(): string[][] {
 
 for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !path.endsWith('.d.ts'))) {
   const text = readFileSync(file, 'utf8');
-  const lines = text.split('\n').length;
+  // Blank lines are free, so that functions are written in paragraphs.
+  const lines = text.split('\n').filter((line) => line !== '').length;
   const name = basename(file).replace(/\.tsx?$/, '');
   if (!allowedImports[file.split('/')[1] as string])
     problems.push(`${file}: unknown module; add it to scripts/tidy.ts and docs/contributing/architecture.md`);
