@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { socketRpc } from '../../src/agent/mirror/agent-connection.ts';
@@ -64,9 +64,10 @@ export class MirrorNodes {
         volumes: join(dir, 'volumes'),
         socket: join(dir, 'socket'),
       },
-      secret: this.nodes.get(name)?.options.secret ?? randomBytes(32).toString('hex'),
+      secretFile: join(dir, 'secret'),
       ...{ address: '127.0.0.1', port: 0, bytesPerSecond: 1e9, keepFree: 0, logLevel: 'info' },
     };
+    writeFileSync(options.secretFile, randomBytes(32).toString('hex'));
     const child = spawn(process.execPath, [...nodeFlags, program, JSON.stringify(options)], {
       stdio: ['ignore', 'inherit', 'inherit', 'pipe'],
       env: { ...process.env, UV_THREADPOOL_SIZE: '16', MALLOC_MMAP_THRESHOLD_: '65536', MALLOC_ARENA_MAX: '2' },
@@ -82,7 +83,7 @@ export class MirrorNodes {
       way: ({ file, machine, term }: { file: string; machine: string; term: number }) => {
         const other = this.nodes.get(machine);
         if (!other) throw new Error(`${machine} is away`);
-        const key = keyFor(other.options.secret, { file, term });
+        const key = keyFor(readFileSync(other.options.secretFile, 'utf8'), { file, term });
         return { host: '127.0.0.1', port: other.port, key };
       },
     });

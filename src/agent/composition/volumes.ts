@@ -64,6 +64,7 @@ export function volumeStorage(
   const keepFree = (capacity: number) => keptFreeOnDisk(eviction, capacity);
   const imageGarbageShare = 1 - (options.imageGarbage?.highPercent ?? 100) / 100;
   const process = new MirrorProcess({
+    warnNode,
     keepFree,
     nodeName,
     address: options.nodeIp,

@@ -31,6 +31,8 @@ export interface MirrorProcessOptions {
   files: Pick<Files, 'exists' | 'list' | 'read' | 'write'>;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree(capacity: number): number;
+  /** Logs, and records an Event on the Node. */
+  warnNode?(reason: string, message: string): void;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -105,7 +107,9 @@ export class MirrorProcess implements ReplicaProcess {
 
   async way(file: string, term: number): Promise<ReplicaEndpoint> {
     const { port } = await this.call('about', undefined);
-    return { host: this.#options.address, port, key: keyFor(this.#secret(), { file, term }) };
+    const secret = this.#options.files.read(this.#secretFile);
+    if (!secret) throw new AgentError('Volume', `${this.#secretFile} is missing: drain and reboot this node to create a new one`);
+    return { host: this.#options.address, port, key: keyFor(secret, { file, term }) };
   }
 
   #connect(): Promise<ThreadRpc> {
@@ -121,13 +125,23 @@ export class MirrorProcess implements ReplicaProcess {
     if (await this.#process.isAlive()) {
       const rpc = await this.#open();
       const about = await rpc.call<Answer<'about'>>('about', undefined);
-      this.#isOutdated = about.version !== version;
-      if (!this.#isOutdated || (await rpc.call<ServedVolume[]>('served', undefined)).length > 0) return rpc;
+      this.#isOutdated = about.version !== version || !about.hasPrivateSecret;
+      if (!this.#isOutdated || (await rpc.call<ServedVolume[]>('served', undefined)).length > 0) {
+        if (!about.hasPrivateSecret) this.#reportExposedSecret();
+        return rpc;
+      }
       await this.#end();
     }
     this.#isOutdated = false;
     await this.#start();
     return this.#open();
+  }
+
+  /** A running process cannot change its secret, and stopping it would fail the I/O of its pods. */
+  #reportExposedSecret(): void {
+    const message =
+      'the replication process of an earlier release shows its secret to local users; drain this node once to replace both';
+    this.#options.warnNode?.('ReplicationSecretExposed', message);
   }
 
   /** Two processes would write to the same replicas. */
@@ -140,7 +154,10 @@ export class MirrorProcess implements ReplicaProcess {
   }
 
   async #start(): Promise<void> {
-    const { nodeName, address, port, volumes, keepFree, streamsSocket, dataDir } = this.#options;
+    const { nodeName, address, port, volumes, keepFree, streamsSocket, dataDir, files, random } = this.#options;
+    // Each process gets a new secret: earlier releases show theirs in the process list, also after a rollback.
+    files.write(this.#secretFile, randomBytes(random, 32).toString('hex'));
+
     const capacity = await this.#process.diskBytes();
     const options: ProcessOptions = {
       version,
@@ -151,7 +168,7 @@ export class MirrorProcess implements ReplicaProcess {
       copies: this.dir,
       socket: this.#socketPath,
       peerLink: streamsSocket === undefined ? undefined : { streamsSocket, socket: replicationSocketIn(dataDir) },
-      secret: this.#secret(),
+      secretFile: this.#secretFile,
       bytesPerSecond,
       keepFree: Math.floor(Math.max(keepFree(capacity), lowBytesOf(capacity))),
       logLevel: 'info',
@@ -176,14 +193,8 @@ export class MirrorProcess implements ReplicaProcess {
     return join(this.#options.dataDir, 'mirror.sock');
   }
 
-  /** The secret from which connection keys are derived. It never leaves this node. */
-  #secret(): string {
-    const { files, random, dataDir } = this.#options;
-    const file = join(dataDir, 'mirror-secret');
-    const known = files.read(file);
-    if (known) return known;
-    const secret = randomBytes(random, 32).toString('hex');
-    files.write(file, secret);
-    return secret;
+  /** Holds the secret of the running process, also for the agent of an earlier release. It never leaves this node. */
+  get #secretFile(): string {
+    return join(this.#options.dataDir, 'mirror-secret');
   }
 }

@@ -24,8 +24,8 @@ export interface ProcessCalls {
   scrub(call: { file: string; slice: ScrubSlice }): Promise<ScrubbedSlice>;
   /** Closes a replica whose data file the agent has moved or deleted, and deletes its metadata files. */
   forget(file: string): Promise<void>;
-  /** The process's version and replication port. */
-  about(_?: undefined): Promise<{ version: string; port: number }>;
+  /** The process's version and replication port. Earlier releases have their secret in their arguments. */
+  about(_?: undefined): Promise<{ version: string; port: number; hasPrivateSecret?: true }>;
   /** The volumes that this node writes. */
   served(_?: undefined): Promise<ServedVolume[]>;
 }
@@ -80,8 +80,8 @@ export interface ProcessOptions {
   socket: string;
   /** The daemon's socket for streams to other nodes, and the socket for incoming ones: see peer-link.ts. If unset, only TCP is used. */
   peerLink?: { streamsSocket: string; socket: string } | undefined;
-  /** The secret from which connection keys are derived, in hex. */
-  secret: string;
+  /** The file with the secret from which connection keys are derived, in hex. Every local user can read these options. */
+  secretFile: string;
   /** The listen address. Another port is used if this one is taken. */
   address: string;
   port: number;

@@ -149,8 +149,8 @@ export class ReplicaServer implements ProcessCalls {
     });
   }
 
-  async about(): Promise<{ version: string; port: number }> {
-    return { version: this.#options.version, port: this.port };
+  async about(): ReturnType<ProcessCalls['about']> {
+    return { version: this.#options.version, port: this.port, hasPrivateSecret: true };
   }
 
   async served(): Promise<ServedVolume[]> {

@@ -19,9 +19,10 @@ const nextOf = async <T>({ received }: Channel<unknown, T>) =>
 
 export function listenForWriters(
   process: SimProcess,
-  { port, secret }: ProcessOptions,
+  { port, secretFile }: ProcessOptions,
   accept: (file: string, channel: Channel<FromReplica, ToReplica>) => void,
 ): void {
+  const secret = process.host.files.read(secretFile)!;
   listenTcp(process, port, async (socket) => {
     const channel = packedChannel<unknown, Purpose & { key: Uint8Array }>(socket, messageBytesMax);
     // The writer may have given up.

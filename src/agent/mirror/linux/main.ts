@@ -5,7 +5,7 @@
  */
 
 import { writeSync } from 'node:fs';
-import { chmod, rm } from 'node:fs/promises';
+import { chmod, readFile, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { systemClock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -31,7 +31,7 @@ async function main(options: ProcessOptions): Promise<void> {
     clock: systemClock,
     random: systemRandom,
   });
-  const secure = new SecureServer(options.secret, ({ file }, channel) =>
+  const secure = new SecureServer(await readFile(options.secretFile, 'utf8'), ({ file }, channel) =>
     server.acceptWriter(file, channel as Channel<FromReplica, ToReplica>),
   );
   server.port = await secure.listen(options.address, options.port);

@@ -24,8 +24,10 @@ test.before(async () => {
   dir = mkdtempSync(join(tmpdir(), 'ktk-replicas-'));
   copies = join(dir, 'replicas');
   mkdirSync(copies);
+  const secretFile = join(dir, 'secret');
+  writeFileSync(secretFile, '00');
   const options: ProcessOptions = {
-    ...{ version: 'test', machine: 'a', copies, volumes: join(dir, 'places'), socket: join(dir, 'socket'), secret: '00' },
+    ...{ version: 'test', machine: 'a', copies, volumes: join(dir, 'places'), socket: join(dir, 'socket'), secretFile },
     ...{ address: '127.0.0.1', port: 0, bytesPerSecond: 1, keepFree: 0, logLevel: 'error' },
   };
   child = spawn(process.execPath, [...nodeFlags, program, JSON.stringify(options)], {
