@@ -365,6 +365,12 @@ volumes:
   # parameter of the same name overrides it.
   #trashRetention: 7d
 
+# Fencing and failover of stateful pods. Cluster setting.
+fencing:
+  # Whether a node without contact to the quorum kills the stateful pods that another node could take over. With false they
+  # keep running and do not fail over automatically, as in Kubernetes.
+  #enabled: true
+
 # Audit log of requests to this node's API server.
 audit:
   # Enables the audit log.

@@ -105,6 +105,7 @@ export interface NodeConfig {
   manifests: ManifestsConfig;
   history: { keep: string; maxSizeMiB: number };
   volumes: { trashRetention: string };
+  fencing: { enabled: boolean };
   audit: {
     enabled: boolean;
     policyFile?: string;

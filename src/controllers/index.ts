@@ -22,6 +22,7 @@ import { endpointsController } from './endpoints/index.ts';
 import { endpointSliceController } from './endpointslice/index.ts';
 import { endpointSliceMirroringController } from './endpointslice-mirroring/index.ts';
 import { ephemeralVolumeController } from './ephemeral-volume/index.ts';
+import { fencingController } from './fencing/index.ts';
 import { flowControlController } from './flow-control/index.ts';
 import { followImageController } from './follow-image/index.ts';
 import { garbageCollector } from './garbage-collector/index.ts';
@@ -114,6 +115,7 @@ const all = [
   flowControlController,
   garbageCollector,
   podGcController,
+  fencingController,
   resourceQuotaController,
   persistentVolumeController,
   ephemeralVolumeController,

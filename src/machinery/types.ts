@@ -109,6 +109,7 @@ export interface ClusterSettings extends KubeObject {
     readonly backup?: object;
     readonly api?: object;
     readonly encryption?: object;
+    readonly fencing?: object;
     readonly history?: object;
     readonly loadBalancer?: object;
     readonly manifests?: object;

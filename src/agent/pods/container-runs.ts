@@ -288,7 +288,7 @@ export class ContainerRuns {
     const parts = this.#parts;
     const { waker, save } = this.#context;
     const { exit, pending } = await this.#observer.observe(container, run);
-    const forLease = exit?.code === killedCode && exit.reason !== 'OOMKilled' && (await this.#options.setup.wasStoppedForLease());
+    const forLease = exit?.code === killedCode && exit.reason !== 'OOMKilled' && (await this.#options.setup.fence.wasStopped());
     // Another caller may have recorded the end meanwhile.
     if (!exit || (run.state as ContainerRun['state']) === 'exited') return pending;
     const end = forLease ? leaseLostExit(exit) : this.#context.record.restartsAll ? { ...exit, ...restartingAll } : exit;
@@ -326,7 +326,7 @@ export class ContainerRuns {
       this.waits.begin(container.name);
       const { volumes, cgroupParent } = setup;
       const ofPod = { pod: this.#context.pod(), record, paths, volumes, objects, values: this.#context.values(), cgroupParent };
-      const mayStart = () => setup.mayStart;
+      const mayStart = () => setup.fence.mayStart;
       await launchContainer({ ...ofPod, parts, puller: this.#puller, mayStart, save, signal }, container, attempt);
     } catch (error) {
       if (!(error instanceof ContainerWaiting)) throw error;

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { needsLease } from '../../machinery/pods/lease-loss.ts';
 import { qosClassOf } from '../../machinery/pods/qos.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../machinery/resources.ts';
 import type { Node, Pod, PodSpec } from '../../machinery/types.ts';
@@ -19,7 +18,6 @@ import { isAgentError } from '../errors.ts';
 import { findingOf } from '../findings.ts';
 import { observeDuration } from '../host/agent-metrics.ts';
 import type { Cgroups } from '../host/cgroups.ts';
-import type { LeaseGuard } from '../host/lease-guard.ts';
 import type { CgroupLimits } from '../host/types.ts';
 import type { Mirrors } from '../mirror/mirrors.ts';
 import type { NodeNetwork } from '../network/types.ts';
@@ -45,13 +43,13 @@ import type { UserRanges } from './admission/linux/user-ranges.ts';
 import { type HandlerParts, runtimeHandler } from './admission/runtime-handler.ts';
 import type { ReleaseParts } from './containers/container-launch.ts';
 import { imageVolumeId } from './containers/image-volumes.ts';
-import type { LeaseGate } from './lease-gate.ts';
+import { type FenceParts, PodFence } from './pod-fence.ts';
 import { kernelHostnameOf, type PodFilesRequest } from './pod-files.ts';
 
 /** The limit on processes and threads per pod. */
 export const pidsMax = 32_768;
 
-export interface SetupParts extends HandlerParts, ReleaseParts {
+export interface SetupParts extends HandlerParts, ReleaseParts, FenceParts {
   podFilesStand(paths: PodPaths): Promise<boolean>;
   /** Returns problems with resolv.conf. */
   writePodFiles(pod: Pod, request: PodFilesRequest): Promise<Resolver['complaints']>;
@@ -87,13 +85,11 @@ export interface SetupParts extends HandlerParts, ReleaseParts {
   policies: Pick<PolicyEnforcer, 'admit'>;
   userRanges: UserRanges;
   cpuManager: CpuManager;
-  /** Undefined on a node without a lease. */
-  leaseGuard: LeaseGuard | undefined;
-  gate: LeaseGate;
 }
 
 export class PodSetup {
   readonly volumes: PodVolumes;
+  readonly fence: PodFence;
   readonly #context: PodContext;
   readonly #parts: SetupParts;
   readonly #objects: PodObjects;
@@ -106,6 +102,7 @@ export class PodSetup {
     this.#context = context;
     this.#parts = parts;
     this.#objects = objects;
+    this.fence = new PodFence(context, parts, () => this.#ensureCgroup());
     const { paths } = context;
     const { executor, client, clock, logger } = parts;
     this.#tokens = new PodTokens({ client, clock, logger, tokenKey: parts.tokenKey, volumesDir: paths.volumes });
@@ -167,11 +164,7 @@ export class PodSetup {
       await this.#parts.cpuManager.give(pod, this.#context.record);
       await this.#prepareClaims(pod, signal);
     }
-    if (!this.#cgroupParent) {
-      // After an agent restart, containers may still use more than a resize that is not in effect yet leaves them.
-      const now = inForce(pod, this.#context.record);
-      await this.limit((limits) => looser(limits(now.spec!), limits(pod.spec!)));
-    }
+    await this.#ensureCgroup();
     if (hasUserNamespace(pod)) {
       // Volumes are ID-mapped to the sandbox's user namespace.
       await this.#prepareSandbox(pod, signal);
@@ -179,6 +172,17 @@ export class PodSetup {
     }
     // They do not depend on each other. Wait for both, so that nothing continues during a teardown.
     await allOrFirstError([this.#prepareSandbox(pod, signal), this.#prepareVolumes(pod, signal)]);
+  }
+
+  /** Returns its directory. */
+  async #ensureCgroup(): Promise<string> {
+    if (!this.#cgroupParent) {
+      const pod = this.#context.pod();
+      // After an agent restart, containers may still use more than a resize that is not in effect yet leaves them.
+      const now = inForce(pod, this.#context.record);
+      await this.limit((limits) => looser(limits(now.spec!), limits(pod.spec!)));
+    }
+    return this.#parts.cgroups.dirOf(this.cgroupParent);
   }
 
   /** Rejects with AgentError 'Device' while a driver is unavailable or cannot prepare its devices. */
@@ -217,7 +221,7 @@ export class PodSetup {
       await this.#tokens.ensure(pod, signal);
       await this.#certificates.ensure(pod, signal);
       await this.volumes.setUp(pod, signal);
-      this.#guard();
+      this.fence.sync(parts.cgroups.dirOf(this.cgroupParent));
     } catch (error) {
       if (isAgentError(error, 'Volume'))
         parts.events.record(pod, 'Warning', 'FailedMount', error.message, undefined, findingOf(error));
@@ -235,31 +239,7 @@ export class PodSetup {
     const beganMs = parts.clock.monotonicMs();
     this.#cgroupParent = await parts.cgroups.ensurePod(uid, qos as 'Burstable', limits);
     observeDuration('cgroups', { operation_type: 'create' }, (parts.clock.monotonicMs() - beganMs) / 1_000);
-    this.#guard();
-  }
-
-  /** Whether the pod must stop when this node loses its lease. */
-  get needsLease(): boolean {
-    const { driverVolumes, mirrors } = this.#parts;
-    const pod = this.#context.pod();
-    return needsLease(pod, driverVolumes.hasAttached(this.#context.uid) || mirrors?.isNeededBy(pod) === true);
-  }
-
-  get mayStart(): boolean {
-    return this.#parts.gate.held || !this.needsLease;
-  }
-
-  /** Whether the containers just killed were stopped for loss of the lease, by this agent or without it. */
-  async wasStoppedForLease(): Promise<boolean> {
-    const { gate, leaseGuard } = this.#parts;
-    return this.needsLease && (gate.over || (await leaseGuard?.hasStopped(this.#context.uid)) === true);
-  }
-
-  #guard(): void {
-    const { leaseGuard, cgroups } = this.#parts;
-    const { uid } = this.#context;
-    if (this.needsLease) leaseGuard?.guard(uid, cgroups.dirOf(this.#cgroupParent!));
-    else leaseGuard?.release(uid);
+    this.fence.sync(parts.cgroups.dirOf(this.cgroupParent));
   }
 
   /** Whether the current signing key has signed the pod's tokens. */

@@ -1,4 +1,6 @@
 /** A pod's record is not synced, so it may be outdated after a power failure. The first version from the API decides. */
+
+import { mayRunUnfenced } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { PodRecord } from '../pod-facts/record.ts';
 import { hasFinalPhase } from '../pod-facts/status.ts';
@@ -12,6 +14,6 @@ export function checkRecord({ failed, ended, status }: PodRecord, pod: Pod): Rec
   return hasFinalPhase(pod) && pod.status?.phase !== phase ? 'finished' : 'passed';
 }
 
-/** Whether a start could run the pod a second time. */
-export const mayHaveFinished = (check: RecordCheck, { spec }: Pod): boolean =>
-  check !== 'passed' && (spec?.restartPolicy ?? 'Always') !== 'Always';
+/** Whether a start could run the pod a second time: it may have finished, or lost its exemption from fencing and been replaced. */
+export const mayRunTwice = (check: RecordCheck, pod: Pod): boolean =>
+  check !== 'passed' && ((pod.spec?.restartPolicy ?? 'Always') !== 'Always' || mayRunUnfenced(pod));

@@ -29,10 +29,10 @@ import { podLabel } from './containers/container-launch.ts';
 import { Deletion } from './deletion.ts';
 import { Evictor } from './eviction.ts';
 import { Interruption } from './interruption.ts';
-import { type LeaseGate, noLease } from './lease-gate.ts';
+import { noLease } from './lease-gate.ts';
 import { repeatSteps } from './pod-loop.ts';
 import { PodSetup, type SetupParts } from './pod-setup.ts';
-import { checkRecord, mayHaveFinished, type RecordCheck } from './record-check.ts';
+import { checkRecord, mayRunTwice, type RecordCheck } from './record-check.ts';
 import { RecordFile, type WriteRecord } from './record-file.ts';
 import { PodResizer, type ResizeParts } from './resizer.ts';
 import { type StatusParts, StatusTarget } from './status/status-target.ts';
@@ -56,7 +56,6 @@ export type PodWorkerParts = SetupParts &
     /** Deletes what is left of a deleted pod: its logs, and its emptyDirs if it had no usable record. */
     removePodDirectory(paths: PodPaths, options: { isOrphan: boolean }): Promise<void>;
     meter: PodMeter;
-    gate: LeaseGate;
     /** True once the node is shutting down: nothing starts any more. */
     switchedOff: () => boolean;
   };
@@ -221,7 +220,7 @@ export class PodWorker implements PodContext, EvictablePod {
 
   /** Call when the lease was lost or acquired. */
   leaseChanged(): void {
-    if (this.#parts.gate.over && this.#setup.needsLease) this.#restartStep("this node's lease expired");
+    if (this.#setup.fence.mustStop) this.#restartStep("this node's lease expired");
     this.waker.wake();
   }
 
@@ -327,9 +326,10 @@ export class PodWorker implements PodContext, EvictablePod {
     if (this.record.ended) return never;
     if (this.#recordCheck === 'finished') return this.#stopFinished();
     const work = this.#work.signal;
-    const { clock, gate } = this.#parts;
-    if (gate.over && this.#setup.needsLease && !this.record.failed) return this.#stopForLease();
+    const { clock } = this.#parts;
+    if (this.#setup.fence.mustStop && !this.record.failed) return this.#stopForLease();
     if (this.#shutdownGraceSeconds !== undefined && !this.record.failed) return this.#stopForShutdown(this.#shutdownGraceSeconds);
+    await this.#setup.fence.applyPolicy(this.#stop.signal);
     const nextCheckAtMs = await this.#runs.observeAll();
     // The start time is from a wrong clock, so the deadline counts from now.
     if (isInFuture(Date.parse(this.record.startTime), clock.wallMs())) this.#own.startTime = timestamp(clock.wallMs());
@@ -343,8 +343,8 @@ export class PodWorker implements PodContext, EvictablePod {
       staysExited: (name) => staysExited(this.#pod, name, this.record.containers[name]?.current),
     });
     if (blocked(this.#pod.spec!)) withoutStarts(plan, { reason: 'Blocked' });
-    if (!this.#setup.mayStart) withoutStarts(plan, noLease);
-    if (!this.#setup.ready && mayHaveFinished(this.#recordCheck, this.#pod)) withoutStarts(plan, { reason: 'ContainerCreating' });
+    if (!this.#setup.fence.mayStart) withoutStarts(plan, noLease);
+    if (!this.#setup.ready && mayRunTwice(this.#recordCheck, this.#pod)) withoutStarts(plan, { reason: 'ContainerCreating' });
     if (this.#parts.switchedOff()) withoutStarts(plan, { reason: 'NodeShutdown', message: 'node is shutting down' });
     const objectsChanged = this.#objectsChanged;
     this.#objectsChanged = false;

@@ -1,4 +1,4 @@
-/** Deletes pods that no agent will delete. Runs every 20 s, and at once when a node is deleted or fenced. */
+/** Deletes pods that no agent will delete. Runs every 20 s, and at once when a node is deleted, fenced or out of service. */
 
 import { withCondition } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
@@ -33,7 +33,9 @@ export function podGcController(context: ControllerContext): Controller {
       return nodeHealth.onChange(({ fenced }) => fenced && controller.queue.add(key));
     },
   });
-  nodes.onChange(({ type }) => type === 'deleted' && controller.queue.add(key));
+  nodes.onChange(({ type, object }) => {
+    if (type === 'deleted' || hosts.isAbandoned(object.metadata.name)) controller.queue.add(key);
+  });
   pods.onChange(({ object }) => {
     const { nodeName } = object.spec ?? {};
     if (object.metadata.deletionTimestamp && (!nodeName || nodeHealth.get(nodeName)?.fenced)) controller.queue.add(key);

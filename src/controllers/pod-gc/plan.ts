@@ -1,6 +1,6 @@
 /** Finds pods that no agent will clean up: on deleted nodes, deleted before scheduling, and excess finished ones. Pure. */
 
-import { needsLease } from '../../machinery/pods/lease-loss.ts';
+import { mayRunUnfenced, runsAtMostOnce } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { isFinished, oldestFirst } from '../pod-state.ts';
 
@@ -36,9 +36,9 @@ export function planPodGc(pods: readonly Pod[], node: NodeStates, finishedMax: n
     if (isReleased(pod) && (isFinished(pod) || (nodeName && node.isFenced(nodeName)))) continue;
     if (nodeName && node.isMissing(nodeName)) {
       // The Node may have been deleted while only its agent is down: a pod of the same name must not start beside this one.
-      if (!needsLease(pod) || !node.mayRun(nodeName)) plan.orphaned.push(pod);
+      if (!runsAtMostOnce(pod) || !node.mayRun(nodeName)) plan.orphaned.push(pod);
     } else if (!nodeName && pod.metadata.deletionTimestamp) plan.unscheduled.push(pod);
-    else if (nodeName && pod.metadata.deletionTimestamp && node.isFenced(nodeName) && needsLease(pod, node.hasMirrored(pod)))
+    else if (nodeName && pod.metadata.deletionTimestamp && node.isFenced(nodeName) && stopsWithLease(pod, node))
       plan.fenced.push(pod);
     else if (nodeName && pod.metadata.deletionTimestamp && node.isAbandoned(nodeName)) plan.abandoned.push(pod);
     else if (isFinished(pod) && !pod.metadata.deletionTimestamp) finished.push(pod);
@@ -47,6 +47,8 @@ export function planPodGc(pods: readonly Pod[], node: NodeStates, finishedMax: n
   plan.finished = finished.slice(0, Math.max(0, finished.length - finishedMax));
   return plan;
 }
+
+const stopsWithLease = (pod: Pod, node: NodeStates) => !mayRunUnfenced(pod) && runsAtMostOnce(pod, node.hasMirrored(pod));
 
 function isReleased({ metadata: { deletionTimestamp, deletionGracePeriodSeconds } }: Pod): boolean {
   return deletionTimestamp !== undefined && deletionGracePeriodSeconds === 0;

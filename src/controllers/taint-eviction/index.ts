@@ -5,27 +5,36 @@
  */
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
-import { unreachableTaint } from '../../machinery/pods/tolerations.ts';
+import { mayRunUnfenced } from '../../machinery/pods/lease-loss.ts';
+import { hasFailoverToleration, unreachableTaint } from '../../machinery/pods/tolerations.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Node, Pod, Taint } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
+import { NodeTies } from '../fencing/node-ties.ts';
 import { nodeIndex } from '../node-lifecycle/index.ts';
 import { isFlappingNode, readiness } from '../node-lifecycle/plan.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController } from '../queue-controller.ts';
+import { StoppedNodes } from '../stopped-nodes.ts';
 import { OutagePacer } from './outage-pacer.ts';
-import { adjustedEvictionMs, datedTaints, evictionTimeMs } from './plan.ts';
+import { adjustedEvictionMs, datedTaints, evictionTimeMs, untaintMs } from './plan.ts';
+
+const isUnreachable = ({ key }: Taint) => key === unreachableTaint.key;
 
 export function taintEvictionController(context: ControllerContext): Controller {
   const { client, clock, nodes, pods, nodeHealth } = context;
   const recorder = context.recorder('taint-eviction-controller');
   /** Pods with a planned eviction: uid by key. */
   const planned = new Map<string, string>();
+  /** The keys of the pods that stay on an unreachable node. */
+  const spared = new Set<string>();
   /** Keyed by node. */
   const taints = new Map<string, Taint[]>();
   const pacer = new OutagePacer();
+  const ties = new NodeTies(context);
+  const stopped = new StoppedNodes(context);
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
 
   const controller = queueController(context, { name: 'taint-eviction', keysOf: r.pods, concurrency: 8, reconcile });
@@ -44,9 +53,15 @@ export function taintEvictionController(context: ControllerContext): Controller 
   });
   pods.onChange(({ type, object, previous }) => {
     const key = keyOf(object);
-    if (type === 'deleted') planned.delete(key);
-    else if (object.spec?.nodeName && object.spec.nodeName !== previous?.spec?.nodeName) controller.queue.add(key);
+    if (type === 'deleted') {
+      planned.delete(key);
+      spared.delete(key);
+    } else if (object.spec?.nodeName && object.spec.nodeName !== previous?.spec?.nodeName) controller.queue.add(key);
     else if (planned.has(key) && !sameJson(object.spec?.tolerations, previous?.spec?.tolerations)) controller.queue.add(key);
+    else if (previous && mayRunUnfenced(object) !== mayRunUnfenced(previous)) controller.queue.add(key);
+  });
+  ties.onChange((changed) => {
+    for (const pod of changed) if (taints.get(pod.spec?.nodeName ?? '')?.some(isUnreachable)) controller.queue.add(keyOf(pod));
   });
 
   function enqueuePodsOf(nodeName: string): void {
@@ -62,7 +77,7 @@ export function taintEvictionController(context: ControllerContext): Controller 
       return;
     }
     const nowMs = clock.wallMs();
-    const plannedMs = evictionTimeMs(pod, taints.get(node.metadata.name) ?? [], nowMs);
+    const plannedMs = evictionTimeMs(pod, taintsFor(pod, node), nowMs);
     if (plannedMs === undefined) {
       const cancelled = planned.get(key) === pod.metadata.uid && !pod.metadata.deletionTimestamp;
       planned.delete(key);
@@ -83,6 +98,29 @@ export function taintEvictionController(context: ControllerContext): Controller 
     planned.delete(key);
   }
 
+  function taintsFor(pod: Pod, { metadata: { name } }: Node): Taint[] {
+    const all = taints.get(name) ?? [];
+    if (!all.some(isUnreachable) || !staysWhileUnreachable(pod, name)) {
+      spared.delete(keyOf(pod));
+      return all;
+    }
+
+    spared.add(keyOf(pod));
+    return all.filter((taint) => !isUnreachable(taint));
+  }
+
+  /** A pod that cannot fail over may be serving on its node, and eviction would only restart it. */
+  function staysWhileUnreachable(pod: Pod, nodeName: string): boolean {
+    if (!hasFailoverToleration(pod) || stopped.isAbandoned(nodeName)) return false;
+    if (mayRunUnfenced(pod) || ties.isTied(pod)) return true;
+
+    // A node that is back may end an exemption before it loses its taint.
+    const health = nodeHealth.get(nodeName);
+    const isBack = spared.has(keyOf(pod)) && health?.verdict === 'alive' && health.agentReady === true;
+    if (isBack) controller.queue.addAfter(keyOf(pod), untaintMs);
+    return isBack;
+  }
+
   /** Verdicts count too, because hundreds of conditions take a while to be written. */
   function countLost(): { lost: number; all: number } {
     const all = nodes.list();
@@ -93,7 +131,7 @@ export function taintEvictionController(context: ControllerContext): Controller 
   /** Other taints are not paced, so an administrator can empty a node with `out-of-service`. */
   function pacedMs(pod: Pod, { metadata: { name } }: Node): number {
     const nowMs = clock.wallMs();
-    const others = (taints.get(name) ?? []).filter(({ key }) => key !== unreachableTaint.key);
+    const others = (taints.get(name) ?? []).filter((taint) => !isUnreachable(taint));
     const otherMs = (evictionTimeMs(pod, others, nowMs) ?? Number.POSITIVE_INFINITY) - nowMs;
     return otherMs <= 0 ? 0 : Math.min(otherMs, pacer.take(name, clock.monotonicMs()));
   }

@@ -28,7 +28,7 @@ export function evictionTimeMs(pod: Pod, taints: readonly Taint[], nowMs: number
 }
 
 /** Upper bound, even under load, for removing the taints of a node whose heartbeats have resumed. */
-const untaintMs = 2_000;
+export const untaintMs = 2_000;
 
 /** Extra grace for a flapping node, which was lost twice within minutes and recovered each time. */
 const flappingGraceMs = 3_000;

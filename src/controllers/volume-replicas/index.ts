@@ -4,6 +4,7 @@
  */
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { mayRunUnfenced } from '../../machinery/pods/lease-loss.ts';
 import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
@@ -165,10 +166,11 @@ export function volumeReplicasController(context: ControllerContext): Controller
     neededOn: string | undefined,
     leaving: string[],
   ): ReplicasStep {
+    const runsUnfenced = (name: string) => users.of(volume).some((pod) => pod.spec?.nodeName === name && mayRunUnfenced(pod));
     const nodes = {
       candidates: () => candidates.of(volume),
       awayMs: downMs,
-      hasStopped: (name: string) => stopped.isFenced(name) || stopped.isAbandoned(name) || isGone(name),
+      hasStopped: (name: string) => (stopped.isFenced(name) && !runsUnfenced(name)) || stopped.isAbandoned(name) || isGone(name),
       isGone,
       isCordoned,
     };
@@ -223,7 +225,7 @@ const changedOr = (record: ReplicaRecord, change: ReplicaRecordChange): ReplicaR
   changedReplicaRecord(record, change) ?? record;
 
 /** The pod fields that affect replicas. */
-const useOf = (pod: Pod) => [pod.spec?.nodeName, isFinished(pod), fittingNodesOf(pod)];
+const useOf = (pod: Pod) => [pod.spec?.nodeName, isFinished(pod), mayRunUnfenced(pod), fittingNodesOf(pod)];
 
 /** The node fields that affect replicas. */
 const stateOf = ({ metadata, spec, status }: Node) => [

@@ -63,6 +63,7 @@ export function startControllerManager(
     },
     balancerAddresses: given.balancerAddresses,
     trashRetention: given.trashRetention,
+    isFencingEnabled: given.isFencingEnabled,
     apiAddresses: () => ask('apiAddresses', null),
     isMember: (nodeName) => ask('isMember', nodeName),
     policyWarnings: (policy) => ask('policyWarnings', policy),

@@ -111,6 +111,7 @@ class Leadership {
       scheduler: shared.now.scheduler,
       balancerAddresses: shared.now.loadBalancer.addresses,
       trashRetention: shared.now.volumes.trashRetention,
+      isFencingEnabled: shared.now.fencing.enabled,
     });
     while (!signal.aborted) {
       const settings = current();

@@ -26,6 +26,8 @@ export interface RunControllersOptions {
   balancerAddresses?: readonly string[];
   /** See ControllerOptions. */
   trashRetention?: string;
+  /** See ControllerOptions. */
+  isFencingEnabled?: boolean;
   keys: { readonly credentials: Credentials; onChange(listener: () => void): () => void };
   certificates: CertificateSigner;
   /** Records the controllers' decisions. */
@@ -76,6 +78,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     scheduler,
     balancerAddresses,
     trashRetention: options.trashRetention,
+    isFencingEnabled: options.isFencingEnabled,
     nodeName,
     logLevel,
     reservedNames: certificates.reservedNames,

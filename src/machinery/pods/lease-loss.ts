@@ -1,13 +1,52 @@
-/** Selects the pods that must never run twice, and so must not run or start on a node that has lost contact with the quorum. Pure. */
+/**
+ * Selects the pods that are fenced: they must not run or start on a node that has lost contact with the quorum. Node and leader
+ * read this from the pod alone, so that they agree (docs/adr/0056-fencing-exemptions.md). Pure.
+ */
 import type { Pod } from '../types.ts';
 
 /** `Stop` or `Keep`. By default only StatefulSet pods stop, and pods with a volume that may be attached elsewhere. */
 export const leaseLossAnnotation = 'kontiki.io/on-lease-loss';
 
-/** `hasAttached`: the pod has such a volume, which only its node knows. */
-export function needsLease({ metadata }: Pick<Pod, 'metadata'>, hasAttached = false): boolean {
-  const policy = metadata.annotations?.[leaseLossAnnotation];
-  if (policy === 'Stop' || policy === 'Keep') return policy === 'Stop';
+/** Why the control plane has set `Keep`. The leader sets it, and only the pod's node removes it. */
+export const exemptionAnnotation = 'kontiki.io/fencing-exemption';
+
+/** `Revoked`: the pod must be fenced again, and its node has not confirmed that yet. */
+export type Exemption = 'TiedToNode' | 'FencingDisabled' | 'Revoked';
+
+type PodMetadata = Pick<Pod, 'metadata'>;
+
+export const exemptionOf = ({ metadata }: PodMetadata) => metadata.annotations?.[exemptionAnnotation] as Exemption | undefined;
+
+/** The pod's node may run it without a lease, so nothing may replace it on the assumption that it was fenced. */
+export const mayRunUnfenced = (pod: PodMetadata): boolean => exemptionOf(pod) !== undefined;
+
+/** The policy that the pod's author has chosen. */
+export function ownPolicyOf(pod: PodMetadata): 'Stop' | 'Keep' | undefined {
+  const policy = pod.metadata.annotations?.[leaseLossAnnotation];
+  return policy === 'Stop' || (policy === 'Keep' && !mayRunUnfenced(pod)) ? policy : undefined;
+}
+
+/** Whether the pod must never run twice. `hasAttached`: it has a volume that may be attached elsewhere. */
+export function runsAtMostOnce(pod: PodMetadata, hasAttached = false): boolean {
+  const policy = ownPolicyOf(pod);
+  if (policy) return policy === 'Stop';
   if (hasAttached) return true;
-  return metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === 'StatefulSet') ?? false;
+  return pod.metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === 'StatefulSet') ?? false;
+}
+
+/** Whether a node that has seen this version of the pod fences it. */
+export function needsLease(pod: PodMetadata, hasAttached = false): boolean {
+  const isExempt = mayRunUnfenced(pod) && exemptionOf(pod) !== 'Revoked';
+  return !isExempt && runsAtMostOnce(pod, hasAttached);
+}
+
+/**
+ * A merge patch for the status subresource, which sets or removes the exemption if the pod is unchanged. Earlier releases know
+ * only `Keep`, so that stays for as long as the exemption.
+ */
+export function exemptionPatch(pod: PodMetadata, exemption: Exemption | undefined) {
+  const { uid, resourceVersion } = pod.metadata;
+  const policy = ownPolicyOf(pod) ?? (exemption ? 'Keep' : null);
+  const annotations = { [exemptionAnnotation]: exemption ?? null, [leaseLossAnnotation]: policy };
+  return { metadata: { uid, resourceVersion, annotations } };
 }

@@ -37,17 +37,22 @@ const replaceableSeconds = 2;
 /** Controllers that are known to create a new pod for a deleted one. Others, such as a Tekton TaskRun, count it as failed. */
 const replacingKinds = ['ReplicaSet', 'ReplicationController', 'StatefulSet', 'DaemonSet'];
 
+const isReplaceable = ({ ownerReferences }: Pod['metadata']) =>
+  replacingKinds.includes(ownerReferences?.find(({ controller }) => controller)?.kind ?? '');
+
+/** Whether the pod has the short default toleration, whose only purpose is a fast failover. */
+export const hasFailoverToleration = ({ metadata, spec }: Pod): boolean =>
+  isReplaceable(metadata) && toleratedSeconds(spec?.tolerations, unreachableTaint) === replaceableSeconds;
+
 /**
  * Adds the default tolerations in place, unless the pod already tolerates these taints. A pod keeps running while only its node's
  * daemon is down. So a Job's pod stays as long as in Kubernetes: eviction counts as a failure, and a second pod would repeat the
  * work. Unowned and operator-owned pods stay too, because they may not be replaced.
  */
 export function addDefaultTolerations({ metadata, spec }: Pod): void {
-  const owner = metadata.ownerReferences?.find(({ controller }) => controller);
-  const isReplaceable = replacingKinds.includes(owner?.kind ?? '');
   const seconds = {
     'node.kubernetes.io/not-ready': defaultSeconds,
-    [unreachableTaint.key]: isReplaceable ? replaceableSeconds : defaultSeconds,
+    [unreachableTaint.key]: isReplaceable(metadata) ? replaceableSeconds : defaultSeconds,
   };
   for (const [key, tolerationSeconds] of Object.entries(seconds)) {
     const taint = { key, effect: 'NoExecute' };

@@ -16,6 +16,7 @@ export const clusterSections: readonly ClusterSection[] = [
   'api',
   'backup',
   'encryption',
+  'fencing',
   'history',
   'loadBalancer',
   'manifests',

@@ -2,7 +2,7 @@
 
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import { mergeLabelKeys } from '../../../machinery/pods/label-keys.ts';
-import { needsLease } from '../../../machinery/pods/lease-loss.ts';
+import { runsAtMostOnce } from '../../../machinery/pods/lease-loss.ts';
 import { isMirrorPod } from '../../../machinery/pods/mirror-pods.ts';
 import { setPodOnlyDefaults, setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
@@ -11,6 +11,7 @@ import type { Pod, PodCondition, PodSpec } from '../../../machinery/types.ts';
 import { externalOnly } from '../../objects/field-errors.ts';
 import { validateAnnotationChanges, validateProfilesMatch } from './annotation-validation.ts';
 import { forbidEphemeralAtCreation } from './ephemeral-validation.ts';
+import { prepareExemption } from './fencing-exemption.ts';
 import { podColumns } from './pod-columns.ts';
 import { validatePod } from './pod-spec-validation.ts';
 import { validatePodUpdate } from './pod-update-validation.ts';
@@ -43,6 +44,7 @@ export const podKind: KindDefinition<Pod> = {
   prepare(next, previous, { creating, nowMs }) {
     const spec = next.spec as PodSpec;
     setPodOnlyDefaults(spec, { account: !isMirrorPod(next) });
+    prepareExemption(next, previous);
     if (!creating) {
       spec.priority ??= previous?.spec?.priority;
       spec.preemptionPolicy ??= previous?.spec?.preemptionPolicy;
@@ -73,7 +75,7 @@ export const podKind: KindDefinition<Pod> = {
     const own = Number(terminationGracePeriodSeconds ?? graceSecondsDefault);
     // With zero grace the object would be deleted at once, and its replacement could start before this pod has stopped. Only clients
     // may request that.
-    const grace = Number(requested ?? (needsLease(pod) ? Math.max(1, own) : own));
+    const grace = Number(requested ?? (runsAtMostOnce(pod) ? Math.max(1, own) : own));
     return grace < 0 ? 1 : grace;
   },
 

@@ -5,6 +5,7 @@
 
 import { errorMessage } from '../../../lib/errors.ts';
 import type { PersistentVolume, VolumeAttachment } from '../../../machinery/kind-types.ts';
+import { mayRunUnfenced } from '../../../machinery/pods/lease-loss.ts';
 import * as r from '../../../machinery/resources.ts';
 import { ifFound, isReason, unless } from '../../../machinery/status.ts';
 import { timestamp } from '../../../machinery/timestamps.ts';
@@ -96,7 +97,8 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const users = usersOf(volume);
     // A pod on a fenced node has stopped, even if its object still waits for the node.
     const isCutOff = nodeHealth.get(node)?.fenced === true;
-    const here = users.filter(({ spec, metadata }) => spec?.nodeName === node && !(isCutOff && metadata.deletionTimestamp));
+    const hasStopped = (pod: Pod) => isCutOff && pod.metadata.deletionTimestamp && !mayRunUnfenced(pod);
+    const here = users.filter((pod) => pod.spec?.nodeName === node && !hasStopped(pod));
     const attachment = attachmentsOf(name).find(({ spec }) => spec?.nodeName === node);
     if (!attachment) {
       if (volume && here.length > 0) await begin(volume, node, here, users, signal);

@@ -1,0 +1,55 @@
+/** Exempts pods from fencing while no other node could take them over, or while fencing is disabled. */
+import { keyOf } from '../../machinery/client/informer.ts';
+import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import { exemptionOf, exemptionPatch, mayRunUnfenced, runsAtMostOnce } from '../../machinery/pods/lease-loss.ts';
+import * as r from '../../machinery/resources.ts';
+import { ifFound } from '../../machinery/status.ts';
+import type { Pod } from '../../machinery/types.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import type { Controller, ControllerContext } from '../context.ts';
+import { driverVolumeOf, isShared } from '../csi/attacher/plan.ts';
+import { isFinished } from '../pod-state.ts';
+import { objectController } from '../queue-controller.ts';
+import { NodeTies } from './node-ties.ts';
+import { planExemption } from './plan.ts';
+
+export function fencingController(context: ControllerContext): Controller {
+  const { client, options } = context;
+  const drivers = context.informer(r.csiDrivers);
+  const ties = new NodeTies(context);
+  const controller = objectController(context, r.pods, { name: 'fencing', concurrency: 4, wants, reconcile });
+  ties.onChange((pods) => {
+    for (const pod of pods.filter(wants)) controller.queue.add(keyOf(pod));
+  });
+
+  async function reconcile(pod: Pod, signal: AbortSignal): Promise<void> {
+    if (!wants(pod)) return;
+
+    const exemption = planExemption(pod, {
+      isEnabled: options.isFencingEnabled ?? true,
+      hasAttached: ties.volumesOf(pod, claimNamesOf(pod)).some(isAttachable),
+      isTied: () => ties.isTied(pod),
+    });
+    if (exemption === exemptionOf(pod)) return;
+
+    const { name, namespace = '' } = pod.metadata;
+    await ifFound(
+      client.patch(r.pods, name, 'merge', exemptionPatch(pod, exemption), { namespace, subresource: 'status', signal }),
+    );
+  }
+
+  function isAttachable(volume: PersistentVolume): boolean {
+    if (replicaRecordOf(volume)) return true;
+    if (!driverVolumeOf(volume) || isShared(volume)) return false;
+    return drivers.get(undefined, volume.spec?.csi?.driver ?? '')?.spec.attachRequired !== false;
+  }
+
+  return controller;
+}
+
+/** A terminating pod gets no exemption: its replacement may already count on fencing. */
+function wants(pod: Pod): boolean {
+  if (!pod.spec?.nodeName || pod.metadata.deletionTimestamp || isFinished(pod)) return false;
+  return mayRunUnfenced(pod) || runsAtMostOnce(pod, claimNamesOf(pod).length > 0);
+}
