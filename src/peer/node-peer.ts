@@ -8,7 +8,7 @@ import type { StateHash } from '../store/types.ts';
 import type { Transport } from '../transport/types.ts';
 import { type LendableLog, LogLender } from './log/log-loan.ts';
 import { startServices } from './node-services.ts';
-import { askMemberTimeoutMs, createPeer, type Peer } from './peer.ts';
+import { askMemberTimeoutMs, createPeer, type Peer, type RaftOptions } from './peer.ts';
 import type { Handlers, MainCaller, MainNotices, PeerCalls, PeerNotices, PeerThreadData, Port } from './peer-protocol.ts';
 import { RemoteStateMachine } from './remote-state-machine.ts';
 import { SoleLeader } from './sole-leader.ts';
@@ -21,6 +21,8 @@ const askTimeoutMs = 10_000;
 export interface PeerSystem extends Pick<GossipLoopOptions, 'askAgent' | 'counts'> {
   transport: Transport;
   openLog(directory: string, mayBlock: () => boolean): Promise<LendableLog>;
+  /** Default: those of consensus. */
+  logLimits?: RaftOptions['limits'];
   /** Called once, when the peer can take calls. Responses to the calls in `unhurried` may be batched with another message. */
   connect(handlers: Handlers<PeerCalls, PeerNotices>, unhurried: string[]): Port;
   onStarted?(): void;
@@ -56,7 +58,7 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
     nodeName,
     incarnation,
     transport,
-    raft: raftDir === undefined ? undefined : { openLog: openLog(raftDir), stateMachine, forgotten },
+    raft: raftDir === undefined ? undefined : { openLog: openLog(raftDir), stateMachine, forgotten, limits: system.logLimits },
     node: {
       agentExpectedUntilMs,
       aloneFile,

@@ -58,7 +58,7 @@ export interface RaftOptions {
   openLog(mayBlock: () => boolean): Promise<LogStorage & { close(): Promise<void> }>;
   stateMachine: StateMachine;
   forgotten?: ConsensusNodeOptions['forgotten'];
-  limits?: Pick<ConsensusNodeOptions, 'logEntriesMax' | 'logBytesMax' | 'logFullBytes'>;
+  limits?: Pick<ConsensusNodeOptions, 'logEntriesMax' | 'logBytesMax' | 'logFullBytes'> | undefined;
 }
 
 export interface NodeOptions

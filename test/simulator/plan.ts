@@ -1,12 +1,15 @@
 /** What happens in a run. Each step has its own seed, so that the others stay the same when it is left out. */
 import { seededRandom } from '../../src/lib/random.ts';
 import { aspects } from './aspects/index.ts';
+import { drawLimits, type Limits } from './cluster/limits.ts';
 
 export interface Plan {
   seed: number;
   /** Hosts that run pods. */
   nodes: number;
   witness?: boolean;
+  /** Default: the product's. */
+  limits?: Limits;
   steps: Step[];
 }
 
@@ -36,5 +39,5 @@ export function planOf(seed: number, durationMs: number, only?: RegExp): Plan {
   for (let atMs = 0; atMs < durationMs && lots.length > 0; atMs += Math.round(-Math.log(1 - random.float()) * meanGapMs)) {
     steps.push([atMs, lots[random.int(lots.length)]!, random.int(1_000_000)]);
   }
-  return { seed, ...shape, steps };
+  return { seed, ...shape, limits: drawLimits(random), steps };
 }

@@ -6,6 +6,7 @@ import { type Aspect, convergenceMs } from './aspects/aspect.ts';
 import { aspects } from './aspects/index.ts';
 import { watchWriteLoops } from './aspects/invariants/write-loops.ts';
 import { SimCluster } from './cluster/cluster.ts';
+import { smallLimits } from './cluster/limits.ts';
 import { descriptors } from './kernel/file-system.ts';
 import { type LogLine, Violation, World } from './kernel/index.ts';
 import type { Plan } from './plan.ts';
@@ -55,6 +56,7 @@ export async function simulate(seed: number, script: (cluster: SimCluster) => Pr
 
 async function play(cluster: SimCluster, plan: Plan): Promise<void> {
   const { world, state } = cluster;
+  if (plan.limits) smallLimits.set(world, plan.limits);
   const all: Aspect[] = aspects.map(({ create }) => create(cluster));
   watchWriteLoops(cluster);
   await form(cluster, plan);

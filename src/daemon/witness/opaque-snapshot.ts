@@ -32,7 +32,7 @@ export interface OpaqueSnapshotOptions {
   snapshotFiles: SnapshotFiles;
   host: Host;
   logger: Logger;
-  limits?: typeof usualLimits;
+  limits?: Partial<typeof usualLimits>;
 }
 
 export class OpaqueSnapshot implements StateMachine {
@@ -79,7 +79,7 @@ export class OpaqueSnapshot implements StateMachine {
     this.#since.entries += entries.length;
     for (const { data } of entries) this.#since.bytes += data.byteLength;
     this.#adopt();
-    const { bytesMin, bytesMax, entriesMax } = this.#options.limits ?? usualLimits;
+    const { bytesMin, bytesMax, entriesMax } = { ...usualLimits, ...this.#options.limits };
     const enough = Math.max(bytesMin, Math.min(this.#bytes, bytesMax));
     if (this.#since.entries > entriesMax || this.#since.bytes > enough) void this.#renew();
   }

@@ -50,6 +50,8 @@ export interface WitnessContext extends Scope {
   /** The witness closes it. */
   transport: Transport;
   openLog(): ReturnType<RaftOptions['openLog']>;
+  /** After this many entries it downloads a snapshot and compacts its log. Default: 4,000. */
+  logEntriesMax?: number | undefined;
   snapshotFiles: SnapshotFiles;
   program: Program;
   releaseMemory(): Promise<void>;
@@ -67,7 +69,7 @@ type Node = WitnessContext & { later: WitnessLater; peer: Peer; ask: AskPeer; re
 
 /** Starts Raft and gossip. */
 export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
-  const { options, paths, identity, transport, later, host, logger } = node;
+  const { options, paths, identity, transport, later, host, logger, logEntriesMax = limits.logEntriesMax } = node;
   const { clock, files } = host;
   const members = JSON.parse(files.read(paths.members) ?? '[]') as Member[];
   let fetches = 0;
@@ -84,6 +86,7 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
       return await readOffered(from, await transport.openStream(from, 'state', timeoutSignal(clock, askTimeoutMs)));
     },
     snapshotFiles: node.snapshotFiles,
+    limits: { entriesMax: logEntriesMax },
     host,
     logger,
   });
@@ -105,7 +108,7 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
     incarnation: identity.incarnation,
     transport,
     version,
-    raft: { openLog: async () => log, stateMachine, limits },
+    raft: { openLog: async () => log, stateMachine, limits: { ...limits, logEntriesMax } },
     onChanged: () => later.memberList?.now(),
     onFatal: (error) => void fail(error),
     logger,

@@ -10,6 +10,7 @@ import { StatusError } from '../../../src/machinery/status.ts';
 import type { JsonCall, RequestOf, ResponseOf } from '../../../src/rpc/table.ts';
 import { SimHost, type SimProcess, type World } from '../kernel/index.ts';
 import { CommittedState } from './committed-state.ts';
+import { LeaseAudit } from './leases.ts';
 import { Network } from './network.ts';
 import { SimNode } from './node.ts';
 import { apiPortOf } from './platform.ts';
@@ -29,6 +30,7 @@ export class SimCluster {
   readonly network: Network;
   readonly vip: VirtualIp;
   readonly state: CommittedState;
+  readonly leases: LeaseAudit;
   /** Every node that was ever installed. */
   readonly nodes: SimNode[] = [];
   /** Runs all actions and checks. No fault reaches it. */
@@ -40,6 +42,7 @@ export class SimCluster {
     this.network = new Network(world);
     this.vip = new VirtualIp(this.network);
     this.state = new CommittedState(world);
+    this.leases = new LeaseAudit(world, this.state);
     this.user = new SimHost(world, 'workstation', '198.51.100.1').spawn('user');
   }
 

@@ -109,7 +109,7 @@ export class SimNode {
         : await startDaemon({
             config: structuredClone(config),
             ...(join && { join }),
-            platform: simulatedPlatform(this.#cluster, daemon, program),
+            platform: simulatedPlatform(this.#cluster, daemon, program, config.dataDir),
             logger: daemon.logger,
             onFatal: (message) => this.#exit(daemon, 'fatal', message),
             onRemoved: () => exit('removed'),

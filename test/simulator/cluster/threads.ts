@@ -1,17 +1,19 @@
 /** The daemon's peer thread and controller thread, wired as in src/peer/linux and src/daemon/linux, without their watchdogs. */
 import { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { BorrowedLog } from '../../../src/consensus/borrowed-log.ts';
-import { FileLogStorage } from '../../../src/consensus/index.ts';
+import type { NodePaths } from '../../../src/config/paths.ts';
 import { startControllerManager } from '../../../src/daemon/leader/controller-manager.ts';
 import type { ControllerRunner } from '../../../src/daemon/leader/controller-protocol.ts';
 import { peerAddress } from '../../../src/lib/addresses.ts';
 import { ThreadRpc } from '../../../src/lib/thread-rpc.ts';
 import { summaryReader } from '../../../src/peer/ask-summary.ts';
+import { type EntryBatch, unpackEntries } from '../../../src/peer/log/entry-batch.ts';
 import { runNodePeer } from '../../../src/peer/node-peer.ts';
 import type { PeerRunner } from '../../../src/peer/peer-protocol.ts';
 import type { SimProcess } from '../kernel/index.ts';
-import type { Network } from './network.ts';
+import type { SimCluster } from './cluster.ts';
+import { DurabilityAudit } from './durability.ts';
+import { smallLimits } from './limits.ts';
 import { SimTransport } from './transport.ts';
 
 const stopTimeoutMs = 10_000;
@@ -45,11 +47,18 @@ function channel(one: SimProcess, other: SimProcess): [MessagePort, MessagePort]
   return [near, far] as unknown as [MessagePort, MessagePort];
 }
 
-export function peerRunner(daemon: SimProcess, network: Network): PeerRunner {
+export function peerRunner({ world, network, leases }: SimCluster, daemon: SimProcess, paths: NodePaths): PeerRunner {
   const thread = daemon.thread('peer');
+  const audit = new DurabilityAudit(daemon, paths);
+  const limits = smallLimits.get(world);
+
   const start: PeerRunner['start'] = (options, handlers, onExit) => {
     const [near, far] = channel(daemon, thread);
-    const port = new ThreadRpc(near, handlers, ['apply', 'durable']);
+    const apply = (batch: EntryBatch) => {
+      for (const { index } of unpackEntries(batch)) audit.checkApplied(index);
+      return handlers.apply(batch);
+    };
+    const port = new ThreadRpc(near, { ...handlers, apply }, ['apply', 'durable']);
     thread.onEnd.add(() =>
       daemon.post(() => {
         const error = new Error('the peer thread exited');
@@ -57,10 +66,14 @@ export function peerRunner(daemon: SimProcess, network: Network): PeerRunner {
         onExit(error);
       }),
     );
-    thread.post(() => {
-      void runNodePeer(thread.host, options, {
-        transport: new SimTransport(network, thread, options.id, peerAddress(options.nodeIp, options.peerPort)),
-        openLog: (directory, mayBlock) => FileLogStorage.open(directory, { mayBlock }),
+
+    thread.post(async () => {
+      const transport = new SimTransport(network, thread, options.id, peerAddress(options.nodeIp, options.peerPort));
+      const { peer } = await runNodePeer(thread.host, options, {
+        transport: audit.watchMessages(transport),
+        openLog: (_directory, mayBlock) => audit.openLog({ mayBlock }),
+        logLimits: limits && { logEntriesMax: limits.logEntriesMax },
+        onStarted: () => leases.observe(thread, peer, options.raftDir !== undefined),
         askAgent: summaryReader(thread.host, options.agentSocket),
         connect: (served, unhurried) => new ThreadRpc(far, served, unhurried),
         logger: thread.logger,
@@ -69,8 +82,8 @@ export function peerRunner(daemon: SimProcess, network: Network): PeerRunner {
     return {
       port,
       borrowLog(loan) {
-        daemon.world.count('log loan');
-        return new BorrowedLog(loan);
+        world.count('log loan');
+        return audit.borrowLog(loan);
       },
       silentMs: () => 0,
       stop: () => port.call<void>('stop', null, AbortSignal.timeout(stopTimeoutMs)).finally(() => thread.kill()),

@@ -2,7 +2,6 @@
 import type { Joining } from '../../../src/cluster/membership/node.ts';
 import type { Program } from '../../../src/cluster/upgrade/linux/own-program.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
-import { FileLogStorage } from '../../../src/consensus/index.ts';
 import { createScope } from '../../../src/daemon/role.ts';
 import { prepareWitness } from '../../../src/daemon/witness/linux/enter.ts';
 import '../../../src/daemon/witness/linux/become-member.ts';
@@ -11,6 +10,8 @@ import { witness } from '../../../src/daemon/witness/role.ts';
 import { readIdentity } from '../../../src/data-dir/identity.ts';
 import { peerAddress } from '../../../src/lib/addresses.ts';
 import type { SimProcess } from '../kernel/index.ts';
+import { DurabilityAudit } from './durability.ts';
+import { smallLimits } from './limits.ts';
 import type { Network } from './network.ts';
 import { SimTransport } from './transport.ts';
 
@@ -29,6 +30,8 @@ export async function startWitness(process: SimProcess, network: Network, { conf
   const openTransport = async () => new SimTransport(network, process, identity().id, peerAddress(nodeIp, peer.port));
   const passes = async () => undefined;
   await prepareWitness(config, join, { host, logger, openTransport, chooseNodeIp: passes, checkStart: passes });
+
+  const audit = new DurabilityAudit(process, paths);
   const scope = createScope();
   const end = (cause: string) => scope.close().finally(() => exit(cause));
   await witness.start({
@@ -40,11 +43,12 @@ export async function startWitness(process: SimProcess, network: Network, { conf
     logger,
     pid,
     program,
-    transport: await openTransport(),
+    transport: audit.watchMessages(await openTransport()),
     snapshotFiles,
     exit: end,
     restart: () => end('restart'),
-    openLog: () => FileLogStorage.open(paths.raft),
+    openLog: () => audit.openLog(),
+    logEntriesMax: smallLimits.get(process.world)?.logEntriesMax,
     releaseMemory: passes,
   });
   return { stop: scope.close };

@@ -177,6 +177,12 @@ export function syncOf(target: string | number): () => void {
   return () => disk.sync(entry);
 }
 
+/** Whether the file exists, and its content would survive a power loss. */
+export function isSynced(path: string): boolean {
+  const { entry } = lookUp(path);
+  return entry instanceof SimFile && !entry.unsynced;
+}
+
 function cp(from: string, to: string): void {
   const { entry } = existing(from);
   if (entry instanceof Map) {

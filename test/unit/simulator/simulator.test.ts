@@ -5,6 +5,7 @@ import { open, readFile } from 'node:fs/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { current } from '../../simulator/kernel/current.ts';
+import type { SimDirectory } from '../../simulator/kernel/disk.ts';
 import { SimDisk, SimHost, World } from '../../simulator/kernel/index.ts';
 import { type Plan, planOf } from '../../simulator/plan.ts';
 import { runPlan } from '../../simulator/run.ts';
@@ -66,9 +67,41 @@ test('a power loss keeps what was synced, and may drop the rest', async () => {
   assert.equal([...found].sort(), ['synced', `synced${'\0'.repeat(12)}`, 'synced, not synced']);
 });
 
-test('disks that do not sync are found out, and the run is shrunk to what it needs', async () => {
-  const { sync } = SimDisk.prototype;
-  SimDisk.prototype.sync = () => undefined;
+const limits = { logEntriesMax: 8, segmentBytes: 65_536, snapshotChunkBytes: 8_192, windowRevisionsMax: 16 };
+
+test('with small limits, logs are compacted and a node that joins gets a snapshot', async () => {
+  const { violation, reached } = await runPlan({ seed: 1, nodes: 1, limits, steps: [[5_000, 'join', 1]] });
+  assert.is(violation, undefined);
+  assert.ok(reached.has('log compacted'));
+  assert.ok(reached.has('snapshot installed'));
+});
+
+for (const [directory, invariant] of [
+  ['raft', 'Raft acknowledges only what is synced'],
+  ['store', 'the log keeps what the state has not synced'],
+] as const) {
+  test(`a missing sync in ${directory}/ is found without a power loss`, async () => {
+    const { sync } = SimDisk.prototype;
+    SimDisk.prototype.sync = function (file) {
+      const dataDir = this.root.get('kontiki') as SimDirectory | undefined;
+      const files = dataDir?.get(directory) as SimDirectory | undefined;
+      if (!files?.values().some((one) => one === file)) sync.call(this, file);
+    };
+
+    try {
+      const { violation } = await runPlan({ seed: 1, nodes: 1, limits, steps: [] });
+      assert.is(violation?.invariant, invariant);
+    } finally {
+      SimDisk.prototype.sync = sync;
+    }
+  });
+}
+
+test('disks that lose synced writes are found out, and the run is shrunk to what it needs', async () => {
+  const { losePower } = SimDisk.prototype;
+  SimDisk.prototype.losePower = function () {
+    this.putBack(undefined);
+  };
   try {
     const steps: Plan['steps'] = [
       [0, 'watch', 1],
@@ -83,7 +116,7 @@ test('disks that do not sync are found out, and the run is shrunk to what it nee
     assert.equal([needed.includes('watch'), needed.includes('power loss')], [false, true]);
     assert.match(await timeline(smallest), violation.invariant);
   } finally {
-    SimDisk.prototype.sync = sync;
+    SimDisk.prototype.losePower = losePower;
   }
 });
 

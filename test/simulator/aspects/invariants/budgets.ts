@@ -26,6 +26,16 @@ export function watchBudgets({ state, world }: SimCluster, deletions: Deletions)
     });
   }
 
+  // Otherwise a second eviction could use the same allowance, in the few milliseconds until the controller has seen the first.
+  state.onChange(podDisruptionBudgets, ({ key, object, before }) => {
+    const evicted = Object.keys(object?.status?.disruptedPods ?? {}).filter((pod) => !before?.status?.disruptedPods?.[pod]);
+    const allowed = before?.status?.disruptionsAllowed ?? 0;
+    const left = object?.status?.disruptionsAllowed ?? 0;
+
+    if (evicted.length === 0 || (left >= 0 && left <= allowed - evicted.length)) return;
+    world.fail('budgets hold', `${key} allowed ${allowed} disruptions, and allows ${left} after the eviction of ${evicted}`);
+  });
+
   function causeOf(pod: Pod, workload: Workload): Cause {
     const disruption = conditionOf(pod, 'DisruptionTarget');
     if (!pod.metadata.deletionTimestamp || deletions.isAllowed(pod)) return 'other';

@@ -4,19 +4,37 @@ import { createRequire } from 'node:module';
 import { deserialize, serialize } from 'node:v8';
 import { crc32 } from 'node:zlib';
 import { current } from '../current.ts';
+import { isSynced } from '../file-system.ts';
+import type { SimProcess } from '../process.ts';
 
 type Operation = { type: 'put' | 'del'; key: string; value?: Buffer };
 type Range = { gte: string; lt: string };
 
+/** The databases that each process has opened, by directory. */
+const databases = new WeakMap<SimProcess, Map<string, SimLevel>>();
+
+/** The value that a power loss would leave. */
+export const syncedValue = (process: SimProcess, directory: string, key: string): Buffer | undefined =>
+  databases.get(process)?.get(directory)?.synced.get(key);
+
+function apply(operations: Operation[], values: Map<string, Buffer>): void {
+  for (const { key, value } of operations) value ? values.set(key, value) : values.delete(key);
+}
+
 class SimLevel {
+  readonly synced = new Map<string, Buffer>();
+  readonly #unsynced: Operation[][] = [];
   readonly #file: string;
   readonly #values = new Map<string, Buffer>();
 
   constructor(directory: string) {
     this.#file = `${directory}/000001.log`;
+
+    const process = current.getStore()!;
+    databases.set(process, new Map(databases.get(process)).set(directory, this));
   }
 
-  /** A torn batch at the end is dropped. */
+  /** A torn batch at the end is dropped. LevelDB syncs what it has recovered. */
   async open(): Promise<void> {
     await appendFile(this.#file, '');
     const bytes = await readFile(this.#file);
@@ -28,6 +46,7 @@ class SimLevel {
       at += 8 + batch.length;
     }
     await truncate(this.#file, at);
+    await this.#write([], { sync: true });
   }
 
   async get(key: string): Promise<Buffer | undefined> {
@@ -71,10 +90,12 @@ class SimLevel {
     header.writeUInt32BE(crc32(batch), 4);
     await appendFile(this.#file, Buffer.concat([header, batch]), { flush: sync });
     this.#apply(operations);
+    if (isSynced(this.#file)) apply(this.#unsynced.splice(0).flat(), this.synced);
   }
 
   #apply(operations: Operation[]): void {
-    for (const { key, value } of operations) value ? this.#values.set(key, value) : this.#values.delete(key);
+    apply(operations, this.#values);
+    this.#unsynced.push(operations);
   }
 }
 
