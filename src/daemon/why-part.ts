@@ -1,4 +1,6 @@
 /** Connects `kontiki why` and its what-if questions (src/why) to this node. */
+
+import { storedHostUses } from '../api/objects/stored-hosts.ts';
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
 import { alertsIn, nodeProblems } from '../cluster/alerts/index.ts';
@@ -6,6 +8,7 @@ import type { MemberAdministration } from '../cluster/membership/administration.
 import type { PartContext } from '../cluster/part.ts';
 import type { SettingsWatcher } from '../cluster/settings/node.ts';
 import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
+import type { Encryption } from '../cluster/state/encryption.ts';
 import { usualDeadAfterMs } from '../gossip/failure-detector.ts';
 import { fencedAfterMs } from '../gossip/lease.ts';
 import type { Manifest } from '../machinery/manifests/reading.ts';
@@ -19,6 +22,7 @@ import { listed } from './leader/run-controllers.ts';
 
 interface Needs {
   local: Store;
+  encryption: Pick<Encryption, 'store'>;
   shared: SettingsWatcher;
   journal: DecisionJournal;
   later: { api: Api; administration: MemberAdministration };
@@ -26,7 +30,7 @@ interface Needs {
 
 const agentTimeoutMs = 5_000;
 
-export function whyPart({ local, shared, journal, later, host, clock, logger }: PartContext & Needs) {
+export function whyPart({ local, encryption, shared, journal, later, host, clock, logger }: PartContext & Needs) {
   const options = {
     client: () => later.api.client(),
     voters: async () =>
@@ -56,6 +60,7 @@ export function whyPart({ local, shared, journal, later, host, clock, logger }: 
       usage: (query, signal) => later.api.usage(query, signal),
       failures: () => failures.check(),
       nodeProblems: () => nodeProblems(alertsIn(local)),
+      hostUses: () => storedHostUses(encryption.store.local),
       namespacedResources: () => listed(later.api.kinds()).filter(({ namespaced }) => namespaced),
       clock,
     }),

@@ -17,7 +17,8 @@ import { type Labelled, withReleasedState } from './released-states.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
 
-export interface ExplainerOptions extends Pick<SourcesOptions, 'probePort' | 'askAgent' | 'usage' | 'failures' | 'nodeProblems'> {
+export interface ExplainerOptions
+  extends Pick<SourcesOptions, 'probePort' | 'askAgent' | 'usage' | 'failures' | 'nodeProblems' | 'hostUses'> {
   /** Reads the journal, and returns a lookup by object key. */
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
   namespacedResources?: () => readonly r.Resource[];
@@ -110,7 +111,11 @@ async function object(query: URLSearchParams, sources: Sources): Promise<Answer>
     const found = await sources.get(resource, namespace, name);
     const [explanation, failures] = await Promise.all([explain(found, sources), resource === r.nodes ? sources.failures() : []]);
     const effects = failures?.find(({ machine }) => machine === name)?.effects;
-    const why = [...explanation.why, ...(effects ? [`if it failed now: ${effects.join('; ')}`] : [])];
+    const why = [
+      ...sources.sharedHosts(found),
+      ...explanation.why,
+      ...(effects ? [`if it failed now: ${effects.join('; ')}`] : []),
+    ];
     return answer(about, { ...explanation, why }, await recorded(found), sources.nowMs);
   } catch (error) {
     if (!isReason(error, 'NotFound')) throw error;

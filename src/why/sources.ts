@@ -7,6 +7,8 @@ import * as r from '../machinery/resources.ts';
 import { isReason, StatusError, unless } from '../machinery/status.ts';
 import type { Event, KubeObject, Node, Pod } from '../machinery/types.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
+import type { HostUse } from '../routing/hosts/host-uses.ts';
+import { HostIndex, sharedHostMessages } from '../routing/hosts/shared-hosts.ts';
 import type { NodeFailure, NodeProblem } from './explanation.ts';
 import { may, maySeeNodeImpact } from './rights.ts';
 
@@ -28,6 +30,8 @@ export interface SourcesOptions {
   failures?: (() => Promise<NodeFailure[]>) | undefined;
   /** If omitted, node problems are not reported. */
   nodeProblems?: (() => NodeProblem[]) | undefined;
+  /** The hosts of all namespaces. If omitted, shared hosts are not reported. */
+  hostUses?: (() => HostUse[]) | undefined;
   nowMs: number;
   signal: AbortSignal;
 }
@@ -117,6 +121,11 @@ export class Sources {
     const { nodeProblems, client, signal } = this.#options;
     const own = (nodeProblems?.() ?? []).filter(({ nodes }) => nodes === 'all' || nodes.includes(node));
     return own.length > 0 && (await may(client, { verb: 'list', resource: 'nodes' }, signal)) ? own : [];
+  }
+
+  /** Who else uses the hosts of an object that the caller has read. Its Events name the same objects. */
+  sharedHosts(object: KubeObject): string[] {
+    return sharedHostMessages(new HostIndex(this.#options.hostUses?.() ?? []).sharedBy(object));
   }
 
   /** The usage since `fromMs` of a pod that the caller has read. */

@@ -8,12 +8,13 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { Node, Service } from '../../machinery/types.ts';
+import { localNameAnnotation } from '../../routing/local-name.ts';
 import type { Executor } from '../host/types.ts';
 import { IpTool } from '../network/ip-tool.ts';
 import { linkTo } from '../network/neighbours.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
 import type { NameState, Publication, Publisher } from './types.ts';
-import { type LocalName, localNameAnnotation, namesOf, serviceNames } from './wanted.ts';
+import { type LocalName, namesOf, serviceNames } from './wanted.ts';
 
 /** Another node may still be releasing the name, so the first conflicts are not reported. */
 const againMs = [2_000, 5_000, 60_000, 600_000];

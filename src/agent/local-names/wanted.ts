@@ -5,18 +5,15 @@ import { isReady } from '../../machinery/conditions.ts';
 import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Node, Service } from '../../machinery/types.ts';
 import type { RouteOutcome } from '../../routing/gateway/attachment.ts';
+import { localNameOf } from '../../routing/local-name.ts';
 import { announcerOf } from '../services/announced.ts';
 import type { NameWithAddresses } from './types.ts';
-
-/** Gives a service of type LoadBalancer a name, such as `music` or `music.local`. */
-export const localNameAnnotation = 'kontiki.io/local-name';
 
 export interface LocalName extends NameWithAddresses {
   /** The object that requests the name. */
   about: KubeObject;
 }
 
-const suffix = '.local';
 const form = /^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)+local$/;
 
 function named(host: string | undefined, about: KubeObject, addresses: readonly (string | undefined)[]): LocalName[] {
@@ -44,10 +41,8 @@ export function routedNames(ingresses: readonly Ingress[], routes: readonly Rout
 
 export function serviceNames(services: readonly Service[]): LocalName[] {
   return services.flatMap((service) => {
-    const requested = service.metadata.annotations?.[localNameAnnotation]?.trim();
-    if (!requested) return [];
     const addresses = (service.status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
-    return named(requested.endsWith(suffix) ? requested : `${requested}${suffix}`, service, addresses);
+    return named(localNameOf(service), service, addresses);
   });
 }
 

@@ -7,6 +7,7 @@ import * as r from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { EndpointSlice, KubeObject, Secret } from '../../machinery/types.ts';
+import { GatewayObjects } from '../../routing/gateway/objects.ts';
 import {
   ingressController as controllerName,
   isServed,
@@ -17,6 +18,7 @@ import {
 } from '../../routing/ingress/classes.ts';
 import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
 import { KongObjects } from '../../routing/kong/objects.ts';
+import { localNameOf } from '../../routing/local-name.ts';
 import type { RoutingProblem } from '../../routing/problems.ts';
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
@@ -26,11 +28,16 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
 import { type Entries, entriesFor, portProblem, portsOf, problemsOf } from './plan.ts';
+import { SharedHostEvents } from './shared-host-events.ts';
 
 /** Special key: recompute the serving nodes. */
 const nodesKey = 'machines';
 /** Special key for all IngressRoutes, which are reported together. */
 const routesKey = 'routes';
+/** Special key: report the hosts that several namespaces use. */
+const hostsKey = 'hosts';
+/** That reads all objects with hosts, so changes are batched. */
+const hostsDelayMs = 500;
 const hostIndex = 'host';
 const serviceIndex = 'service';
 const namingIndex = 'names-traefik-objects';
@@ -50,6 +57,9 @@ export function ingressController(context: ControllerContext): Controller {
   let uidsOfRoutes: string[] = [];
   const traefik = new TraefikObjects({ ...context, onChange: () => addAll() });
   const kong = new KongObjects({ ...context, onChange: () => addAll() });
+  const checkHosts = () => queue.addAfter(hostsKey, hostsDelayMs);
+  const gateways = new GatewayObjects({ ...context, onChange: checkHosts });
+  const sharedHosts = new SharedHostEvents(recorder);
   const serviceIn = (namespace: string, name: string) => services.get(namespace, name);
   const slicesOf = (namespace: string, name: string) => slices.byIndex(writtenIndex, `${namespace}/${name}`);
   const controller = queueController(context, {
@@ -60,6 +70,7 @@ export function ingressController(context: ControllerContext): Controller {
     start: (signal) => {
       void traefik.start(signal);
       void kong.start(signal);
+      void gateways.start(signal);
     },
   });
   const { queue } = controller;
@@ -68,6 +79,7 @@ export function ingressController(context: ControllerContext): Controller {
   const addAll = () => {
     for (const ingress of ingresses.list()) queue.add(keyOf(ingress));
     queue.add(routesKey);
+    checkHosts();
   };
   ingresses.addIndex(hostIndex, hostsOf);
   ingresses.addIndex(serviceIndex, servicesOf);
@@ -78,6 +90,7 @@ export function ingressController(context: ControllerContext): Controller {
     // Other Ingresses with the same host may gain or lose paths.
     for (const host of hostsOf(object)) for (const one of ingresses.byIndex(hostIndex, host)) queue.add(keyOf(one));
     queue.add(keyOf(object));
+    checkHosts();
   });
   const syncNodes = () => {
     const ours = classes.list().filter(({ spec }) => spec?.controller === controllerName);
@@ -96,6 +109,7 @@ export function ingressController(context: ControllerContext): Controller {
   services.onChange(({ object }) => {
     for (const ingress of ingresses.byIndex(serviceIndex, keyOf(object))) queue.add(keyOf(ingress));
     if (traefik.view.routes.length > 0) queue.add(routesKey);
+    if (localNameOf(object)) checkHosts();
   });
   slices.addIndex(writtenIndex, writtenFor);
   slices.onChange(({ object }) => {
@@ -107,6 +121,7 @@ export function ingressController(context: ControllerContext): Controller {
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     if (key === nodesKey) return syncNodes();
+    if (key === hostsKey) return reportHosts();
     if (key === routesKey) return reportRoutes(signal);
     const { namespace, name } = splitKey(key);
     const ingress = ingresses.get(namespace, name);
@@ -146,6 +161,16 @@ export function ingressController(context: ControllerContext): Controller {
       if (!before.includes(message)) recorder.record(object, 'Warning', reason, message);
     const messages = problems.map(({ message }) => message);
     reported.set(uid, messages);
+  }
+
+  function reportHosts(): void {
+    sharedHosts.report({
+      classes: classes.list(),
+      ingresses: ingresses.list(),
+      ingressRoutes: traefik.view.routes,
+      services: services.list(),
+      gateways: gateways.view,
+    });
   }
 
   async function reportRoutes(signal: AbortSignal): Promise<void> {

@@ -94,4 +94,16 @@ test('an Ingress reports when the endpoints of its service belong to a port of a
     );
   }));
 
+test('both namespaces get an Event when they share a host', () =>
+  withControllers(async ({ client, check }) => {
+    for (const namespace of ['default', 'kube-public']) {
+      await client.create(r.ingresses, { metadata: { name: 'web' }, spec: { rules: [{ host: 'a.test' }] } }, { namespace });
+    }
+
+    const events = async () => (await client.list(r.events)).items.filter(({ reason }) => reason === 'HostShared');
+    await check(async () => (await events()).length === 2, 'both are notified');
+    const ofFirst = (await events()).find(({ metadata }) => metadata.namespace === 'default');
+    assert.match(ofFirst?.message ?? '', 'kube-public/web');
+  }));
+
 test.run();

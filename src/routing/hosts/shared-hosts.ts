@@ -1,0 +1,98 @@
+/**
+ * Finds hosts that several namespaces use. Age does not decide who owns a host, since an old object can be edited: the owner
+ * is whoever has the host when another namespace adds it. Pure.
+ */
+import type { KubeObject } from '../../machinery/types.ts';
+import { isWithin } from '../ingress/clients.ts';
+import type { HostUse } from './host-uses.ts';
+
+export interface SharedHost {
+  own: HostUse;
+  /** In another namespace. */
+  other: HostUse;
+}
+
+const namespaceOf = ({ object }: HostUse) => object.metadata.namespace;
+const isWildcard = ({ host }: HostUse) => host.startsWith('*');
+
+/** Traefik's default priority of the shortest rule for a host is this plus the host's length. */
+const hostRuleLength = 'Host(``)'.length;
+
+function covers(wide: HostUse, { host }: HostUse): boolean {
+  if (wide.host === '*') return host !== '*' && (wide.priority ?? 0) >= host.length + hostRuleLength;
+  if (wide.host.startsWith('**.')) return host.endsWith(wide.host.slice(2));
+  return isWithin(host, wide.host);
+}
+
+function competes(a: HostUse, b: HostUse): boolean {
+  if (namespaceOf(a) === namespaceOf(b)) return false;
+  // The Gateway's owner has chosen which namespaces share its listeners.
+  if (a.gateway !== undefined && a.gateway === b.gateway) return false;
+  return covers(a, b) || covers(b, a);
+}
+
+/** Pairs each of `uses` with those of `all` that compete with it. */
+function sharedHosts(uses: readonly HostUse[], all: readonly HostUse[]): SharedHost[] {
+  return uses.flatMap((own) => all.filter((other) => competes(own, other)).map((other) => ({ own, other })));
+}
+
+export class HostIndex {
+  readonly #all: readonly HostUse[];
+  readonly #wildcards: readonly HostUse[];
+  readonly #byHost: Map<string, HostUse[]>;
+  readonly #byUid: Map<string | undefined, HostUse[]>;
+
+  constructor(uses: readonly HostUse[]) {
+    this.#all = uses;
+    this.#wildcards = uses.filter(isWildcard);
+    this.#byHost = Map.groupBy(uses, ({ host }) => host);
+    this.#byUid = Map.groupBy(uses, ({ object }) => object.metadata.uid);
+  }
+
+  get objects(): KubeObject[] {
+    return [...new Set(this.#all.map(({ object }) => object))];
+  }
+
+  sharedBy({ metadata }: KubeObject): SharedHost[] {
+    return (this.#byUid.get(metadata.uid) ?? []).flatMap((own) => {
+      const candidates = isWildcard(own) ? this.#all : [...(this.#byHost.get(own.host) ?? []), ...this.#wildcards];
+      return sharedHosts([own], candidates);
+    });
+  }
+}
+
+/** Solvers and rules for all hosts own nothing, or they would lock out the real owner. */
+const isOwner = ({ host, isSolver }: HostUse) => host !== '*' && !isSolver;
+
+/** The hosts that a write adds to a namespace, although another namespace owns them. */
+export function takenHosts(before: readonly HostUse[], after: readonly HostUse[]): SharedHost[] {
+  const held = Map.groupBy(before, (use) => `${namespaceOf(use)} ${use.host}`);
+  const isSameUse = (earlier: HostUse, use: HostUse) =>
+    earlier.gateway === use.gateway &&
+    (use.host !== '*' || earlier.priority === use.priority) &&
+    (!earlier.isSolver || earlier.object === use.object);
+  const added = after.filter((use) => !held.get(`${namespaceOf(use)} ${use.host}`)?.some((earlier) => isSameUse(earlier, use)));
+
+  return sharedHosts(added, before.filter(isOwner));
+}
+
+/** Further messages about one object are only counted. */
+const messagesMax = 5;
+
+export function sharedHostMessages(shared: readonly SharedHost[]): string[] {
+  const messages = [...new Set(shared.map(sharedHostMessage))].sort();
+  if (messages.length <= messagesMax) return messages;
+  return [...messages.slice(0, messagesMax), `Other namespaces use its hosts ${messages.length - messagesMax} more times`];
+}
+
+function sharedHostMessage(shared: SharedHost): string {
+  const { host, other } = namesOf(shared);
+  if (shared.other.isSolver) return `${other} answers an ACME challenge for host ${host}, so its namespace can get a certificate`;
+  return `Host ${host} is also used by ${other}. Each namespace can take the other's requests`;
+}
+
+/** Names the narrower of the two hosts, and the other namespace's object. */
+export function namesOf({ own, other }: SharedHost): { host: string; other: string } {
+  const { host } = covers(own, other) ? other : own;
+  return { host: host.replace('**', '*'), other: `${other.kind} ${namespaceOf(other)}/${other.object.metadata.name}` };
+}
