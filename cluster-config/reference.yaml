@@ -371,6 +371,14 @@ fencing:
   # keep running and do not fail over automatically, as in Kubernetes.
   #enabled: true
 
+# What the API server refuses, in addition to the checks of Kubernetes. Cluster setting.
+admission:
+  # What Compose services may get beyond their pod spec. New pods that need a permission which is not listed are refused, also
+  # for administrators.
+  #composePermissions: [devices, hostFiles, sysctls, users]
+  # What happens when an Ingress or route names a host that another namespace uses.
+  #sharedHosts: warn
+
 # Audit log of requests to this node's API server.
 audit:
   # Enables the audit log.

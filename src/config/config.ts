@@ -106,6 +106,7 @@ export interface NodeConfig {
   history: { keep: string; maxSizeMiB: number };
   volumes: { trashRetention: string };
   fencing: { enabled: boolean };
+  admission: { composePermissions: string[]; sharedHosts: 'warn' | 'refuse' };
   audit: {
     enabled: boolean;
     policyFile?: string;

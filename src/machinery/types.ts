@@ -105,6 +105,7 @@ export type Subject = Wire<k8s.RbacV1Subject>;
 export interface ClusterSettings extends KubeObject {
   /** For a missing section, the nodes' configuration files apply. */
   spec?: {
+    readonly admission?: object;
     readonly alerts?: object;
     readonly backup?: object;
     readonly api?: object;

@@ -2,6 +2,8 @@
  * Builds a container's OCI configuration (config.json, runtime-spec 1.0.2). Pure: all host facts are passed in. The defaults for
  * mounts, masked paths and capabilities are those of other container engines.
  */
+
+import { sysctlName } from '../../machinery/pods/sysctls.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 import type { Container, Pod } from '../../machinery/types.ts';
 import { pageSizeName } from '../host/huge-pages.ts';
@@ -10,7 +12,6 @@ import { idsPerNamespace } from '../host/user-namespaces.ts';
 import type { ProcessUser } from '../pod-facts/user.ts';
 import { containerCapabilities } from './capabilities.ts';
 import type { OciSeccomp } from './seccomp.ts';
-import { sysctlName } from './sysctls.ts';
 
 export interface OciMount {
   destination: string;

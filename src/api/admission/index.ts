@@ -6,12 +6,14 @@ import {
   certificateSubjectRestriction,
   clusterTrustBundleAttest,
 } from './certificates.ts';
+import { composePermissionCheck } from './compose-permissions.ts';
 import { defaultIngressClass } from './default-ingress-class.ts';
 import { defaultStorageClass } from './default-storage-class.ts';
 import { defaultTolerationSeconds } from './default-toleration-seconds.ts';
 import { deviceAdminAccess, deviceClaimStatus } from './device-claims.ts';
 import { deviceOwners } from './device-owners.ts';
 import { dialectWarnings } from './dialect-warnings.ts';
+import { hostOwners } from './host-owners.ts';
 import { limitRanger } from './limit-ranger.ts';
 import { namespaceLimits } from './namespace-limits.ts';
 import { nodeRestriction } from './node-restriction.ts';
@@ -59,6 +61,8 @@ const builtIn: readonly AdmissionPlugin[] = [
   defaultIngressClass,
   podTopologyLabels,
   podResize,
+  composePermissionCheck,
+  hostOwners,
   settingsWarnings,
   dialectWarnings,
 ];

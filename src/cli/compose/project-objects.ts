@@ -97,6 +97,9 @@ export async function applyAll(api: Api, converted: Converted, { stale, force, i
     changed.push(object);
     try {
       await dryRun(api, object, force);
+      // Creating a workload again may need a permission that updating it does not.
+      const isRemovedFirst = templateOf(object) && stale.some((one) => keyOf(one.object) === keyOf(object));
+      if (isRemovedFirst) await dryRun(api, renamed(object), false);
     } catch (error) {
       const isFixed = before && isReason(error, 'Invalid') && isReplaceable(before, object);
       if (isFixed && (await isAccepted(api, renamed(object)))) replaced.push({ resource: resourceOf(object), object: before });

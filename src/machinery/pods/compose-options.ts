@@ -1,6 +1,6 @@
 /**
  * Docker container options that a pod spec cannot express. `kontiki compose` writes them to an annotation for the agent. Anyone
- * may write annotations, so no option grants access to anything that admission does not see in the spec. Pure.
+ * may write annotations, so an option that gives more than the spec shows must be listed in compose-permissions.ts. Pure.
  */
 import { isObject, tryParse } from '../../lib/json.ts';
 import { ownProperty } from '../../lib/own-property.ts';

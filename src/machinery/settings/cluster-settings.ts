@@ -12,6 +12,7 @@ import { checkSchema, type JsonSchema, type Problem } from './schema-check.ts';
 
 export type ClusterSection = keyof NonNullable<ClusterSettings['spec']>;
 export const clusterSections: readonly ClusterSection[] = [
+  'admission',
   'alerts',
   'api',
   'backup',

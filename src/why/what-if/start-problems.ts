@@ -1,8 +1,9 @@
 /** Finds the new pods that would be scheduled but fail to start. */
-import { forbiddenSysctl } from '../../agent/runtime/sysctls.ts';
+
 import { errorMessage } from '../../lib/errors.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import { forbiddenSysctl } from '../../machinery/pods/sysctls.ts';
 import { quantityValue } from '../../machinery/quantity.ts';
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';

@@ -96,6 +96,16 @@ test('a volume that the pod may only read is not filled', async () => {
   assert.equal(await populate({ hostPath: { path: '/srv' } }, true), []);
 });
 
+test('a PVC that the pod may only read gets no anonymous volume', async () => {
+  const pod = {
+    metadata: { labels: { 'kontiki.io/compose-service': 'db' }, annotations: { 'kontiki.io/anonymous-volumes': 'holder' } },
+    spec: { volumes: [{ name: 'holder', persistentVolumeClaim: { claimName: 'data', readOnly: true } }] },
+  } as unknown as Pod;
+
+  await withAnonymousVolumes(contextOf(pod, join(directory, 'image'), []), { name: 'db' });
+  assert.equal(readdirSync(join(directory, 'holder')), []);
+});
+
 test('with a CRI runtime the volume is mounted, and an Event says that it starts empty', async () => {
   assert.equal((await start(undefined)).warnings, ['VolumeNotPopulated']);
 });

@@ -3,6 +3,7 @@
 import type { PortHolder } from '../../../machinery/network/host-ports.ts';
 import { matchesRequired } from '../../../machinery/pods/node-affinity.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
+import { forbiddenSysctl } from '../../../machinery/pods/sysctls.ts';
 import { toleratesAll } from '../../../machinery/pods/tolerations.ts';
 import type { Node, Pod } from '../../../machinery/types.ts';
 import { isCritical } from '../../eviction/rank.ts';
@@ -10,7 +11,6 @@ import type { PressureCondition } from '../../eviction/types.ts';
 import type { Ledger } from '../../pod-facts/ledger.ts';
 import { podRequests } from '../../pod-facts/needs.ts';
 import type { HostPorts } from '../../ports/host-ports.ts';
-import { forbiddenSysctl } from '../../runtime/sysctls.ts';
 import type { Refusal } from './refusal.ts';
 import { unsupported } from './unsupported.ts';
 

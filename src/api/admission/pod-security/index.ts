@@ -6,26 +6,17 @@
 
 import { sameJson } from '../../../machinery/same-json.ts';
 import { invalid } from '../../../machinery/status.ts';
-import type { KubeObject, Namespace, Pod, PodSpec, PodTemplateSpec } from '../../../machinery/types.ts';
+import type { KubeObject, Namespace, Pod, PodSpec } from '../../../machinery/types.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { storedList, storedObject } from '../../objects/lookups.ts';
 import { isAbout, refusal, warn } from '../lookups.ts';
+import { templateIn, templatePathOf } from '../pod-templates.ts';
 import type { AdmissionPlugin, AdmissionRequest } from '../types.ts';
 import { evaluate, withDetails } from './evaluate.ts';
 import { existingViolations } from './existing-pods.ts';
 import { everyContainer, type Subject } from './findings.ts';
 import { domain, formatStandard, isFree, type Policy, policyOf, type Standard, sameStandard, strictness } from './policy.ts';
 
-const templatePaths: Record<string, readonly string[]> = {
-  '/podtemplates': ['template'],
-  '/replicationcontrollers': ['spec', 'template'],
-  'apps/replicasets': ['spec', 'template'],
-  'apps/deployments': ['spec', 'template'],
-  'apps/statefulsets': ['spec', 'template'],
-  'apps/daemonsets': ['spec', 'template'],
-  'batch/jobs': ['spec', 'template'],
-  'batch/cronjobs': ['spec', 'jobTemplate', 'spec', 'template'],
-};
 /** Subresources of pods that change nothing that is checked. */
 const harmlessSubresources = new Set(['exec', 'attach', 'binding', 'eviction', 'log', 'portforward', 'proxy', 'status']);
 
@@ -46,11 +37,6 @@ function isPod({ operation, target: { resolved, subresource } }: AdmissionReques
   const { group, plural } = resolved.kind;
   if (group !== '' || plural !== 'pods' || harmlessSubresources.has(subresource ?? '')) return false;
   return operation === 'CREATE' || operation === 'UPDATE';
-}
-
-function templatePathOf(request: AdmissionRequest): readonly string[] | undefined {
-  const { group, plural } = request.target.resolved.kind;
-  return isAbout(request, group, plural, ['CREATE', 'UPDATE']) ? templatePaths[`${group}/${plural}`] : undefined;
 }
 
 function policyAround({ target }: AdmissionRequest, store: StoreReader): Policy {
@@ -79,9 +65,7 @@ const imagesOf = (spec: PodSpec) => everyContainer(spec).map(({ name, image }) =
 
 function admitWorkload(request: AdmissionRequest, { audit, warn }: Policy): void {
   if (isFree(audit) && isFree(warn)) return;
-  const path = templatePathOf(request) ?? [];
-  const at = (object: unknown, name: string) => (object as Record<string, unknown> | undefined)?.[name];
-  const template = path.reduce<unknown>(at, request.object as KubeObject) as PodTemplateSpec | undefined;
+  const template = templateIn(request, request.object);
   if (!template?.spec) return;
   const subject = { metadata: template.metadata ?? {}, spec: template.spec };
   noteOf(request, audit, subject);

@@ -55,7 +55,7 @@ export async function withAnonymousVolumes(context: AnonymousVolumesContext, con
   const holderName = isMain ? annotations[anonymousVolumesAnnotation] : composeOptionsOf(pod, container.name).anonymousVolumes;
   if (!isMain && holderName === undefined) return container;
   const volumes = pod.spec?.volumes ?? [];
-  const holder = volumes.find(({ name }) => name === holderName);
+  const holder = volumes.find(({ name, persistentVolumeClaim }) => name === holderName && !persistentVolumeClaim?.readOnly);
   const declared = container.volumeMounts ?? [];
   if (!image.config.volumes)
     warn('ImageVolumeNotKept', `${unreadable}; data in those paths may be lost when the container exits`);

@@ -1,6 +1,7 @@
 /** Checks a pod's sysctls: allowed are those that affect no other pod, and those that the administrator allows. Pure. */
-import { composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
-import type { Pod } from '../../machinery/types.ts';
+
+import type { Pod } from '../types.ts';
+import { composeServiceLabel } from './anonymous-volumes.ts';
 
 /** Namespaced, and without effect on other pods; the list is Kubernetes' (documentation "Using sysctls"). */
 const safe = [
@@ -26,6 +27,8 @@ export function sysctlName(given: string): string {
   return first === '/' ? given.replace(/[./]/g, (sign) => (sign === '/' ? '.' : '/')) : given;
 }
 
+export const isSafeSysctl = (given: string): boolean => safe.includes(sysctlName(given));
+
 /** The namespace that scopes the sysctl; undefined if it is host-wide. */
 function namespaceOf(name: string): 'ipc' | 'net' | undefined {
   if (name.startsWith('net.')) return 'net';
@@ -34,7 +37,7 @@ function namespaceOf(name: string): 'ipc' | 'net' | undefined {
 
 /** Why the pod may not use its sysctls. `allowed` lists additional names, or prefixes that end in `*`. */
 export function forbiddenSysctl({ metadata, spec }: Pod, allowed: readonly string[]): string | undefined {
-  // Docker allows every namespaced sysctl. They are in the spec, so Pod Security admission has judged them.
+  // Docker allows every namespaced sysctl. Admission has checked who may use this label so: see compose-permissions.ts.
   const isOfCompose = metadata.labels?.[composeServiceLabel] !== undefined;
   const isAllowed = (name: string) =>
     isOfCompose || [...safe, ...allowed].some((one) => (one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : name === one));
