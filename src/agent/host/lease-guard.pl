@@ -1,7 +1,7 @@
 # Fences pods that must never run twice when this node's lease expires and no agent stops them, since other nodes then start them.
 # `perl lease-guard.pl SOCKET AWAY PODS SECONDS ALONE`
 #   SOCKET   reports the remaining lease time
-#   AWAY     holds the end (wall time, ms) of the downtime announced by a clean daemon stop
+#   AWAY     AWAY.uptime holds the end (uptime, ms) of the downtime announced by a clean daemon stop
 #   PODS     is a directory with a file per pod that names its cgroup; a second line is added if any of its processes were killed
 #   SECONDS  the grace period after the lease is lost
 #   ALONE    while this file exists no other node can start anything, which is as good as a lease
@@ -10,12 +10,13 @@ use strict;
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
 
 my ($socket, $away, $pods_dir, $grace, $alone) = @ARGV;
+$away .= '.uptime';      # AWAY itself holds a wall time, which may step.
 my $poll_interval = 1;   # In seconds. A check also runs exactly when the lease expires.
 my $timeout = 1;         # Of a query. It never extends beyond the end of the lease.
 my $last_timeout = 0.1;  # Of the query at expiry: a frozen daemon accepts it, and never replies.
 my $first_lease = 4;     # No lease that an earlier guard knew of lasts longer.
 my $alone_lease = 3.8;   # From the last moment at which this node was the only voter.
-my $away_margin = 10;    # Other nodes' clocks may be ahead. A pod must stop here before they start it.
+my $away_margin = 10;    # A pod must stop here well before other nodes start it.
 
 my $connection;          # Stays open: accepting a connection costs the daemon more than a reply.
 my $was_gone = 0;        # Nobody listened on the socket: the daemon had exited.
@@ -118,7 +119,7 @@ for (;;) {
     $was_gone = 0;
   }
   my $expected = first_line($away);
-  my $is_away = $expected ne $returned_from && ($expected || 0) / 1000 - $away_margin > time;
+  my $is_away = $expected ne $returned_from && ($expected || 0) / 1000 - $away_margin > now();
   my $now = now();
   $until = $now + $alone_lease if $alone ne '' && -e $alone && $now + $alone_lease > $until;
   my $rest = $until + $grace - $now;

@@ -2,6 +2,8 @@
  * Stops pods that must not run twice when this node loses its lease (lease-watch.ts), and starts them only with a lease: other
  * nodes may start them as soon as this one counts as fenced.
  */
+
+import { assert } from '../../lib/assert.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 
 export interface LeaseGateOptions {
@@ -88,6 +90,7 @@ export class LeaseGate {
   #endAfter(ms: number): void {
     this.#timer?.cancel();
     const end = () => {
+      assert(!this.#held, 'pods are never fenced while they may start');
       this.#over = true;
       this.#pods?.leaseChanged();
     };

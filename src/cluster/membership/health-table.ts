@@ -57,7 +57,8 @@ export class HealthTable implements NodeHealth {
    */
   apiState(nodeName: string): 'lost' | 'restarts' | undefined {
     const view = this.#reported.get(nodeName);
-    const restart = this.#plannedRestartOf(nodeName, view?.incarnation);
+    const announced = this.#plannedRestartOf(nodeName, view?.incarnation);
+    const restart = announced?.seemsOver ? undefined : announced;
     if (view?.verdict === 'dead' && (!restart || isBack(view, restart))) return 'lost';
     return restart || (view && !view.agentReady) ? 'restarts' : undefined;
   }
@@ -78,11 +79,11 @@ export class HealthTable implements NodeHealth {
  */
 function withoutExpected(view: NodeHealthView, restart: PlannedRestart | undefined): NodeHealthView {
   if (!restart) return view;
-  if (view.verdict !== 'dead') return { ...view, agentReady: true };
+  if (view.verdict !== 'dead') return restart.seemsOver ? view : { ...view, agentReady: true };
   // Until it has a lease, its lease guard still lets its pods run (src/peer/downtime.ts).
   if (isBack(view, restart) && (view.isWitness || view.leaseMs !== 0)) return view;
   const { fenced: _fenced, fencedAtMs: _fencedAtMs, ...rest } = view;
-  return { ...rest, verdict: 'suspect', agentReady: true };
+  return restart.seemsOver ? rest : { ...rest, verdict: 'suspect', agentReady: true };
 }
 
 const isBack = ({ incarnation }: NodeHealthView, restart: PlannedRestart) =>

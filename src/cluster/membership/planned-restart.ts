@@ -4,9 +4,9 @@
  * a later one reports a lease in its heartbeats. So it needs no deletion, which might happen before the first heartbeat.
  */
 
-import type { Host } from '../../host/host.ts';
 import { decodeJson } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { type DowntimeHost, downtimeClocks } from '../../peer/downtime.ts';
 import { RecordSet } from '../../records/record.ts';
 import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
 
@@ -18,6 +18,8 @@ export interface PlannedRestart {
   untilMs: number;
   /** The incarnation that has stopped (see Identity). Undefined for a worker of an earlier version, which deletes the record itself. */
   incarnation?: number | undefined;
+  /** Not stored. Only wall clocks say that the restart is over, so the node may count as dead, but not yet as fenced. */
+  seemsOver?: true;
 }
 
 /** By node name. */
@@ -46,7 +48,9 @@ export function plannedRestartOf(
     isFresh: lastIncarnation !== undefined && lastIncarnation === restart.incarnation,
   };
   seen.set(record, first);
-  return (first.isFresh || restart.untilMs > clock.wallMs()) && nowMs - first.sinceMs < restartGraceMs ? restart : undefined;
+
+  if (nowMs - first.sinceMs >= restartGraceMs) return undefined;
+  return first.isFresh || restart.untilMs > clock.wallMs() ? restart : { ...restart, seemsOver: true };
 }
 
 export async function announceRestart(
@@ -62,14 +66,10 @@ export async function announceRestart(
  * Announces the stop, then records locally that this node's silence will not count as death. Until then, pods that must not run
  * twice may keep running (src/agent/host/lease-guard.pl). Returns the announcement's result.
  */
-export async function announceStop<T>(
-  file: string,
-  { clock, files }: Pick<Host, 'clock' | 'files'>,
-  announce: () => Promise<T>,
-): Promise<T> {
-  const untilMs = clock.wallMs() + restartGraceMs;
+export async function announceStop<T>(awayFile: string, host: DowntimeHost, announce: () => Promise<T>): Promise<T> {
+  const ends = downtimeClocks(host, awayFile).map(({ file, nowMs }) => ({ file, untilMs: nowMs() + restartGraceMs }));
   const answer = await announce();
-  files.write(file, String(untilMs));
+  for (const { file, untilMs } of ends) host.files.write(file, String(untilMs));
   return answer;
 }
 

@@ -1,10 +1,11 @@
-/** The real agent side of the lease guard, with a port of src/agent/host/lease-guard.pl. Keep the two in step. */
+/** The real agent side of the lease guard, with a port of src/agent/host/lease-guard.pl. Both pass test/support/lease-guard-cases.ts. */
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { LeaseGuard, type LeaseGuardOptions } from '../../../src/agent/host/lease-guard.ts';
 import { delay } from '../../../src/lib/clock.ts';
 import { tolerating } from '../../../src/lib/errors.ts';
+import { uptimeFileOf } from '../../../src/peer/downtime.ts';
 import type { SimHost, SimProcess } from '../kernel/index.ts';
 import { killedCode } from './containers.ts';
 import { nodeOf } from './node.ts';
@@ -39,7 +40,7 @@ async function guard(process: SimProcess, { leaseSocket, awayFile, aloneFile, st
   const { bootClock: clock, files } = process.host;
   const daemon = new LeaseConnection(process, leaseSocket);
   const isAlone = () => aloneFile !== undefined && files.exists(aloneFile);
-  const away = () => (files.exists(awayFile) ? files.read(awayFile)!.split('\n')[0]! : '');
+  const away = () => (files.exists(uptimeFileOf(awayFile)) ? files.read(uptimeFileOf(awayFile))! : '');
   let untilMs = clock.monotonicMs() + firstLeaseMs;
   let returnedFrom = '';
   for (;;) {
@@ -54,7 +55,7 @@ async function guard(process: SimProcess, { leaseSocket, awayFile, aloneFile, st
     const nowMs = clock.monotonicMs();
     if (isAlone()) untilMs = Math.max(untilMs, nowMs + aloneLeaseMs);
     const restMs = untilMs + stopAfterMs - nowMs;
-    const isAway = () => away() !== returnedFrom && Number(away()) - awayMarginMs > clock.wallMs();
+    const isAway = () => away() !== returnedFrom && Number(away()) - awayMarginMs > nowMs;
     if (restMs < 0 && !isAway()) fence(process, join(dataDir, 'leased'));
     await delay(clock, restMs < 0 ? pollMs / 2 : restMs < pollMs ? restMs + 10 : pollMs);
   }

@@ -8,14 +8,17 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createExecutor } from '../../../src/agent/host/executor.ts';
-import { LeaseGuard } from '../../../src/agent/host/lease-guard.ts';
+import { LeaseGuard, type LeaseGuardOptions } from '../../../src/agent/host/lease-guard.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
-import { linuxFiles } from '../../../src/host/linux/index.ts';
+import { linuxHost } from '../../../src/host/linux/index.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
-import { downtimeEnder } from '../../../src/peer/downtime.ts';
+import { downtimeEnder, uptimeFileOf } from '../../../src/peer/downtime.ts';
+import { beginGuardCase, type GuardCase, guardCases } from '../../support/lease-guard-cases.ts';
 import { until } from '../agent/support/lab.ts';
 
+const host = linuxHost();
+const uptimeMs = () => Math.round(host.bootClock.monotonicMs());
 let dir: string;
 let executor: Executor;
 let server: Server | undefined;
@@ -63,9 +66,10 @@ function podProcess(name: string): { child: ChildProcess; cgroup: string } {
   return { child, cgroup };
 }
 
-async function guardOf(aloneFile?: string): Promise<LeaseGuard> {
+async function guardOf(options: Partial<LeaseGuardOptions> = {}): Promise<LeaseGuard> {
   const guard = new LeaseGuard({
-    ...{ leaseSocket: join(dir, 'lease.sock'), awayFile: join(dir, 'away'), aloneFile, stopAfterMs: 0, dataDir: dir },
+    ...{ leaseSocket: join(dir, 'lease.sock'), awayFile: join(dir, 'away'), aloneFile: undefined, stopAfterMs: 0, dataDir: dir },
+    ...options,
     logger: silentLogger,
     executor: {
       ...executor,
@@ -110,7 +114,7 @@ test('while no other node can decide anything, pods keep running without a lease
   writeFileSync(aloneFile, '');
   const pod = podProcess('pod');
   const exited = once(pod.child, 'exit');
-  const guard = await guardOf(aloneFile);
+  const guard = await guardOf({ aloneFile });
   guard.guard('pod', pod.cgroup);
   await delay(systemClock, 4_300);
   assert.not.ok(ended(pod.child), 'it outlives the longest lease');
@@ -124,26 +128,26 @@ test('a daemon that was stopped openly has its pods go on as long as the others 
   const lease = await serveLease(() => 300);
   const pod = podProcess('pod');
   const exited = once(pod.child, 'exit');
-  const untilMs = systemClock.wallMs() + 13_000;
-  writeFileSync(join(dir, 'away'), String(untilMs));
+  const untilMs = uptimeMs() + 13_000;
+  writeFileSync(uptimeFileOf(join(dir, 'away')), String(untilMs));
   const guard = await guardOf();
   guard.guard('pod', pod.cgroup);
   await lease.asked();
   server?.close();
   await exited;
   assert.is(pod.child.signalCode, 'SIGKILL');
-  assert.ok(systemClock.wallMs() >= untilMs - 10_000, 'it outlives the lease, up to ten seconds before the others act');
+  assert.ok(uptimeMs() >= untilMs - 10_000, 'it outlives the lease, up to ten seconds before the others act');
 });
 
 test('a restart that the guard did not notice ends with the first lease', async () => {
   const lease = await serveLease(() => 300);
   const pod = podProcess('pod');
   const files = { awayFile: join(dir, 'away'), aloneFile: join(dir, 'alone') };
-  writeFileSync(files.awayFile, String(systemClock.wallMs() + 3_600_000));
+  writeFileSync(uptimeFileOf(files.awayFile), String(uptimeMs() + 3_600_000));
   const guard = await guardOf();
   guard.guard('pod', pod.cgroup);
   await lease.asked();
-  downtimeEnder({ clock: systemClock, files: linuxFiles }, files, silentLogger)(300);
+  downtimeEnder(host, files, silentLogger)(300);
   server?.close();
   server?.closeAllConnections();
   await until('the pod is stopped', () => ended(pod.child));
@@ -154,8 +158,8 @@ test('a daemon that is back is no longer expected to be silent', async () => {
   const lease = await serveLease(() => 300);
   const pod = podProcess('pod');
   const exited = once(pod.child, 'exit');
-  const untilMs = systemClock.wallMs() + 40_000;
-  writeFileSync(join(dir, 'away'), String(untilMs));
+  const untilMs = uptimeMs() + 40_000;
+  writeFileSync(uptimeFileOf(join(dir, 'away')), String(untilMs));
   const guard = await guardOf();
   guard.guard('pod', pod.cgroup);
   await lease.asked();
@@ -168,10 +172,7 @@ test('a daemon that is back is no longer expected to be silent', async () => {
   await again.asked();
   server?.close();
   await exited;
-  assert.ok(
-    systemClock.wallMs() < untilMs - 10_000,
-    'it is stopped with the lease, and not when the silence is no longer expected',
-  );
+  assert.ok(uptimeMs() < untilMs - 10_000, 'it is stopped with the lease, and not when the silence is no longer expected');
 });
 
 test('a node that stalls before the first response keeps its pods no longer than one lease', async () => {
@@ -204,6 +205,22 @@ test('a guard whose directory was force-removed still pauses between polls', asy
   await lease.asked();
   const pollsMax = (systemClock.monotonicMs() - startMs) / 250 + 2;
   assert.ok(polls <= pollsMax, `${polls} polls`);
+});
+
+test("the cases that the simulator's port passes too", async () => {
+  const run = async (given: GuardCase, index: number) => {
+    const { child, cgroup } = podProcess(`case-${index}`);
+    const { options, daemon, elapsedMs } = await beginGuardCase(host, cgroup, given);
+    try {
+      const guard = await guardOf(options);
+      guard.guard('pod', join(cgroup, 'container'));
+      await until(`the pod is killed: ${given.name}`, () => ended(child));
+      assert.ok(elapsedMs() >= given.killedMs[0], `killed too early: ${given.name}`);
+    } finally {
+      await daemon?.close();
+    }
+  };
+  await Promise.all(guardCases.map(run));
 });
 
 test.run();

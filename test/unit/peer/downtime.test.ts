@@ -15,8 +15,9 @@ function restarted(leftMs: number) {
     replace: (path: string, content: string) => void disk.set(path, content),
     remove: (path: string) => void disk.delete(path),
   } as Files;
-  const onLease = downtimeEnder({ clock, files }, { awayFile: 'away', aloneFile: 'alone' }, silentLogger);
-  return { disk, files, onLease, left: () => Number(disk.get('away')) - clock.wallMs() };
+  const onLease = downtimeEnder({ clock, bootClock: clock, files }, { awayFile: 'away', aloneFile: 'alone' }, silentLogger);
+  const uptimeLeft = () => Number(disk.get('away.uptime')) - clock.monotonicMs();
+  return { disk, files, onLease, uptimeLeft, left: () => Number(disk.get('away')) - clock.wallMs() };
 }
 
 test('the first lease shortens the downtime, and nothing prolongs it', () => {
@@ -54,7 +55,15 @@ test('on a full disk the file is removed', () => {
     throw new Error('ENOSPC');
   };
   onLease(4_000);
-  assert.not(disk.has('away'));
+  assert.equal([...disk.keys()], []);
+});
+
+test("an earlier release's downtime goes on by uptime, unless the clock has stepped back", () => {
+  const { onLease, uptimeLeft } = restarted(25_000);
+  assert.is(uptimeLeft(), 25_000);
+  onLease(4_000);
+  assert.is(uptimeLeft(), 12_000);
+  assert.not(restarted(3_600_000).disk.has('away.uptime'));
 });
 
 test.run();

@@ -45,6 +45,8 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const { queue } = controller;
   /** Volumes with an attachment being created. No other node may get them until the cache shows it. */
   const beginning = new Set<string>();
+  /** When each fenced node was first seen as such (monotonic time). */
+  const fencedSinceMs = new Map<string, number>();
   const begun = new OwnWrites(clock, attachments);
   attachments.addIndex(volumeIndex, ({ spec }) => [spec?.source?.persistentVolumeName ?? []].flat());
   const attachmentsOf = (volume: string) => attachments.byIndex(volumeIndex, volume);
@@ -78,7 +80,10 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
 
   /** A partitioned node releases its volumes without reporting it. */
   function start(): () => void {
-    return nodeHealth.onChange(({ nodeName }) => {
+    for (const { nodeName, fenced } of nodeHealth.list()) if (fenced) fencedSinceMs.set(nodeName, clock.monotonicMs());
+    return nodeHealth.onChange(({ nodeName, fenced }) => {
+      if (fenced) fencedSinceMs.set(nodeName, clock.monotonicMs());
+      else fencedSinceMs.delete(nodeName);
       for (const { spec } of attachments.list()) {
         if (spec?.nodeName === nodeName) queue.add(keyOf(nodeName, spec.source?.persistentVolumeName ?? ''));
       }
@@ -221,7 +226,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     if (!nodes.get(undefined, nodeName)) return false;
     const health = nodeHealth.get(nodeName);
     if (health?.verdict === 'dead') {
-      return !health.fenced || clock.wallMs() < (health.fencedAtMs ?? Number.POSITIVE_INFINITY) + releaseMs;
+      return !health.fenced || clock.monotonicMs() < (fencedSinceMs.get(nodeName) ?? Number.POSITIVE_INFINITY) + releaseMs;
     }
     const handle = handleOf(attachment);
     try {

@@ -88,6 +88,22 @@ test('a node whose clock is an hour behind is expected like others, but not beca
   assert.is(after('dead', 4), 'dead');
 });
 
+test('a leader that has never heard the node does not count it as fenced by the wall clock', async () => {
+  const clock = new ManualClock();
+  const behind = new ManualClock(clock.startMs - 3_600_000);
+  const { store } = await storeOfOne();
+  const table = new HealthTable((nodeName, received) => plannedRestartOf(store, nodeName, clock, received));
+  const judge = () => {
+    table.update([{ ...view('dead'), fenced: true }]);
+    return [table.get('a')?.verdict, table.get('a')?.fenced];
+  };
+
+  await announceRestart(store, { nodeName: 'a', incarnation: 4 }, behind, new AbortController().signal);
+  assert.equal(judge(), ['dead', undefined]);
+  await clock.advance(restartGraceMs);
+  assert.equal(judge(), ['dead', true]);
+});
+
 test('a restarting node itself reports when its API is up, and a dead one is lost to the API', () => {
   let announced: PlannedRestart | undefined;
   const table = new HealthTable(() => announced);

@@ -277,7 +277,8 @@ test('a partitioned node keeps its volumes until it has certainly released them'
     await storage.pod('second', 'db', 'two');
     await storage.clock.advance(60_000);
     assert.match(storage.attached().join(), '@id-one');
-    storage.health.set('one', 'dead', false, true, storage.clock.wallMs());
+    // As after a step of the wall clock.
+    storage.health.set('one', 'dead', false, true, storage.clock.wallMs() - 3_600_000);
     await storage.clock.advance(9_000);
     assert.match(storage.attached().join(), '@id-one');
     await storage.until(() => storage.attached().join().endsWith('@id-two'), 'it has moved');
