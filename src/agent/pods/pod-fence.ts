@@ -2,7 +2,14 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { exemptionOf, exemptionPatch, mayRunUnfenced, needsLease, ownPolicyOf } from '../../machinery/pods/lease-loss.ts';
+import {
+  exemptionOf,
+  exemptionPatch,
+  isExempt,
+  mayRunUnfenced,
+  needsLease,
+  ownPolicyOf,
+} from '../../machinery/pods/lease-loss.ts';
 import { pods } from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -33,6 +40,8 @@ export class PodFence {
   readonly #cgroupDir: () => Promise<string>;
   /** The policy that the lease guard and the pod's record have. Undefined: unknown. */
   #applied: string | undefined;
+  /** Whether this agent has last applied an exemption. */
+  #wasExempt = false;
   #isConfirming = false;
 
   constructor(context: PodContext, parts: FenceParts, cgroupDir: () => Promise<string>) {
@@ -43,7 +52,13 @@ export class PodFence {
     this.#applied = mayRunUnfenced(context.pod()) ? undefined : policyOf(context.pod());
   }
 
+  /** A node that is back may see a revocation before it has a lease. Nothing counts on fencing yet, so the pod keeps running. */
+  get #isRevocationPending(): boolean {
+    return this.#wasExempt && exemptionOf(this.#context.pod()) === 'Revoked';
+  }
+
   get #needsLease(): boolean {
+    if (this.#isRevocationPending) return false;
     const { driverVolumes, mirrors } = this.#parts;
     const pod = this.#context.pod();
     return needsLease(pod, driverVolumes.hasAttached(this.#context.uid) || mirrors?.isNeededBy(pod) === true);
@@ -75,7 +90,10 @@ export class PodFence {
     const { pod, record, save } = this.#context;
     while (this.#applied !== policyOf(pod())) {
       const cgroupDir = record.hadSandbox ? await this.#cgroupDir() : undefined;
+      if (this.#isRevocationPending && !this.#parts.gate.held) return;
+
       const policy = policyOf(pod());
+      this.#wasExempt = isExempt(pod());
       this.#applied = undefined;
       if (cgroupDir) this.sync(cgroupDir);
       await save();

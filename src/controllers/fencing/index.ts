@@ -5,10 +5,10 @@ import { exemptionOf, exemptionPatch, mayRunUnfenced, runsAtMostOnce } from '../
 import * as r from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
+import { isAttachedExclusively } from '../../machinery/volumes/exclusive-attachment.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { driverVolumeOf, isShared } from '../csi/attacher/plan.ts';
 import { isFinished } from '../pod-state.ts';
 import { objectController } from '../queue-controller.ts';
 import { NodeTies } from './node-ties.ts';
@@ -40,9 +40,7 @@ export function fencingController(context: ControllerContext): Controller {
   }
 
   function isAttachable(volume: PersistentVolume): boolean {
-    if (replicaRecordOf(volume)) return true;
-    if (!driverVolumeOf(volume) || isShared(volume)) return false;
-    return drivers.get(undefined, volume.spec?.csi?.driver ?? '')?.spec.attachRequired !== false;
+    return replicaRecordOf(volume) !== undefined || isAttachedExclusively(volume, drivers.list());
   }
 
   return controller;

@@ -20,6 +20,11 @@ export const exemptionOf = ({ metadata }: PodMetadata) => metadata.annotations?.
 /** The pod's node may run it without a lease, so nothing may replace it on the assumption that it was fenced. */
 export const mayRunUnfenced = (pod: PodMetadata): boolean => exemptionOf(pod) !== undefined;
 
+export const isExempt = (pod: PodMetadata): boolean => mayRunUnfenced(pod) && exemptionOf(pod) !== 'Revoked';
+
+/** Another node could run the pod, but it does not fail over, because it may not be fenced. */
+export const lacksFencing = (pod: PodMetadata): boolean => mayRunUnfenced(pod) && exemptionOf(pod) !== 'TiedToNode';
+
 /** The policy that the pod's author has chosen. */
 export function ownPolicyOf(pod: PodMetadata): 'Stop' | 'Keep' | undefined {
   const policy = pod.metadata.annotations?.[leaseLossAnnotation];
@@ -36,8 +41,7 @@ export function runsAtMostOnce(pod: PodMetadata, hasAttached = false): boolean {
 
 /** Whether a node that has seen this version of the pod fences it. */
 export function needsLease(pod: PodMetadata, hasAttached = false): boolean {
-  const isExempt = mayRunUnfenced(pod) && exemptionOf(pod) !== 'Revoked';
-  return !isExempt && runsAtMostOnce(pod, hasAttached);
+  return !isExempt(pod) && runsAtMostOnce(pod, hasAttached);
 }
 
 /**
