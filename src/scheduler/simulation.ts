@@ -2,6 +2,7 @@
 import { TimeSlicer } from '../lib/time-slicer.ts';
 import type { PersistentVolumeClaim, PodDisruptionBudget } from '../machinery/kind-types.ts';
 import { type Port, portKey, servicePorts } from '../machinery/network/host-ports.ts';
+import { lacksFencing } from '../machinery/pods/lease-loss.ts';
 import { toleratedSeconds, unreachableTaint } from '../machinery/pods/tolerations.ts';
 import * as r from '../machinery/resources.ts';
 import type { KubeObject, Node, Pod, Service, Taint } from '../machinery/types.ts';
@@ -91,7 +92,8 @@ export class SchedulingSimulation {
   /** The node fails, and stays down until its pods have left. */
   async failing(node: Node): Promise<Outcome & { staying: readonly Pod[] }> {
     const { name } = node.metadata;
-    const stays = (pod: Pod) => toleratedSeconds(pod.spec?.tolerations, unreachableTaint) === Number.POSITIVE_INFINITY;
+    const stays = (pod: Pod) =>
+      lacksFencing(pod) || toleratedSeconds(pod.spec?.tolerations, unreachableTaint) === Number.POSITIVE_INFINITY;
     const pods = this.podsOn(name);
     const leaving = pods.filter((pod) => !stays(pod));
     const after = withTaints(node, { ...unreachableTaint, effect: 'NoSchedule' }, unreachableTaint);

@@ -1,5 +1,5 @@
 /** Explains why a pod has ended, or is stuck terminating. */
-import { needsLease } from '../../machinery/pods/lease-loss.ts';
+import { mayRunUnfenced, needsLease } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { durationText, listed, withoutPeriod } from '../../machinery/words.ts';
 import { exitText } from '../decision-text.ts';
@@ -11,6 +11,10 @@ export function leaving(pod: Pod, lost: boolean, nowMs: number): Explanation {
   const { finalizers = [], deletionTimestamp, deletionGracePeriodSeconds = 0 } = metadata;
   if (lost) {
     const why = `its node ${spec?.nodeName} is unreachable, so it is unknown whether the pod has stopped`;
+    if (mayRunUnfenced(pod)) {
+      const taint = `kubectl taint node ${spec?.nodeName} node.kubernetes.io/out-of-service:NoExecute`;
+      return { state, why: [why], cures: [`bring the node back online, or power it off and run: ${taint}`] };
+    }
     if (needsLease(pod))
       return {
         state,

@@ -5,7 +5,8 @@ import { TimeSlicer } from '../../lib/time-slicer.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { keyOf } from '../../machinery/client/informer-cache.ts';
 import { isReady } from '../../machinery/conditions.ts';
-import type { PersistentVolume, PodDisruptionBudget } from '../../machinery/kind-types.ts';
+import type { CsiDriver, PersistentVolume, PodDisruptionBudget } from '../../machinery/kind-types.ts';
+import { lacksFencing } from '../../machinery/pods/lease-loss.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { isReachable } from '../../machinery/volumes/binding.ts';
@@ -18,6 +19,7 @@ import { placementMessage } from '../../scheduler/placement-messages.ts';
 import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/simulation.ts';
 import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../../scheduler/trial.ts';
 import type { NodeFailure } from '../explanation.ts';
+import { stoppedWithoutQuorum } from './quorum-loss.ts';
 
 export interface Voter {
   name: string;
@@ -38,6 +40,7 @@ export interface ClusterSnapshot {
   /** Volumes by the only node that can reach them. */
   volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
   allVolumes: readonly PersistentVolume[];
+  drivers: readonly CsiDriver[];
   /** The nodes with ready pods of each workload. */
   readyNodes: ReadonlyMap<string, ReadonlySet<string>>;
 }
@@ -50,6 +53,7 @@ export async function readCluster({ voters, client, ...options }: NodesOptions, 
     voting: await voters(),
     volumes: Map.groupBy(volumes, (volume) => onlyNodeOf(volume, simulation.nodes)),
     allVolumes: volumes,
+    drivers: (await client().list(r.csiDrivers, { signal })).items,
     readyNodes: await readyNodesByWorkload(simulation, options.clock),
   };
 }
@@ -120,17 +124,21 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
     (pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && readyNodes.get(workloadOf(pod))?.has(name),
   );
   const down = leaving.filter((pod) => readyNodes.get(workloadOf(pod))?.size === 1);
-  const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
   const back = isDown ? 'the node recovers' : 'the node is uncordoned';
   const effects = [
     ...majority,
+    ...(majority.length > 0 ? effectsOnSurvivors(name, known) : []),
     ...(blockers.length > 0 ? [`the drain would wait for a replica on another node: ${lastReplicaText(name, blockers)}`] : []),
     ...describePods(
       crowded.map(({ pod }) => pod),
       `could not be scheduled on another node: ${crowded[0] && placementMessage(crowded[0].decision).why}`,
     ),
     ...describePods(forDisk, `would be down until ${back}, because of local volumes on it`),
-    ...describePods(staying ?? [], 'would be down until the node recovers, because of tolerations for an unreachable node'),
+    ...describePods(staying?.filter(lacksFencing) ?? [], 'would be down until the node recovers: no failover without fencing'),
+    ...describePods(
+      staying?.filter((pod) => !lacksFencing(pod)) ?? [],
+      'would be down until the node recovers, because of tolerations for an unreachable node',
+    ),
     ...[...Map.groupBy(kept, ({ budgets }) => whyKept(budgets))].flatMap(([why, held]) =>
       describePods(
         held.map(({ pod }) => pod),
@@ -157,13 +165,33 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   };
 }
 
+const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+
+/** The pods on other nodes that stop if the quorum is lost with this node. */
+export function stoppedOnSurvivors(failed: string, { rehearsal, allVolumes, drivers }: ClusterSnapshot) {
+  const nodes = rehearsal.nodes
+    .filter(isReady)
+    .map(({ metadata }) => metadata.name)
+    .filter((name) => name !== failed);
+  const pods = nodes.flatMap((name) => rehearsal.podsOn(name)).filter(({ metadata }) => !metadata.deletionTimestamp);
+  return stoppedWithoutQuorum({ nodes: new Set(nodes), pods }, allVolumes, drivers);
+}
+
+function effectsOnSurvivors(failed: string, known: ClusterSnapshot): string[] {
+  const { fenced, blocked } = stoppedOnSurvivors(failed, known);
+  return [
+    ...describePods(fenced, 'would be stopped on the other nodes (fenced) until the quorum is back'),
+    ...describePods(blocked, 'could not write to replicated volumes until the quorum is back'),
+  ];
+}
+
 function whyKept(budgets: readonly PodDisruptionBudget[]): string {
   const names = listed(budgets.map(keyOf));
   if (budgets.length > 1) return `a pod that matches several PodDisruptionBudgets cannot be evicted: ${names}`;
   return `PodDisruptionBudget ${names} allows no more disruptions`;
 }
 
-function lostMajority(name: string, voting: readonly Voter[]): string[] {
+export function lostMajority(name: string, voting: readonly Voter[]): string[] {
   if (!voting.some((voter) => voter.name === name)) return [];
   const needed = Math.floor(voting.length / 2) + 1;
   const left = voting.filter((voter) => voter.lives && voter.name !== name).length;

@@ -1,5 +1,6 @@
 /** The answer of `kontiki what-if`: each pod's outcome, as data and as text. */
 import { fixText } from '../../machinery/hints.ts';
+import { lacksFencing } from '../../machinery/pods/lease-loss.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { counted, listed } from '../../machinery/words.ts';
 import { placementMessage } from '../../scheduler/placement-messages.ts';
@@ -49,24 +50,36 @@ export function effectsOnNew(outcome: Outcome, pods: readonly Pod[]): { effects:
   return { effects, cures: [...new Set(outcome.homeless.flatMap(({ decision }) => placementMessage(decision).cures))] };
 }
 
+const identityOf = ({ metadata, spec }: Pod) => ({
+  pod: `${metadata.namespace}/${metadata.name}`,
+  ...(spec?.nodeName && { from: spec.nodeName }),
+});
+
+export const waitingOutcomes = (pods: readonly Pod[], why: string): PodOutcome[] =>
+  pods.map((pod) => ({ ...identityOf(pod), fate: 'waits', why }));
+
 export function podOutcomesOf(
   { moved, homeless, gone, kept, staying = [], held = [] }: Outcome & { staying?: readonly Pod[]; held?: readonly Pod[] },
   delayOf: (pod: Pod) => number,
 ): PodOutcome[] {
-  const of = ({ metadata, spec }: Pod) => ({
-    pod: `${metadata.namespace}/${metadata.name}`,
-    ...(spec?.nodeName && { from: spec.nodeName }),
-  });
   return [
-    ...homeless.map(({ pod, decision }) => ({ ...of(pod), fate: 'waits' as const, why: placementMessage(decision).why })),
+    ...homeless.map(({ pod, decision }) => ({ ...identityOf(pod), fate: 'waits' as const, why: placementMessage(decision).why })),
     ...kept.map(({ pod, budgets }) => {
       const names = budgets.map(({ metadata }) => metadata.name);
-      return { ...of(pod), fate: 'stays' as const, why: `PodDisruptionBudget ${listed(names)}` };
+      return { ...identityOf(pod), fate: 'stays' as const, why: `PodDisruptionBudget ${listed(names)}` };
     }),
-    ...held.map((pod) => ({ ...of(pod), fate: 'stays' as const, why: 'its node has the last in-sync replica of its volume' })),
-    ...staying.map((pod) => ({ ...of(pod), fate: 'stays' as const, why: 'it tolerates an unreachable node' })),
-    ...gone.map((pod) => ({ ...of(pod), fate: 'ends' as const, why: 'no controller recreates it' })),
-    ...moved.map(({ pod, node }) => ({ ...of(pod), fate: 'moves' as const, to: node, afterSeconds: delayOf(pod) })),
+    ...held.map((pod) => ({
+      ...identityOf(pod),
+      fate: 'stays' as const,
+      why: 'its node has the last in-sync replica of its volume',
+    })),
+    ...staying.map((pod) => ({
+      ...identityOf(pod),
+      fate: 'stays' as const,
+      why: lacksFencing(pod) ? 'it is not fenced' : 'it tolerates an unreachable node',
+    })),
+    ...gone.map((pod) => ({ ...identityOf(pod), fate: 'ends' as const, why: 'no controller recreates it' })),
+    ...moved.map(({ pod, node }) => ({ ...identityOf(pod), fate: 'moves' as const, to: node, afterSeconds: delayOf(pod) })),
   ];
 }
 

@@ -12,9 +12,9 @@ import { limitConcurrency, type Question } from '../concurrency-limit.ts';
 import { objectAsked } from '../question.ts';
 import { requireNodeImpactAccess } from '../rights.ts';
 import { newPods } from './new-pods.ts';
-import { effectsOf, heldByReplicas, type NodesOptions, readCluster } from './node-effects.ts';
+import { effectsOf, heldByReplicas, lostMajority, type NodesOptions, readCluster, stoppedOnSurvivors } from './node-effects.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
-import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
+import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer, waitingOutcomes } from './what-if-answer.ts';
 
 export interface WhatIfOptions extends NodesOptions, StartOptions {
   /** When a silent node counts as dead. */
@@ -59,8 +59,18 @@ async function nodeChange(
     .filter(({ pod }) => !forDisk.includes(pod))
     .flatMap(({ decision }) => placementMessage(decision).cures);
   const about = `If ${name} ${fails ? 'failed' : 'were drained'} now`;
-  const found = { about, effects, harm, pods: podOutcomesOf({ ...outcome, held }, delayOf), cures: [...new Set(fixes)] };
-  return { ...found, text: textOf(found, outcome, delayOf) };
+
+  const losesQuorum = fails && lostMajority(name, known.voting).length > 0;
+  const shown = { ...outcome, held, moved: losesQuorum ? [] : outcome.moved };
+  const pods = podOutcomesOf(shown, delayOf);
+  if (losesQuorum) {
+    const unscheduled = outcome.moved.map(({ pod }) => pod).filter(({ spec }) => spec?.nodeName === name);
+    pods.push(...waitingOutcomes(unscheduled, 'nothing is scheduled without a quorum'));
+    pods.push(...waitingOutcomes(stoppedOnSurvivors(name, known).fenced, 'it is fenced until the quorum is back'));
+  }
+
+  const found = { about, effects, harm, pods, cures: [...new Set(fixes)] };
+  return { ...found, text: textOf(found, shown, delayOf) };
 }
 
 const scalable: readonly r.Resource[] = [r.deployments, r.statefulSets, r.replicaSets];

@@ -6,6 +6,7 @@ import { systemClock } from '../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import type { Client } from '../../../../src/machinery/client/client.ts';
+import { type Exemption, exemptionPatch } from '../../../../src/machinery/pods/lease-loss.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { isReason } from '../../../../src/machinery/status.ts';
 import { bindCompleted } from '../../../../src/machinery/volumes/binding.ts';
@@ -15,7 +16,11 @@ import { MemoryClient } from '../../machinery/client/memory-client.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 
 /** `allowed`: whether the caller may read the objects that answers name. */
-async function ask(change: string, of: string, { allowed = true, more = async (_: MemoryClient) => {} } = {}) {
+async function ask(
+  change: string,
+  of: string,
+  { allowed = true, voters = ['a', 'b'], more = async (_: MemoryClient) => {} } = {},
+) {
   const client = new MemoryClient({ clock: systemClock, random: seededRandom(1) });
   for (const name of ['a', 'b', 'c']) await client.create(r.nodes, nodeNamed(name));
   const pod = (app: string, nodeName: string, cpu: string, kind = 'ReplicaSet') => {
@@ -48,7 +53,7 @@ async function ask(change: string, of: string, { allowed = true, more = async (_
   const answer = whatIf({
     ...{ clock: systemClock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] },
     client: () => client,
-    voters: async () => ['a', 'b'].map((name) => ({ name, lives: true })),
+    voters: async () => voters.map((name) => ({ name, lives: true })),
     deadAfterMs: 2_500,
     fencedAfterMs: 4_000,
   });
@@ -57,12 +62,11 @@ async function ask(change: string, of: string, { allowed = true, more = async (_
   return answer({ query, client: asker, signal: new AbortController().signal });
 }
 
-test('a node fails: quorum, which pods wait and why, and where and when the others start', async () => {
-  const { text, pods, harm, cures } = await ask('fails', 'a');
-  assert.is(harm, 'all');
-  const [about, majority, crowded, gone, down, ...rest] = text.split('\n');
+test('a node fails: which pods wait and why, and where and when the others start', async () => {
+  const { text, pods, harm, cures } = await ask('fails', 'a', { voters: ['a', 'b', 'c'] });
+  assert.is(harm, 'some');
+  const [about, crowded, gone, down, ...rest] = text.split('\n');
   assert.is(about, 'If a failed now:');
-  assert.match(majority ?? '', /^ {2}quorum would be lost, .* 1 of 2 voters would remain, 2 are needed$/);
   assert.match(crowded ?? '', /^ {2}shop\/big could not be scheduled on another node: 2 nodes checked: all lack cpu/);
   assert.match(gone ?? '', /^ {2}shop\/alone would not be recreated: no controller$/);
   assert.match(down ?? '', /^ {2}shop\/db would be down until rescheduled/);
@@ -71,6 +75,30 @@ test('a node fails: quorum, which pods wait and why, and where and when the othe
   assert.match(text, /\n {2}on [bc], after 5 s: shop\/web\n/);
   assert.ok(cures.length > 0 && text.includes(`To fix it: ${cures[0]}`));
   assert.equal(pods.map(({ fate, from }) => `${fate} ${from}`).sort(), ['ends a', 'moves a', 'moves a', 'waits a']);
+});
+
+const exempt = (exemption: Exemption) => async (client: MemoryClient) => {
+  const [pod] = (await client.list(r.pods, { labelSelector: 'app=db' })).items;
+  await client.patch(r.pods, pod!.metadata.name, 'merge', exemptionPatch(pod!, exemption), { namespace: 'shop' });
+};
+
+test('a lost quorum fences the stateful pods of other nodes, unless they are exempt, and no pod moves', async () => {
+  const { effects, harm, pods } = await ask('fails', 'b');
+  assert.is(harm, 'all');
+  assert.match(effects[0] ?? '', /^quorum would be lost, .* 1 of 2 voters would remain, 2 are needed$/);
+  assert.match(effects[1] ?? '', /^shop\/db would be stopped/);
+  assert.equal(pods.map(({ fate, from }) => `${fate} ${from}`).sort(), ['waits a', 'waits b', 'waits b']);
+
+  const tied = await ask('fails', 'b', { more: exempt('TiedToNode') });
+  assert.equal(
+    tied.pods.map(({ from }) => from),
+    ['b', 'b'],
+  );
+});
+
+test('without fencing, a stateful pod stays on its failed node', async () => {
+  const { pods } = await ask('fails', 'a', { voters: ['b'], more: exempt('FencingDisabled') });
+  assert.is(pods.find(({ pod }) => pod.startsWith('shop/db'))?.fate, 'stays');
 });
 
 test('a node is drained: budgets hold pods back, and quorum is kept', async () => {
