@@ -45,8 +45,8 @@ export const runningContainers = (world: World): RunningContainer[] =>
   [...world.hosts.values()].flatMap((host) => [...nodeOf(host).running.values()]);
 
 export function endContainers(host: SimHost): void {
-  for (const container of nodeOf(host).running.values()) container.exit(killedCode);
   nodeOf(host).resets++;
+  for (const container of nodeOf(host).running.values()) container.exit(killedCode);
 }
 
 export function startContainer(host: SimHost, { id, podUid, pod, container: given, spec }: CreateOptions): RunningContainer {

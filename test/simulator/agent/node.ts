@@ -27,6 +27,8 @@ export class NodeState {
   leaseGuard: SimProcess | undefined;
   /** A start of the pod network never ends. */
   isNetworkHung = false;
+  /** An operator has asked the host to power off. */
+  isShuttingDown = false;
   /** How often the node was reset or has left the cluster. */
   resets = 0;
 }

@@ -7,6 +7,7 @@ import { containerHooks, containerSpec, type RunningContainer, runningContainers
 import { pick } from '../cluster/cluster.ts';
 import type { SimHost } from '../kernel/index.ts';
 import { attempt, defineAspect, durationMs } from './aspect.ts';
+import { watchAvailability } from './invariants/availability.ts';
 import { watchContainers } from './invariants/containers.ts';
 import { watchSurplusPods } from './invariants/surplus-pods.ts';
 import { isLive } from './workload-objects.ts';
@@ -63,6 +64,7 @@ export const pods = defineAspect(weights, (cluster) => {
   const { state, world } = cluster;
   const forced = new Set<string>();
   const containerProblems = watchContainers(cluster, forced);
+  const availabilityProblems = watchAvailability(cluster);
   watchSurplusPods(cluster);
   const send: typeof cluster.request<unknown> = (random, request) => attempt(cluster.request(random, request));
   const anyPod = (random: Random) => pick(random, state.list(r.pods, namespace));
@@ -155,6 +157,7 @@ export const pods = defineAspect(weights, (cluster) => {
         ),
         ...(set && set.status?.readyReplicas !== slowReplicas ? [`StatefulSet ${namespace}/slow is not ready`] : []),
         ...containerProblems(),
+        ...availabilityProblems(),
       ];
     },
   };

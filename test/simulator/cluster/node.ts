@@ -5,6 +5,7 @@ import { startDaemon } from '../../../src/daemon/linux/daemon.ts';
 import { releaseLock } from '../../../src/data-dir/linux/lock.ts';
 import { errorCode, errorMessage } from '../../../src/lib/errors.ts';
 import '../../../src/transport/identity.ts';
+import { nodeOf } from '../agent/index.ts';
 import { current } from '../kernel/current.ts';
 import { SimHost, type SimProcess } from '../kernel/index.ts';
 import type { SimCluster } from './cluster.ts';
@@ -82,6 +83,7 @@ export class SimNode {
   async shutDownHost(): Promise<void> {
     const [daemon, running, { boots }] = [this.daemon, this.#running, this.host];
     if (!daemon || !running) return;
+    nodeOf(this.host).isShuttingDown = true;
     const ended = new Promise((resolve) => daemon.onEnd.add(resolve));
     this.#cluster.world.schedule(this.config.agent.shutdownGracePeriodSeconds * 1_000 + stopTimeoutMs, () => daemon.kill());
     void daemon.run(async () => {

@@ -20,6 +20,7 @@ import { type DataFile, numbersIn } from './volume-files.ts';
 
 const weights = {
   'volume: create': 1,
+  'volume: create local': 2,
   'volume: delete': 0.5,
   'volume: restart pod': 2,
   'volume: stop pod': 1,
@@ -98,9 +99,9 @@ export const volumes = defineAspect(weights, (cluster) => {
     world.schedule(checkEveryMs, checkDisks);
   }
 
-  async function create(random: Random): Promise<void> {
+  async function create(random: Random, storageClass?: string): Promise<void> {
     if (users.created === 0) checkDisks();
-    if (users.created - users.deleted.size < volumesMax) await users.create(random);
+    if (users.created - users.deleted.size < volumesMax) await users.create(random, storageClass);
   }
 
   /** Without a volume, the step creates one. */
@@ -194,6 +195,7 @@ export const volumes = defineAspect(weights, (cluster) => {
   return {
     actions: {
       'volume: create': create,
+      'volume: create local': (random) => create(random, 'local'),
       'volume: delete': withVolume((volume, random) => users.delete(random, claimOf(volume))),
       'volume: restart pod': withVolume((volume, random) => users.restart(random, claimOf(volume))),
       'volume: stop pod': withVolume(async (volume, random) => {

@@ -45,9 +45,9 @@ export class VolumeUsers {
   }
 
   /** A Deployment starts a second pod while the first one may still run on a lost node. */
-  async create(random: Random): Promise<void> {
+  async create(random: Random, storageClass?: string): Promise<void> {
     const name = `db-${++this.created}`;
-    const storageClassName = random.int(5) === 0 ? 'local' : 'mirrored';
+    const storageClassName = storageClass ?? (random.int(5) === 0 ? 'local' : 'mirrored');
     const kind = random.int(3) === 0 ? r.deployments : r.statefulSets;
     this.#cluster.note(`creates ${kind.resource}/${name} with a ${storageClassName} volume`);
     const metadata = { namespace, name };

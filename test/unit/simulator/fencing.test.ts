@@ -2,10 +2,13 @@
 import '../../simulator/kernel/index.ts';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withWanted } from '../../../src/cli/volumes/volume-replicas.ts';
 import { exemptionOf, leaseLossAnnotation } from '../../../src/machinery/pods/lease-loss.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import type { PodSpec } from '../../../src/machinery/types.ts';
+import { replicaRecordAnnotation, replicaRecordOf, replicaRecordText } from '../../../src/machinery/volumes/replica-record.ts';
 import { containerSpec, runningContainers } from '../../simulator/agent/index.ts';
+import { watchAvailability } from '../../simulator/aspects/invariants/availability.ts';
 import { watchContainers } from '../../simulator/aspects/invariants/containers.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
@@ -56,6 +59,7 @@ function story(name: string, run: (steps: ReturnType<typeof stepsOn>) => Promise
   test(name, () =>
     withCluster(3, (cluster) => {
       watchContainers(cluster, new Set());
+      watchAvailability(cluster);
       return run(stepsOn(cluster, cluster.nodes.find((node) => node !== cluster.leader)!));
     }),
   );
@@ -124,6 +128,18 @@ story('a pod that a second node comes to fit is fenced again, also without an ag
   assert.is(first.exitCode, undefined);
 
   agent().pause(outageMs);
+  isolate(cluster, node);
+  await failsOver('db');
+});
+
+story('a pod whose local volume gets a replica fails over', async ({ cluster, node, api, start, volume, failsOver }) => {
+  await start('db', await volume('db', 'local'));
+  const stored = () => cluster.state.list(r.persistentVolumes)[0]!;
+  const annotations = { [replicaRecordAnnotation]: replicaRecordText(withWanted(stored(), 2)!) };
+  await api.patch(r.persistentVolumes, stored().metadata.name, 'merge', { metadata: { annotations } });
+  await api.delete(r.pods, 'db-0', { namespace });
+  await eventually(cluster, () => replicaRecordOf(stored())?.current.length === 2);
+
   isolate(cluster, node);
   await failsOver('db');
 });
