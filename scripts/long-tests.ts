@@ -24,6 +24,7 @@ export const longTests: Record<string, LongTest> = {
     command: nodeScript('test/system/postgres/main.ts'),
     directory: 'test/system/postgres',
   },
+  'lost-quorum': { setup: [install('postgresql-15', 'curl'), build], command: nodeScript('test/system/postgres/lost-quorum.ts') },
   undelete: { setup: [install('postgresql-15'), build], command: nodeScript('test/system/postgres/undelete.ts') },
   applications: {
     setup: [install('debootstrap', 'skopeo', 'wireguard-tools', 'git', 'openssh-client', 'curl', 'openssl'), build],

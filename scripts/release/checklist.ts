@@ -47,6 +47,8 @@ export const checklist: readonly Step[] = [
   },
   { name: 'postgres', command: long('postgres --minutes 5 --seed $SEED') },
   { name: 'postgres-mirrored', command: long('postgres --minutes 5 --seed $SEED --class mirrored') },
+  { name: 'lost-quorum', command: long('lost-quorum') },
+  { name: 'lost-quorum-mirrored', command: long('lost-quorum --class mirrored') },
   { name: 'applications', command: long('applications --minutes 10') },
   { name: 's3', command: long('s3') },
   { name: 'years', command: long('years --seed $SEED'), timeoutHours: 24 },

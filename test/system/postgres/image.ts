@@ -13,6 +13,7 @@ cd /data
 if [ ! -d db ]; then
   rm -rf new
   initdb -D new -U postgres --auth=trust --no-locale --encoding=UTF8 --no-sync > /dev/null
+  echo 'host all all all trust' >> new/pg_hba.conf
   sync -f new
   mv new db
 fi
