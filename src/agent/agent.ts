@@ -112,6 +112,8 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       claimDrivers.onRegistered = tryAgain;
       claims.onReleased = tryAgain;
       await manager.start();
+      mirrors.hasQuorum = () => leaseGate.held && leaseWatch?.isFresh === true;
+      volumes.replicaLeases.onLoss = () => manager.leaseChanged();
       mirrors.onLost = (volume, failure) => void loseVolume(manager.all(), volume, failure, { logger, mountsBelow });
       watchesDone = Promise.all([watchesDone, mirrors.start(signal)]);
       claimDrivers.onHealth = () => {

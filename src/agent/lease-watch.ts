@@ -80,6 +80,11 @@ export class LeaseWatch {
     return this.#options.clock.monotonicMs() < this.#untilMs;
   }
 
+  /** Whether the lease is far from its end. */
+  get isFresh(): boolean {
+    return this.#untilMs - this.#options.clock.monotonicMs() > longMs;
+  }
+
   start(): void {
     this.#task.start();
   }

@@ -1,5 +1,6 @@
 /** The cases that both lease-guard.pl and the simulator's port of it must pass. Times count from the start of a case. */
 import { join } from 'node:path';
+import { LeaseFeed, leaseFeedSocketIn } from '../../src/agent/mirror/lease-feed.ts';
 import { announceStop } from '../../src/cluster/membership/planned-restart.ts';
 import type { Host } from '../../src/host/host.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
@@ -20,6 +21,10 @@ export interface GuardCase {
   isBack?: true;
   /** Until when the node is the only voter. */
   aloneMs?: number;
+  /** When the replica lease of each of the pod's volumes ends. 0: it has none. */
+  replicaLeasesMs?: number[];
+  /** The node has no lease before this time. */
+  leaseFromMs?: number;
   stopAfterMs?: number;
   /** The earliest and the latest time at which the pod is killed. Only virtual time can assert the latest. */
   killedMs: [number, number];
@@ -48,9 +53,19 @@ export const guardCases: GuardCase[] = [
     killedMs: [5_000, 6_200],
   },
   { name: 'a downtime of an earlier boot', downtimeMs: hourMs, isBack: true, leaseMs: 6_000, killedMs: [5_000, 6_200] },
+  { name: 'the first of two replica leases ends', replicaLeasesMs: [hourMs, 6_250], killedMs: [6_200, 6_400] },
+  { name: 'one of two volumes has no replica lease', replicaLeasesMs: [hourMs, 0], killedMs: [3_900, 4_200] },
+  { name: "a replica lease ends before the node's", replicaLeasesMs: [1_000], leaseMs: 6_000, killedMs: [5_000, 6_200] },
+  {
+    name: "the node's lease returns, but no agent confirms the pod",
+    replicaLeasesMs: [7_000],
+    leaseFromMs: 6_000,
+    leaseMs: 10_000,
+    killedMs: [6_900, 7_200],
+  },
 ];
 
-/** Plays the daemon's part in `dir`. Returns the options for the guard, which the caller starts next. */
+/** Plays the daemon and the replication process in `dir`. Returns the options for the guard, which the caller starts next. */
 export async function beginGuardCase(host: Host, dir: string, given: GuardCase) {
   const { leaseMs, isFrozen, downtimeMs, clockStepMs = 0, isBack, aloneMs, stopAfterMs = 0 } = given;
   const { clock, bootClock, files, sockets } = host;
@@ -72,8 +87,16 @@ export async function beginGuardCase(host: Host, dir: string, given: GuardCase) 
   const listen = () => {
     if (isFrozen) return sockets.listen(paths.leaseSocket, (connection) => connection.on('error', () => connection.destroy()));
     if (leaseMs === undefined) return undefined;
-    const lease = { remainingMs: () => Math.max(0, leaseMs - elapsedMs()) };
+    const lease = { remainingMs: () => (elapsedMs() < (given.leaseFromMs ?? 0) ? 0 : Math.max(0, leaseMs - elapsedMs())) };
     return serveLease(sockets, paths.leaseSocket, lease, { everywhere: async () => undefined });
   };
-  return { options: { ...paths, stopAfterMs, dataDir: dir, logger: silentLogger }, daemon: await listen(), elapsedMs };
+
+  const feed = new LeaseFeed();
+  const leasedFiles = (given.replicaLeasesMs ?? []).map((ms, index) => {
+    if (ms > 0) feed.publish(`${index}.ext4`, startMs + ms);
+    return `${index}.ext4`;
+  });
+  const mirror = await sockets.listen(leaseFeedSocketIn(dir), (socket) => feed.accept(socket));
+
+  return { options: { ...paths, stopAfterMs, dataDir: dir, logger: silentLogger }, daemon: await listen(), mirror, leasedFiles, elapsedMs };
 }

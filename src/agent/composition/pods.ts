@@ -37,7 +37,7 @@ export async function composePods(
   { containers, statusUpdater, node, ledger, warnNode }: NodeParts,
   { services, slices, objects, hostPorts, policies, dns, ports, awaitEndpointSync }: NetworkingParts,
   { kubeletDir, devices, claims }: DeviceParts,
-  { localDisk, mirrors, driverVolumes }: VolumeParts,
+  { localDisk, mirrors, replicaLeases, driverVolumes }: VolumeParts,
   { leaseGate, leaseGuard }: LeaseParts,
   system: typeof linuxPods,
 ) {
@@ -75,6 +75,7 @@ export async function composePods(
       passingStatuses: new Set(),
       localDisk,
       mirrors,
+      replicaLeases,
       driverVolumes,
       kubeletDir,
       ledger,

@@ -2,9 +2,12 @@
 
 import { join } from 'node:path';
 import { linuxFiles } from '../../host/linux/index.ts';
+import { type Clock, includingSuspend } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
 import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../api-queries.ts';
 import { keptFreeOnDisk, relievedDiskBytes } from '../eviction/decide.ts';
+import { HeldLeases } from '../mirror/held-leases.ts';
+import { leaseFeedSocketIn } from '../mirror/lease-feed.ts';
 import { linuxLauncher } from '../mirror/linux/launcher.ts';
 import { linuxReplicaFiles } from '../mirror/linux/replica-files.ts';
 import { MirrorProcess, mirrorPort } from '../mirror/mirror-process.ts';
@@ -35,6 +38,7 @@ export function composeVolumes(
   const storage = volumeStorage(basis, warnNode, {
     launcher: linuxLauncher(executor, options.dataDir),
     files: linuxReplicaFiles,
+    bootClock: includingSuspend(clock),
   });
   const drivers = new Drivers({
     dir: kubeletDir,
@@ -56,15 +60,22 @@ export function composeVolumes(
 export function volumeStorage(
   basis: AgentContext,
   warnNode: NodeParts['warnNode'],
-  { launcher, files }: { launcher: Launcher; files: ReplicaFiles },
+  { launcher, files, bootClock }: { launcher: Launcher; files: ReplicaFiles; bootClock: Clock },
 ) {
   const { options, eviction, client, events, executor, clock, random, logger, signal } = basis;
   const { nodeName, dataDir } = options;
   const dir = join(dataDir, volumesDir);
   const keepFree = (capacity: number) => keptFreeOnDisk(eviction, capacity);
   const imageGarbageShare = 1 - (options.imageGarbage?.highPercent ?? 100) / 100;
+  const replicaLeases = new HeldLeases({
+    connect: () => launcher.connect(leaseFeedSocketIn(dataDir)),
+    bootClock,
+    logger,
+    signal,
+  });
   const process = new MirrorProcess({
     warnNode,
+    leases: replicaLeases,
     keepFree,
     nodeName,
     address: options.nodeIp,
@@ -122,11 +133,15 @@ export function volumeStorage(
     random,
     logger,
   });
-  return { localDisk, mirrors, localVolumes };
+  return { localDisk, mirrors, replicaLeases, localVolumes };
 }
 
 /** What the agent serves below /volumes. */
-export function volumeSourcesOf({ localDisk, localVolumes, mirrors }: ReturnType<typeof volumeStorage>): VolumeSources {
+export function volumeSourcesOf({
+  localDisk,
+  localVolumes,
+  mirrors,
+}: Omit<ReturnType<typeof volumeStorage>, 'replicaLeases'>): VolumeSources {
   return {
     moves: localVolumes.moves,
     backups: localVolumes.backups,

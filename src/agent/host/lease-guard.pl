@@ -3,6 +3,8 @@
 #   SOCKET   reports the remaining lease time
 #   AWAY     AWAY.uptime holds the end (uptime, ms) of the downtime announced by a clean daemon stop
 #   PODS     is a directory with a file per pod that names its cgroup; a second line is added if any of its processes were killed
+#            POD.leases lists the volumes whose replica leases stand in for the node's; leases.sock beside PODS reports those
+#            POD.spared: the pod has outlived the node's lease, and needs the replica leases until the agent removes this file
 #   SECONDS  the grace period after the lease is lost
 #   ALONE    while this file exists no other node can start anything, which is as good as a lease
 # Writes a line to fd 3 once it is watching, and exits on SIGTERM.
@@ -21,6 +23,12 @@ my $away_margin = 10;    # A pod must stop here well before other nodes start it
 my $connection;          # Stays open: accepting a connection costs the daemon more than a reply.
 my $was_gone = 0;        # Nobody listened on the socket: the daemon had exited.
 my $returned_from = '';  # What AWAY held when the next daemon had a lease: that downtime is over.
+
+my $feed;                # See src/agent/mirror/lease-feed.ts.
+my $feed_text = '';      # Its incomplete last line.
+my %replica_lease;       # When the replica lease of each volume ends.
+my $never = 9**9**9;
+my $next_expiry = $never;    # Of the replica leases that spared pods run on.
 
 # In seconds, including time spent suspended.
 sub now { return (split ' ', first_line('/proc/uptime'))[0]; }
@@ -101,6 +109,56 @@ sub note {
   close $handle and rename("$file.new", $file);
 }
 
+# Never blocks.
+sub read_replica_leases {
+  if (!$feed) {
+    socket(my $new, 1, 1 | 2048, 0) or return;    # AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK
+    connect($new, pack('SZ*', 1, $pods_dir =~ s{[^/]+$}{leases.sock}r)) or return;
+    ($feed, $feed_text) = ($new, '');
+  }
+  while ($feed && has_more($feed, 0)) {
+    $feed = undef if !sysread($feed, $feed_text, 65536, length $feed_text);
+    while ($feed_text =~ s/\A(\S+) (\d+)\n//) {
+      if ($2) { $replica_lease{$1} = $2 / 1000 } else { delete $replica_lease{$1} }
+    }
+  }
+}
+
+# When the first of the pod's replica leases ends; 0 if it lacks one.
+sub leased_until {
+  my ($file) = @_;
+  my ($first) = sort { $a <=> $b } map { $replica_lease{$_} // 0 } split ' ', first_line("$file.leases");
+  return $first // 0;
+}
+
+# Kills the pods that have no lease. A spared pod may have been replaced, so the node's next lease is not enough for it.
+sub fence {
+  my ($is_expired) = @_;
+  $next_expiry = $never;
+  opendir(my $pods, $pods_dir) or return;
+  my @names = readdir $pods;
+  my @due = $is_expired ? grep { !/\./ } @names : map { /^(.+)\.spared$/ } @names;
+
+  my (@stopped, @spared);
+  for my $file (map { "$pods_dir/$_" } @due) {
+    my $end = leased_until($file);
+    if ($end > now()) {
+      push @spared, $file if $is_expired && !-e "$file.spared";
+      $next_expiry = $end if $end < $next_expiry;
+      next;
+    }
+    my $cgroup = first_line($file);
+    push @stopped, $file if $cgroup ne '' && stop($cgroup);
+  }
+
+  # Done last, since the disk may be what is stalled.
+  note($_) for @stopped;
+  for my $file (@spared) {
+    open(my $marker, '>', "$file.spared") or next;    # The next check tries again.
+    close $marker;
+  }
+}
+
 $SIG{TERM} = sub { exit 0 };
 my $until = now() + $first_lease;
 open(my $ready, '>&=', 3) or die "descriptor 3: $!\n";
@@ -109,6 +167,7 @@ close $ready;
 for (;;) {
   my $queried_at = now();
   my $end = $until + $grace;
+  $end = $next_expiry if $next_expiry < $end;
   my $late = $queried_at + $last_timeout;
   # When alone, query only to learn whether a cleanly stopped daemon is back.
   my $must_query = $alone eq '' || !-e $alone || first_line($away) ne $returned_from;
@@ -123,15 +182,12 @@ for (;;) {
   my $now = now();
   $until = $now + $alone_lease if $alone ne '' && -e $alone && $now + $alone_lease > $until;
   my $rest = $until + $grace - $now;
-  if ($rest < 0 && !$is_away && opendir(my $pods, $pods_dir)) {
-    my @stopped;
-    for my $pod (grep { !/\./ } readdir $pods) {
-      my $cgroup = first_line("$pods_dir/$pod");
-      push @stopped, $pod if $cgroup ne '' && stop($cgroup);
-    }
-    # Done last, since the disk may be what is stalled.
-    note("$pods_dir/$_") for @stopped;
-  }
+  read_replica_leases();
+  fence($rest < 0 && !$is_away);
+
+  my $pause = $rest < 0 ? $poll_interval / 2 : $poll_interval;
   # The clock ticks in hundredths of a second: a check slightly too early would spin.
-  select(undef, undef, undef, $rest < 0 ? $poll_interval / 2 : $rest < $poll_interval ? $rest + 0.01 : $poll_interval);
+  $pause = $rest + 0.01 if $rest >= 0 && $rest < $pause;
+  $pause = $next_expiry - $now + 0.01 if $next_expiry - $now < $pause;
+  select(undef, undef, undef, $pause);
 }

@@ -6,6 +6,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { readOptional } from '../../host/linux/durable-file.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { makeProcessRealTime } from '../../lib/real-time.ts';
@@ -67,6 +68,22 @@ export class LeaseGuard {
     writeFileSync(join(this.#dir, podUid), `${cgroup}\n`, { mode: 0o600 });
   }
 
+  /** Lets the pod run without the node's lease while these volumes have replica leases. */
+  setLeasedFiles(podUid: string, files: readonly string[]): void {
+    const path = join(this.#dir, `${podUid}.leases`);
+    if (files.length === 0) linuxFiles.remove(path);
+    else linuxFiles.replace(path, files.join(' '));
+  }
+
+  leasedFilesOf(podUid: string): string[] {
+    return linuxFiles.read(join(this.#dir, `${podUid}.leases`))?.match(/\S+/g) ?? [];
+  }
+
+  /** Call when the API has confirmed, under the node's current lease, that the pod still belongs here. */
+  confirm(podUid: string): void {
+    rmSync(join(this.#dir, `${podUid}.spared`), { force: true });
+  }
+
   /** Whether the guard has killed any of the pod's processes since `guard`. */
   async hasStopped(podUid: string): Promise<boolean> {
     return (await readOptional(join(this.#dir, podUid)))?.endsWith(`\n${stopped}\n`) === true;
@@ -74,6 +91,6 @@ export class LeaseGuard {
 
   /** Call once the pod has fully stopped, or may run without the lease. */
   release(podUid: string): void {
-    rmSync(join(this.#dir, podUid), { force: true });
+    for (const suffix of ['', '.leases', '.spared']) rmSync(join(this.#dir, podUid + suffix), { force: true });
   }
 }

@@ -4,7 +4,9 @@
  */
 
 import { existsSync } from 'node:fs';
+import { lstat, rmdir, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { ignoring } from '../../lib/errors.ts';
 import { mountsAt, unescaped } from '../../lib/mount-table.ts';
 import { AgentError, isAgentError } from '../errors.ts';
 import { deleteAll } from './deletion.ts';
@@ -91,6 +93,16 @@ export async function unmountBelow(dir: string, executor: Executor): Promise<voi
   for (const point of busy) await executor.run('umount', ['--lazy', point]);
   const left = await mountsBelow(dir);
   if (left.length) throw new AgentError('StillMounted', `still mounted: ${left.join(', ')}`, { mounts: left });
+}
+
+/**
+ * Removes an unmounted mount point: an empty directory, or the file under a device. Only that ends the copies of its mount in other
+ * mount namespaces, such as that of a container with the host's root.
+ */
+export async function removeMountPoint(path: string): Promise<void> {
+  const found = await lstat(path).catch(ignoring('ENOENT'));
+  if (found?.isDirectory()) await rmdir(path);
+  else if (found?.isFile()) await unlink(path);
 }
 
 /** Unmounts everything below `dir`, then deletes it. */

@@ -1,5 +1,6 @@
 /** Waits until the other replicas have persisted the writer's writes and checkpoints. */
 
+import { assert } from '../../lib/assert.ts';
 import { checkpointOf, type History } from './history.ts';
 import type { ReplicaLink } from './replica-link.ts';
 
@@ -35,6 +36,7 @@ export class Flushes {
 
   /** Resolves when each needed replica has flushed, and has stored `history` after that. */
   request(history?: History): Promise<void> {
+    assert(!history || checkpointOf(history) >= checkpointOf(this.#history), 'checkpoints never decrease within a term');
     const order = ++this.#order;
     this.#history = history ?? this.#history;
     for (const link of this.#links.values()) if (link.isWhole) this.sendTo(link);
@@ -44,8 +46,8 @@ export class Flushes {
     return answered;
   }
 
-  /** The replica must have all data (`isWhole`). */
   sendTo(link: ReplicaLink): void {
+    assert(link.isWhole, 'only a replica with all data confirms a flush');
     const order = this.#order;
     const history = link.history === this.#history ? undefined : this.#history;
     link.history = this.#history;

@@ -35,6 +35,8 @@ export interface ReplicaState {
   history?: History | undefined;
   /** A resync is in progress: some parts are older than others. */
   partial?: boolean | undefined;
+  /** Another node writes in this term, and may hold a lease from this replica. */
+  isFollower?: boolean | undefined;
 }
 
 /** A replica that has missed more terms than this is compared by its term and mark alone. */

@@ -1,6 +1,15 @@
 /** The replication protocol: ordered messages over one connection per replica. Unknown types and fields are ignored. */
 import type { History, ReplicaState } from './history.ts';
 
+/** See replica-lease.ts. It is answered with `granted`, or else with `here`. */
+export interface LeaseRequest {
+  type: 'lease';
+  /** On the writer's clock. It comes back with the grant. */
+  askedMs: number;
+  /** The writer's agent stopped responding while its node had contact with the quorum. */
+  isAgentDown: boolean;
+}
+
 export type ToReplica =
   /**
    * The first message. A writer with a stale term is rejected, as is one that lacks writes of the replica. `state`: the writer's
@@ -21,10 +30,14 @@ export type ToReplica =
   /** Later changes are recorded with this mark. */
   | { type: 'mark'; mark: number }
   /** Both replicas were identical at the start of this mark. */
-  | { type: 'common'; mark: number };
+  | { type: 'common'; mark: number }
+  | LeaseRequest
+  /** The writer relies on no grant any more. */
+  | { type: 'release' };
 
 export type FromReplica =
-  | { type: 'welcome'; state: ReplicaState; mark: number; marks: Uint32Array }
+  | { type: 'welcome'; state: ReplicaState; mark: number; marks: Uint32Array; grantsLeases?: boolean }
+  | { type: 'granted'; askedMs: number }
   | { type: 'done'; id: number }
   /** `id` 0: the replica cannot continue. `code`: the errno name. */
   | { type: 'failed'; id: number; code: string }

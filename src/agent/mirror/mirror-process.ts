@@ -11,6 +11,7 @@ import { version } from '../../lib/version.ts';
 import { AgentError } from '../errors.ts';
 import { socketRpc } from './agent-connection.ts';
 import { keyFor } from './connection-keys.ts';
+import type { HeldLeases } from './held-leases.ts';
 import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 import { replicationSocketIn } from './process-calls.ts';
 import type { Answer, Launcher, ReplicaProcess } from './replica-host.ts';
@@ -28,6 +29,8 @@ export interface MirrorProcessOptions {
   volumes: string;
   replicasDir: string;
   launcher: Launcher;
+  /** Kept connected to the process. */
+  leases?: Pick<HeldLeases, 'watch'>;
   files: Pick<Files, 'exists' | 'list' | 'read' | 'write'>;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree(capacity: number): number;
@@ -57,6 +60,7 @@ export class MirrorProcess implements ReplicaProcess {
   #connected: Promise<ThreadRpc> | undefined;
   /** The running process is from another version. */
   #isOutdated = false;
+  #isSecretPrivate = false;
 
   constructor(options: MirrorProcessOptions) {
     this.#options = options;
@@ -98,6 +102,7 @@ export class MirrorProcess implements ReplicaProcess {
     let timer = clock.setTimer(1_000, tick);
     try {
       const served = await this.call('served', undefined);
+      if (served.length > 0) this.#options.leases?.watch();
       if (served.length === 0 && this.#isOutdated) await this.#process.signal('SIGTERM');
       return served;
     } finally {
@@ -125,6 +130,7 @@ export class MirrorProcess implements ReplicaProcess {
     if (await this.#process.isAlive()) {
       const rpc = await this.#open();
       const about = await rpc.call<Answer<'about'>>('about', undefined);
+      this.#isSecretPrivate = about.hasPrivateSecret === true;
       this.#isOutdated = about.version !== version || !about.hasPrivateSecret;
       if (!this.#isOutdated || (await rpc.call<ServedVolume[]>('served', undefined)).length > 0) {
         if (!about.hasPrivateSecret) this.#reportExposedSecret();
@@ -155,8 +161,11 @@ export class MirrorProcess implements ReplicaProcess {
 
   async #start(): Promise<void> {
     const { nodeName, address, port, volumes, keepFree, streamsSocket, dataDir, files, random } = this.#options;
-    // Each process gets a new secret: earlier releases show theirs in the process list, also after a rollback.
-    files.write(this.#secretFile, randomBytes(random, 32).toString('hex'));
+    // Earlier releases show their secret in the process list, also after a rollback. A private one is kept: without quorum,
+    // writers can get no new key.
+    if (!this.#isSecretPrivate || !files.read(this.#secretFile))
+      files.write(this.#secretFile, randomBytes(random, 32).toString('hex'));
+    this.#isSecretPrivate = true;
 
     const capacity = await this.#process.diskBytes();
     const options: ProcessOptions = {
@@ -178,8 +187,8 @@ export class MirrorProcess implements ReplicaProcess {
 
   async #open(): Promise<ThreadRpc> {
     const socket = await this.#process.connect(this.#socketPath);
-    const { change, way, log } = this.#answers!;
-    const rpc = socketRpc(socket, { change, way, log });
+    const rpc = socketRpc(socket, { ...this.#answers! });
+    this.#options.leases?.watch();
     socket.once('close', async () => {
       // A replacement may already be starting.
       if ((await this.#connected?.catch(() => undefined)) !== rpc) return;

@@ -1,6 +1,6 @@
 /** One replicated volume on this node: its replica, and either a follower for a remote writer or the local writer and mount. */
 
-import { type Clock, delay } from '../../lib/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -8,17 +8,18 @@ import { type Random, randomBytes } from '../../lib/random.ts';
 import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import { AgentError } from '../errors.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
+import { EndpointCache } from './endpoint-cache.ts';
 import { Follower } from './follower.ts';
 import { FollowerReplica } from './follower-replica.ts';
 import { isUsable } from './history.ts';
 import type { Channel, FromReplica, ToReplica } from './messages.ts';
-import type { ServedVolume } from './process-calls.ts';
+import type { ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 import type { ReplicaChannel } from './replica-link.ts';
 import type { MountedFile, MountPoint, ServedFile } from './served-file.ts';
 import type { StoredReplica } from './volume-replica.ts';
-import { Writer } from './writer.ts';
+import { Writer, type WriterOptions } from './writer.ts';
 
-export interface MirroredVolumeOptions {
+export interface MirroredVolumeOptions extends Pick<WriterOptions, 'hasQuorum' | 'onLease' | 'bootClock'> {
   nodeName: string;
   file: string;
   replica: StoredReplica;
@@ -26,7 +27,8 @@ export interface MirroredVolumeOptions {
   keepFree: number;
   mountPoint: MountPoint;
   change(change: ReplicaRecordChange): Promise<ReplicaRecord>;
-  connect(node: string, term: number, signal: AbortSignal): Promise<ReplicaChannel>;
+  askEndpoint(node: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
+  connect(node: string, endpoint: ReplicaEndpoint, term: number, signal: AbortSignal): Promise<ReplicaChannel>;
   bytesPerSecond: number;
   clock: Clock;
   random: Random;
@@ -37,6 +39,8 @@ export interface MirroredVolumeOptions {
 const idleUnmountMs = 1_000;
 /** The time that a caller gets to open the volume, enough even on a busy node. */
 const keepMs = 10_000;
+/** How long a lease request waits for the follower's agent. It is then granted. */
+const agentTimeoutMs = 300;
 
 export class MirroredVolume {
   readonly replica: StoredReplica;
@@ -53,6 +57,7 @@ export class MirroredVolume {
     this.#follower = new Follower(
       new FollowerReplica(replica, { keepFree, isUnfit: (why) => void this.#dropReplica(why) }),
       clock,
+      () => options.hasQuorum(timeoutSignal(clock, agentTimeoutMs)),
     );
   }
 
@@ -75,7 +80,7 @@ export class MirroredVolume {
   /** Mounts the volume for a term that this node has begun. AgentError 'Volume' when its replica does not match the record. */
   serve(record: ReplicaRecord): Promise<void> {
     return this.#serial.run('place', async () => {
-      const { file, random, replica, nodeName, connect } = this.#options;
+      const { file, random, replica, nodeName } = this.#options;
       const { line } = replica.regions.state;
       if (this.#served?.writer.record.term === record.term) return;
       if (this.#served) throw new AgentError('Volume', `the previous writer term of ${file} is still active on this node`);
@@ -88,7 +93,7 @@ export class MirroredVolume {
         ...this.#options,
         record,
         timeline: randomBytes(random, 8).toString('hex'),
-        connect: (other, signal) => connect(other, record.term, signal),
+        connect: this.#connector(record.term),
       });
       try {
         const mounted = await this.#options.mountPoint.mount(servedBy(writer, replica));
@@ -102,6 +107,17 @@ export class MirroredVolume {
         throw error;
       }
     });
+  }
+
+  #connector(term: number): WriterOptions['connect'] {
+    const { askEndpoint, connect, clock } = this.#options;
+    const endpoints = new EndpointCache((node, signal) => askEndpoint(node, term, signal), clock);
+
+    return async (node, signal) => {
+      const isInSync = this.#served?.writer.record.current.includes(node);
+      const endpoint = await (isInSync ? endpoints.freshOrLast(node, signal) : endpoints.fresh(node, signal));
+      return connect(node, endpoint, term, signal);
+    };
   }
 
   follow(record: ReplicaRecord): void {

@@ -17,7 +17,7 @@ import type { Pod } from '../../machinery/types.ts';
 import { isProvisioned, localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
 import { isMissing } from '../../machinery/volumes/lost.ts';
 import { resyncProgressAnnotation } from '../../machinery/volumes/mirrored.ts';
-import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { claimNamesOf, outlivesPod } from '../../machinery/volumes/pod-claims.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { AgentError, isAgentError } from '../errors.ts';
@@ -64,6 +64,8 @@ export class Mirrors {
   readonly #start: TermStartOptions;
   /** Called when pods can no longer use the volume on this node. */
   onLost: ((volume: PersistentVolume, failure: VolumeFailure) => void) | undefined;
+  /** See AgentCalls. */
+  hasQuorum = () => false;
   #volumes: Informer<PersistentVolume> | undefined;
 
   constructor(options: MirrorsOptions) {
@@ -78,6 +80,7 @@ export class Mirrors {
     options.process.answer({
       change: ({ file, change }) => this.#records.change(nameOf(file), change),
       way: ({ file, machine, term }) => options.askEndpoint(machine, nameOf(file), term, options.signal),
+      hasQuorum: () => this.hasQuorum(),
       log: ({ level, fields, message }) => options.logger[level](fields, message),
     } satisfies AgentCalls);
   }
@@ -125,6 +128,13 @@ export class Mirrors {
   /** Whether the pod has a volume that another node may write to when this one is partitioned. */
   isNeededBy(pod: Pod): boolean {
     return this.#usedBy(pod).length > 0;
+  }
+
+  /** The files of the volumes whose replica leases together can stand in for the node's lease. Undefined until the volumes are known. */
+  leasedFilesOf(pod: Pod): string[] | undefined {
+    if (!this.#volumes?.isSynced) return undefined;
+    const volumes = this.#usedBy(pod);
+    return volumes.some((volume) => outlivesPod(volume, pod)) ? volumes.map(fileOf) : [];
   }
 
   /** The path of this node's replica, for reading. Undefined for volumes that are not replicated. */

@@ -50,6 +50,8 @@ export interface AgentCalls {
   change(call: { file: string; change: ReplicaRecordChange }): Promise<ReplicaRecord>;
   /** The address of another node's replica, and the key for it. */
   way(call: { file: string; machine: string; term: number }): Promise<ReplicaEndpoint>;
+  /** Whether this node's lease is being renewed, so that its pods need no replica lease. */
+  hasQuorum(): boolean;
   /** Writes to the agent's log. The process outlives its parent, so its own output is not read. */
   log(line: LogLine): void;
 }

@@ -3,6 +3,7 @@
  * `common`, this replica was identical to those then in sync. Changes are recorded before they are made, so two replicas of one
  * lineage can differ only in regions that either has marked since the lower of their `common` marks.
  */
+import { assert } from '../../lib/assert.ts';
 import type { ReplicaState } from './history.ts';
 
 /** Small enough to compare quickly, large enough that a steady writer seldom waits for a mark to be persisted. */
@@ -69,6 +70,7 @@ export class Regions {
   setState(change: Partial<ReplicaState>): Promise<void> {
     const written = this.#lastState.then(async () => {
       const next = { ...this.#state, ...change };
+      assert(next.term >= this.#state.term, "a replica's term never decreases");
       await this.#store.writeState(next);
       this.#state = next;
     });

@@ -2,7 +2,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import { deferred } from '../../lib/deferred.ts';
 import type { History } from './history.ts';
-import type { Channel, FromReplica, ToReplica } from './messages.ts';
+import type { Channel, FromReplica, LeaseRequest, ToReplica } from './messages.ts';
 
 export type ReplicaChannel = Channel<ToReplica, FromReplica>;
 type Welcome = Extract<FromReplica, { type: 'welcome' }>;
@@ -36,6 +36,10 @@ export class ReplicaLink {
   /** The last history that was sent, and the last checkpoint that the replica has stored. */
   history: History | undefined;
   checkpoint = 0;
+  /** The lease requests since the replica's last message. */
+  unansweredLeaseRequests = 0;
+  onGrant: ((askedMs: number) => void) | undefined;
+  #grantsLeases = false;
 
   constructor(channel: ReplicaChannel, clock: Clock) {
     this.#channel = channel;
@@ -79,6 +83,13 @@ export class ReplicaLink {
     if (this.isOpen) this.#channel.send(message);
   }
 
+  /** Does not count as outstanding: no write waits for it. */
+  requestLease(request: LeaseRequest): void {
+    if (!this.#grantsLeases) return;
+    this.unansweredLeaseRequests++;
+    this.send(request);
+  }
+
   /** Rejects with LinkEnded, or with the replica's disk error. */
   ask(message: (id: number) => ToReplica): Promise<Answer> {
     if (this.#ended) return Promise.reject(this.#ended);
@@ -110,7 +121,11 @@ export class ReplicaLink {
     try {
       for await (const message of this.#channel.received) {
         this.#lastReceivedMs = this.#clock.monotonicMs();
-        if (message.type === 'welcome') this.#welcome.resolve(message);
+        this.unansweredLeaseRequests = 0;
+        if (message.type === 'welcome') {
+          this.#grantsLeases = message.grantsLeases === true;
+          this.#welcome.resolve(message);
+        } else if (message.type === 'granted') this.onGrant?.(message.askedMs);
         else if (message.type === 'failed' && message.id === 0) return new LinkEnded(message.code);
         else if (message.type !== 'here') this.#answer(message);
       }

@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { hostPort } from '../../lib/addresses.ts';
+import { BrokenInvariant } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -14,6 +15,7 @@ import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import type { Purpose } from './connection-keys.ts';
 import { FileReplica } from './file-replica.ts';
 import type { ReplicaState } from './history.ts';
+import { LeaseFeed } from './lease-feed.ts';
 import type { Channel, FromReplica, ToReplica } from './messages.ts';
 import { MirroredVolume } from './mirrored-volume.ts';
 import type { ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
@@ -29,6 +31,8 @@ export interface ReplicaServerHost {
   /** Connects to the replication process of `node`. */
   openChannel(node: string, endpoint: ReplicaEndpoint, purpose: Purpose, signal: AbortSignal): Promise<ReplicaChannel>;
   clock: Clock;
+  /** Its monotonic time counts from boot, and advances during suspend. */
+  bootClock: Clock;
   random: Random;
 }
 
@@ -58,6 +62,7 @@ export class ReplicaServer implements ProcessCalls {
   readonly #serial = new KeyedMutex();
   readonly #running = new AbortController();
   readonly #logger: Logger;
+  readonly leases = new LeaseFeed();
   /** The replication port. */
   port = 0;
 
@@ -77,7 +82,15 @@ export class ReplicaServer implements ProcessCalls {
     // The first connection creates the replica.
     this.#volume(file, { term: 0, line: 0, common: 0 })
       .then((volume) => volume?.accept(channel))
-      .catch((error) => this.#logger.warn({ file, error }, 'replication from the writer failed'));
+      .catch((error) => {
+        if (error instanceof BrokenInvariant) throw error;
+        this.#logger.warn({ file, error }, 'replication from the writer failed');
+      });
+  }
+
+  /** Nothing reads this process's stderr. */
+  logCrash(error: Error): void {
+    this.#logger.error({ error, stack: error.stack }, 'the replication process has crashed');
   }
 
   /** Answers SIGTERM. */
@@ -182,7 +195,7 @@ export class ReplicaServer implements ProcessCalls {
 
   async #openVolume(file: string, state?: ReplicaState): Promise<MirroredVolume | undefined> {
     const { machine: nodeName, copies: record, volumes, bytesPerSecond, keepFree } = this.#options;
-    const { disk, prepare, mountPoint, openChannel, clock, random } = this.#host;
+    const { disk, prepare, mountPoint, openChannel, clock, bootClock, random } = this.#host;
     const { signal } = this.#running;
     await prepare?.(join(record, file), this.#logger);
     const replica = await FileReplica.open(disk, record, file, state);
@@ -197,10 +210,14 @@ export class ReplicaServer implements ProcessCalls {
         bytesPerSecond,
         keepFree,
         clock,
+        bootClock,
+        // An agent of an earlier release does not know the call.
+        hasQuorum: (until) => this.#agent.call<boolean>('hasQuorum', undefined, until).catch(() => false),
+        onLease: (untilMs) => this.leases.publish(file, untilMs),
         logger: this.#logger.child({ file }),
         change: (change: ReplicaRecordChange) => this.#agent.call<ReplicaRecord>('change', { file, change }, signal),
-        connect: async (other, term, stopped) => {
-          const endpoint = await this.#agent.call<ReplicaEndpoint>('way', { file, machine: other, term }, stopped);
+        askEndpoint: (other, term, stopped) => this.#agent.call<ReplicaEndpoint>('way', { file, machine: other, term }, stopped),
+        connect: async (other, endpoint, term, stopped) => {
           try {
             const channel = await openChannel(other, endpoint, { file, term }, stopped);
             this.#unreachable.delete(other);

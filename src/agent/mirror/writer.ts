@@ -5,6 +5,7 @@
  */
 
 import { setMaxListeners } from 'node:events';
+import { assert, BrokenInvariant } from '../../lib/assert.ts';
 import { Backoff } from '../../lib/backoff.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import { abortable } from '../../lib/deferred.ts';
@@ -22,6 +23,7 @@ import type { ToReplica } from './messages.ts';
 import { RangeLocks } from './range-locks.ts';
 import { dirtyRegions } from './regions.ts';
 import { ReplicaHealth } from './replica-health.ts';
+import { WriterLease } from './replica-lease.ts';
 import { LinkEnded, type ReplicaChannel, ReplicaLink } from './replica-link.ts';
 import type { VolumeReplica } from './volume-replica.ts';
 import { diskTimeoutSeconds, WriterReplica } from './writer-replica.ts';
@@ -44,7 +46,12 @@ export interface WriterOptions {
   bytesPerSecond: number;
   /** The interval of new marks while there are writes. */
   markEveryMs?: number;
+  /** Called with each new end of the replica lease, on `bootClock`. */
+  onLease(untilMs: number): void;
+  /** Asks this node's agent. False if the signal is aborted before it answers. */
+  hasQuorum(signal: AbortSignal): Promise<boolean>;
   clock: Clock;
+  bootClock: Clock;
   logger: Logger;
 }
 
@@ -74,6 +81,7 @@ export class Writer {
   readonly #marks: Marks;
   readonly #stopping = new AbortController();
   readonly #health: ReplicaHealth;
+  readonly #lease: WriterLease;
   #record: ReplicaRecord;
   /** Counts changes. Starts at 1 for those of earlier terms, which may not be on disk. */
   #made = 1;
@@ -86,6 +94,9 @@ export class Writer {
     this.#record = options.record;
     this.#term = options.record.term;
     const { clock, replica, timeline } = options;
+    assert(options.record.writer === options.nodeName, 'only the recorded writer writes');
+    assert(replica.regions.state.term >= this.#term, 'a writer has fenced the earlier terms on its own replica');
+
     const { signal } = this.#stopping;
     // Each file system request adds a listener.
     setMaxListeners(0, signal);
@@ -107,7 +118,17 @@ export class Writer {
       clock,
       signal,
     });
+    this.#lease = new WriterLease({
+      links: this.#links,
+      needed: () => this.#needed(),
+      hasQuorum: () => options.hasQuorum(signal),
+      onChange: options.onLease,
+      clock: options.bootClock,
+      signal,
+    });
+
     this.#health.scheduleCheck();
+    this.#lease.keepRenewing();
     this.#replicateToAll();
   }
 
@@ -146,6 +167,7 @@ export class Writer {
     // A replica that has left the in-sync set learns of it from the next hello.
     for (const [node, link] of this.#links) if (!this.#isReplica(node) || left.includes(node)) link.close();
     this.#replicateToAll();
+    this.#lease.update();
     this.#flushes.answer();
   }
 
@@ -236,6 +258,7 @@ export class Writer {
     if (this.#stopping.signal.aborted) return;
     this.#options.logger.error({ error }, "this node's disk has failed; it no longer writes to the volume");
     this.#hasFailed = true;
+    this.#lease.release();
     this.stop();
     // The agent retries a lost request.
     void this.#options
@@ -246,6 +269,7 @@ export class Writer {
 
   /** Ends the term. The volume must no longer be in use. */
   async close(): Promise<void> {
+    this.#lease.release();
     await this.#locks.settled();
     // It fails when a disk is full, for example.
     const equal = await this.#marks.beginNow().then(
@@ -383,6 +407,7 @@ export class Writer {
       try {
         if (await this.#replicate(node)) backoff.reset();
       } catch (error) {
+        if (error instanceof BrokenInvariant) throw error;
         if (signal.aborted) return;
         logger.debug({ machine: node, error }, 'failed to resync a replica; retrying');
       }
@@ -397,13 +422,17 @@ export class Writer {
     const replica = this.#replica;
     const { signal } = this.#stopping;
     const link = new ReplicaLink(await connect(node, signal), clock);
+    link.onGrant = (askedMs) => this.#lease.noteGrant(node, askedMs);
     try {
-      // Serialized with strikes, so that it also reflects one in flight.
-      const behind = await this.#changes.run('strike', async () => this.#record.behind[node]);
+      // A strike may be in flight for as long as there is no quorum. Until its result is known, nothing is acknowledged without
+      // this replica, and then `follow` closes the link.
+      const isInSync = this.#record.current.includes(node);
+      const behind = isInSync ? undefined : await this.#changes.run('strike', async () => this.#record.behind[node]);
       if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, machine: node });
       signal.throwIfAborted();
       // `follow` closes only registered links. This one would stay open, and never join if the node is placed again.
       if (!this.#isReplica(node)) return false;
+      assert(!this.#links.has(node), 'a writer has one link to each replica');
       this.#links.set(node, link);
       this.#health.scheduleCheck();
       const { regions, size } = replica;
@@ -412,6 +441,7 @@ export class Writer {
       const isBehind = !this.#record.current.includes(node);
       const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size, state, isBehind });
       regions.raise(welcome.mark);
+      this.#lease.renew();
       // Its disk was wiped, or rolled back to an image.
       if (!isUsable(welcome.state) && !this.#record.behind[node]) await this.#markOutOfSync([node]);
       const progress = { done: 0, all: 0 };
@@ -438,10 +468,13 @@ export class Writer {
 
   async #join(node: string, link: ReplicaLink): Promise<void> {
     this.#joining.add(node);
+    // It gets this request before the flush below, so its grant covers each lease that was reported without it.
+    this.#lease.renew();
     try {
       // Before it counts as in sync, it must persist the writes acknowledged without it, and a common mark.
       const known = this.#marks.beginNow().then(() => this.#flushAll());
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
+      assert(link.flushed > 0, 'a replica has flushed before it joins the in-sync set');
       await this.#joined(node);
       this.#health.noteInSync(node);
       this.#options.logger.info({ machine: node }, 'replica is in sync');

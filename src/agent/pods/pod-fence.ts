@@ -14,6 +14,7 @@ import { pods } from '../../machinery/resources.ts';
 import { ifFound, isReason } from '../../machinery/status.ts';
 import type { Pod } from '../../machinery/types.ts';
 import type { LeaseGuard } from '../host/lease-guard.ts';
+import type { HeldLeases } from '../mirror/held-leases.ts';
 import type { Mirrors } from '../mirror/mirrors.ts';
 import type { PodContext } from '../pod-facts/pod-context.ts';
 import type { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
@@ -25,7 +26,8 @@ export interface FenceParts {
   client: Client;
   clock: Clock;
   logger: Logger;
-  mirrors?: Pick<Mirrors, 'isNeededBy'>;
+  mirrors?: Pick<Mirrors, 'isNeededBy' | 'leasedFilesOf'>;
+  replicaLeases?: Pick<HeldLeases, 'isValid' | 'isLost'>;
   driverVolumes: Pick<DriverVolumes, 'hasAttached'>;
   /** Undefined on a node without a lease. */
   leaseGuard: LeaseGuard | undefined;
@@ -43,11 +45,14 @@ export class PodFence {
   /** Whether this agent has last applied an exemption. */
   #wasExempt = false;
   #isConfirming = false;
+  /** The volumes whose replica leases stand in for the node's, as the lease guard has them. */
+  #leasedFiles: readonly string[];
 
   constructor(context: PodContext, parts: FenceParts, cgroupDir: () => Promise<string>) {
     this.#context = context;
     this.#parts = parts;
     this.#cgroupDir = cgroupDir;
+    this.#leasedFiles = parts.leaseGuard?.leasedFilesOf(context.uid) ?? [];
     // An earlier agent may have recorded an exemption without applying it.
     this.#applied = mayRunUnfenced(context.pod()) ? undefined : policyOf(context.pod());
   }
@@ -61,15 +66,31 @@ export class PodFence {
     if (this.#isRevocationPending) return false;
     const { driverVolumes, mirrors } = this.#parts;
     const pod = this.#context.pod();
-    return needsLease(pod, driverVolumes.hasAttached(this.#context.uid) || mirrors?.isNeededBy(pod) === true);
+    // An agent that has started without quorum knows no volumes.
+    const isReplicated = this.#leasedFiles.length > 0 || mirrors?.isNeededBy(pod) === true;
+    return needsLease(pod, isReplicated || driverVolumes.hasAttached(this.#context.uid));
   }
 
   get mustStop(): boolean {
-    return this.#parts.gate.over && this.#needsLease;
+    return this.#parts.gate.over && this.#needsLease && !this.#hasLeases((leases, file) => !leases.isLost(file));
   }
 
   get mayStart(): boolean {
-    return this.#parts.gate.held || !this.#needsLease;
+    return this.#parts.gate.held || !this.#needsLease || this.#hasLeases((leases, file) => leases.isValid(file));
+  }
+
+  #hasLeases(isHeld: (leases: NonNullable<FenceParts['replicaLeases']>, file: string) => boolean): boolean {
+    const { replicaLeases } = this.#parts;
+    return (
+      replicaLeases !== undefined &&
+      this.#leasedFiles.length > 0 &&
+      this.#leasedFiles.every((file) => isHeld(replicaLeases, file))
+    );
+  }
+
+  /** Once the gate has opened, the node's lease suffices again for a pod that was not deleted meanwhile. */
+  returnToNodeLease(): void {
+    if (this.#parts.gate.held) this.#parts.leaseGuard?.confirm(this.#context.uid);
   }
 
   /** Whether the containers just killed were stopped for loss of the lease, by this agent or without it. */
@@ -83,6 +104,18 @@ export class PodFence {
     const { uid } = this.#context;
     if (this.#needsLease) leaseGuard?.guard(uid, cgroupDir);
     else leaseGuard?.release(uid);
+
+    const files = this.#wantedLeases();
+    if (files.join() !== this.#leasedFiles.join()) leaseGuard?.setLeasedFiles(uid, files);
+    this.#leasedFiles = files;
+  }
+
+  /** Replica leases protect no CSI volume, nor whatever made the pod's author ask for `Stop`. */
+  #wantedLeases(): readonly string[] {
+    const { driverVolumes, mirrors } = this.#parts;
+    const pod = this.#context.pod();
+    if (!this.#needsLease || ownPolicyOf(pod) === 'Stop' || driverVolumes.hasAttached(this.#context.uid)) return [];
+    return mirrors?.leasedFilesOf(pod) ?? this.#leasedFiles;
   }
 
   /** Applies a changed policy, for the lease guard and the next agent too. Only then is a revocation confirmed. */

@@ -50,6 +50,8 @@ import { kernelHostnameOf, type PodFilesRequest } from './pod-files.ts';
 export const pidsMax = 32_768;
 
 export interface SetupParts extends HandlerParts, ReleaseParts, FenceParts {
+  deleteAll(path: string): Promise<void>;
+  removeMountPoint(path: string): Promise<void>;
   podFilesStand(paths: PodPaths): Promise<boolean>;
   /** Returns problems with resolv.conf. */
   writePodFiles(pod: Pod, request: PodFilesRequest): Promise<Resolver['complaints']>;
@@ -75,7 +77,7 @@ export interface SetupParts extends HandlerParts, ReleaseParts, FenceParts {
   /** Volumes that outlive pods. */
   localDisk: LocalDisk;
   /** If unset, no volume is replicated. */
-  mirrors?: Pick<Mirrors, 'isNeededBy' | 'fail'>;
+  mirrors?: Pick<Mirrors, 'isNeededBy' | 'leasedFilesOf' | 'fail'>;
   driverVolumes: DriverVolumes;
   objects: Objects;
   claims: Pick<ClaimedDevices, 'prepare' | 'release' | 'healthOf'>;
@@ -284,16 +286,24 @@ export class PodSetup {
 
   /** Unmounts volumes that other nodes may now attach. They are remounted before the pod starts. The pod must be fully stopped. */
   async releaseAttachedVolumes(): Promise<void> {
-    const { driverVolumes, mirrors, localDisk, unmountBelow } = this.#parts;
+    const { driverVolumes, mirrors, localDisk, unmountBelow, deleteAll, removeMountPoint } = this.#parts;
     const { uid, paths } = this.#context;
     const pod = this.#context.pod();
     const isMirrored = mirrors?.isNeededBy(pod) === true;
     if (!isMirrored && !driverVolumes.hasAttached(uid)) return;
-    for (const dir of [paths.subPaths, paths.mapped]) await unmountBelow(dir);
+
+    // While a mount point exists, other mount namespaces keep their copies of its mount, and so the device.
+    for (const dir of [paths.subPaths, paths.mapped]) {
+      await unmountBelow(dir);
+      await deleteAll(dir);
+    }
     await driverVolumes.release(uid, { forNow: true });
     if (!isMirrored) return;
     const claimed = (pod.spec?.volumes ?? []).filter((volume) => claimNameOf(pod, volume) !== undefined);
-    for (const { name } of claimed) await unmountBelow(join(paths.volumes, name));
+    for (const { name } of claimed) {
+      await unmountBelow(join(paths.volumes, name));
+      await removeMountPoint(join(paths.volumes, name));
+    }
     await localDisk.devices.release();
     await localDisk.space.release();
   }

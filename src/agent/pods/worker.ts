@@ -220,6 +220,7 @@ export class PodWorker implements PodContext, EvictablePod {
 
   /** Call when the lease was lost or acquired. */
   leaseChanged(): void {
+    if (!this.terminating) this.#setup.fence.returnToNodeLease();
     if (this.#setup.fence.mustStop) this.#restartStep("this node's lease expired");
     this.waker.wake();
   }

@@ -108,6 +108,7 @@ export async function acceptLoss(claim: string, { yes, ...options }: VolumeOptio
     const offer = lossOffer(record, (name) => name !== wiped && ready.includes(name));
     if (typeof offer === 'string') throw commandFailed(offer);
     stdout.write(lossText(claim, offer, Date.now()));
+    say(`A node that is only cut off may still run the volume's pods. Make sure that it is off: ${offer.holders.join(', ')}.`);
     if (!(await confirmed(yes, 'Lose these writes?'))) return say('Nothing was changed.');
     const type = record.current.includes(offer.machine) ? 'choose' : 'accept-loss';
     await writeConfirmed(api, claim, record, { type, machine: offer.machine, at: new Date().toISOString() });

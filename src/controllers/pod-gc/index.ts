@@ -7,6 +7,7 @@ import type { Pod } from '../../machinery/types.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
+import { IsolatedWriters } from '../isolated-writers.ts';
 import { isFinished } from '../pod-state.ts';
 import { deleteObject, queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { StoppedNodes } from '../stopped-nodes.ts';
@@ -22,6 +23,7 @@ const removalsMax = 100;
 export function podGcController(context: ControllerContext): Controller {
   const { client, clock, pods, nodes, nodeHealth } = context;
   const hosts = new StoppedNodes(context);
+  const isolated = new IsolatedWriters(context);
   const claims = context.informer(r.persistentVolumeClaims);
   const volumes = context.informer(r.persistentVolumes);
   const controller = queueController(context, {
@@ -30,11 +32,16 @@ export function podGcController(context: ControllerContext): Controller {
     reconcile,
     start: () => {
       controller.queue.add(key);
-      return nodeHealth.onChange(({ fenced }) => fenced && controller.queue.add(key));
+      return isolated.watch(({ fenced }) => fenced && controller.queue.add(key));
     },
   });
   nodes.onChange(({ type, object }) => {
     if (type === 'deleted' || hosts.isAbandoned(object.metadata.name)) controller.queue.add(key);
+  });
+  // An isolated writer's term has ended.
+  volumes.onChange(({ previous }) => {
+    const writer = previous && replicaRecordOf(previous)?.writer;
+    if (writer && hosts.isFenced(writer)) controller.queue.add(key);
   });
   pods.onChange(({ object }) => {
     const { nodeName } = object.spec ?? {};
@@ -53,7 +60,8 @@ export function podGcController(context: ControllerContext): Controller {
       hasMirrored,
     };
     const plan = planPodGc(all, node, finishedPodsMax);
-    const doomed = [...plan.fenced, ...plan.abandoned, ...plan.orphaned, ...plan.unscheduled, ...plan.finished];
+    const stopped = plan.fenced.filter((pod) => !isolated.holds(pod) || hosts.isAbandoned(pod.spec?.nodeName ?? ''));
+    const doomed = [...stopped, ...plan.abandoned, ...plan.orphaned, ...plan.unscheduled, ...plan.finished];
     const errors = await writeAll(doomed.slice(0, removalsMax), async (pod) => {
       if (plan.orphaned.includes(pod)) await markFailed(pod, 'PodGC: node no longer exists', signal);
       if (plan.abandoned.includes(pod)) await markFailed(pod, 'PodGC: the node is out of service', signal);

@@ -13,6 +13,7 @@ import { ifFound } from '../../machinery/status.ts';
 import type { Node, Pod, Taint } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { NodeTies } from '../fencing/node-ties.ts';
+import { IsolatedWriters, isolationRecheckMs } from '../isolated-writers.ts';
 import { nodeIndex } from '../node-lifecycle/index.ts';
 import { isFlappingNode, readiness } from '../node-lifecycle/plan.ts';
 import { addPodCondition } from '../pod-condition.ts';
@@ -35,9 +36,16 @@ export function taintEvictionController(context: ControllerContext): Controller 
   const pacer = new OutagePacer();
   const ties = new NodeTies(context);
   const stopped = new StoppedNodes(context);
+  const isolated = new IsolatedWriters(context);
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
 
-  const controller = queueController(context, { name: 'taint-eviction', keysOf: r.pods, concurrency: 8, reconcile });
+  const controller = queueController(context, {
+    name: 'taint-eviction',
+    keysOf: r.pods,
+    concurrency: 8,
+    reconcile,
+    start: () => isolated.watch(),
+  });
   nodes.onChange(({ type, object, previous }) => {
     const { name } = object.metadata;
     if (type === 'deleted' || readiness(object) !== 'Unknown') pacer.forget(name);
@@ -111,7 +119,13 @@ export function taintEvictionController(context: ControllerContext): Controller 
 
   /** A pod that cannot fail over may be serving on its node, and eviction would only restart it. */
   function staysWhileUnreachable(pod: Pod, nodeName: string): boolean {
-    if (!hasFailoverToleration(pod) || stopped.isAbandoned(nodeName)) return false;
+    if (stopped.isAbandoned(nodeName)) return false;
+    if (isolated.holds(pod)) {
+      controller.queue.addAfter(keyOf(pod), isolationRecheckMs);
+      return true;
+    }
+
+    if (!hasFailoverToleration(pod)) return false;
     if (mayRunUnfenced(pod) || ties.isTied(pod)) return true;
 
     // A node that is back may end an exemption before it loses its taint.

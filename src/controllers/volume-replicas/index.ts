@@ -24,6 +24,7 @@ import {
 } from '../../machinery/volumes/replica-record.ts';
 import { evacuatedNodesOf, evacuateFrom, evacuationBlocked, fittingNodesOf } from '../../machinery/volumes/replica-requests.ts';
 import type { Controller, ControllerContext } from '../context.ts';
+import { IsolatedWriters, isolationRecheckMs } from '../isolated-writers.ts';
 import { unreadyMs } from '../node-lifecycle/plan.ts';
 import { isFinished } from '../pod-state.ts';
 import { queueController } from '../queue-controller.ts';
@@ -45,10 +46,11 @@ const pendingMs = 5_000;
 const siteRetryMs = 30_000;
 
 export function volumeReplicasController(context: ControllerContext): Controller {
-  const { client, clock, nodes, pods, nodeHealth } = context;
+  const { client, clock, nodes, pods } = context;
   const volumes = context.informer(r.persistentVolumes);
   const users = new VolumeUsers(context, context.recorder('volume-copies'));
   const stopped = new StoppedNodes(context);
+  const isolated = new IsolatedWriters(context);
   const candidates = new ReplicaCandidates(context);
   const isCordoned = (name: string) => nodes.get(undefined, name)?.spec?.unschedulable === true;
   const evacuation = new Evacuation({ users, candidates, isCordoned });
@@ -57,7 +59,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
     keysOf: r.persistentVolumes,
     concurrency: 8,
     reconcile,
-    start: () => nodeHealth.onChange(({ nodeName, fenced }) => fenced && enqueueMatching((record) => record.writer === nodeName)),
+    start: () => isolated.watch(({ nodeName, fenced }) => fenced && enqueueMatching((record) => record.writer === nodeName)),
   });
   volumes.onChange(({ type, object, previous }) => {
     const record = replicaRecordOf(object);
@@ -167,10 +169,14 @@ export function volumeReplicasController(context: ControllerContext): Controller
     leaving: string[],
   ): ReplicasStep {
     const runsUnfenced = (name: string) => users.of(volume).some((pod) => pod.spec?.nodeName === name && mayRunUnfenced(pod));
+    const isIsolated = stopped.isFenced(record.writer ?? '') && isolated.isIsolated(record);
+    if (isIsolated) controller.queue.addAfter(volume.metadata.name, isolationRecheckMs);
+
     const nodes = {
       candidates: () => candidates.of(volume),
       awayMs: downMs,
-      hasStopped: (name: string) => (stopped.isFenced(name) && !runsUnfenced(name)) || stopped.isAbandoned(name) || isGone(name),
+      hasStopped: (name: string) =>
+        (stopped.isFenced(name) && !runsUnfenced(name) && !isIsolated) || stopped.isAbandoned(name) || isGone(name),
       isGone,
       isCordoned,
     };

@@ -28,6 +28,8 @@ function named<Table extends Record<string, object>>(table: Table): Named<Table>
 const request = ['verb', 'group', 'version', 'resource', 'subresource', 'scope'] as const;
 const webhook = ['name', 'type'] as const;
 const flow = ['priority_level', 'flow_schema'] as const;
+const claim = ['namespace', 'persistentvolumeclaim'] as const;
+const volume = ['persistentvolume', ...claim] as const;
 
 /** Metrics of the daemon. */
 export const apiMetrics = named({
@@ -97,6 +99,12 @@ export const apiMetrics = named({
   kontiki_backup_last_timestamp_seconds: gauge('Unix time of the last scheduled cluster backup; 0 before the first'),
   kontiki_backup_overdue: gauge('1 if a scheduled cluster backup is overdue'),
   kontiki_volume_backups_overdue: gauge('Volumes in the cluster whose scheduled backup is overdue'),
+  kontiki_volume_replicas_desired: gauge('Desired replicas of a replicated volume', ...volume),
+  kontiki_volume_replicas_in_sync: gauge('Replicas that have every acknowledged write', ...volume),
+  kontiki_volume_replicas_available: gauge('In-sync replicas on Ready nodes', ...volume),
+  kontiki_volume_replicas_inconsistent: gauge('1 if the replicas have diverged, or a scrub found differences', ...volume),
+  kontiki_volume_replica_resync_ratio: gauge('Resync progress of each out-of-sync replica, from 0 to 1', ...volume, 'node'),
+  kontiki_volume_writer_term: gauge('Rises each time that a node starts to write a replicated volume', ...volume),
   kontiki_audit_events_lost_total: counter('Audit events that could not be written'),
   kubernetes_build_info: gauge(
     'Always 1; the labels carry the version',
@@ -111,8 +119,6 @@ export const healthMetrics = named({
   kubernetes_healthcheck: gauge('1 if the check passes, else 0', 'name', 'type'),
   kubernetes_healthchecks_total: counter('Health checks run for scrapes, by result', 'name', 'type', 'status'),
 });
-
-const claim = ['namespace', 'persistentvolumeclaim'] as const;
 
 /** Agent metrics, under the kubelet's names. */
 export const kubeletMetrics = named({

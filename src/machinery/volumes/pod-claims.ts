@@ -1,5 +1,5 @@
 /** The PVCs of a pod's volumes. An ephemeral volume has its own PVC, created and deleted with the pod. Pure. */
-import type { PersistentVolumeClaim } from '../kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../kind-types.ts';
 import type { Pod, Volume } from '../types.ts';
 
 /** Undefined for a volume without a PVC. */
@@ -15,6 +15,11 @@ export function claimNamesOf(pod: Pod): string[] {
 /** `namespace/name` of the pod's PVCs. */
 export function claimKeysOf(pod: Pod): string[] {
   return claimNamesOf(pod).map((name) => `${pod.metadata.namespace}/${name}`);
+}
+
+/** Whether the pod's replacement needs this volume of the pod too. It gets new ephemeral ones. */
+export function outlivesPod({ spec }: PersistentVolume, pod: Pod): boolean {
+  return (pod.spec?.volumes ?? []).some(({ persistentVolumeClaim: claim }) => claim && claim.claimName === spec?.claimRef?.name);
 }
 
 /** An error message if the pod does not own the PVC named after its ephemeral volume; undefined if it does. */

@@ -3,6 +3,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { LeaseGuard, type LeaseGuardOptions } from '../../../src/agent/host/lease-guard.ts';
+import { leaseFeedSocketIn, readLeaseFeed } from '../../../src/agent/mirror/lease-feed.ts';
 import { delay } from '../../../src/lib/clock.ts';
 import { tolerating } from '../../../src/lib/errors.ts';
 import { uptimeFileOf } from '../../../src/peer/downtime.ts';
@@ -43,9 +44,11 @@ async function guard(process: SimProcess, { leaseSocket, awayFile, aloneFile, st
   const away = () => (files.exists(uptimeFileOf(awayFile)) ? files.read(uptimeFileOf(awayFile))! : '');
   let untilMs = clock.monotonicMs() + firstLeaseMs;
   let returnedFrom = '';
+  const replicaLeases = new ReplicaLeases(process, dataDir);
+  let nextExpiryMs = Number.POSITIVE_INFINITY;
   for (;;) {
     const askedMs = clock.monotonicMs();
-    const waitMs = Math.min(Math.max(untilMs + stopAfterMs - askedMs, lastTimeoutMs), timeoutMs);
+    const waitMs = Math.min(Math.max(Math.min(untilMs + stopAfterMs, nextExpiryMs) - askedMs, lastTimeoutMs), timeoutMs);
     const leftMs = !isAlone() || away() !== returnedFrom ? await daemon.remainingMs(waitMs) : 0;
     if (leftMs) {
       untilMs = Math.max(untilMs, askedMs + leftMs);
@@ -56,21 +59,60 @@ async function guard(process: SimProcess, { leaseSocket, awayFile, aloneFile, st
     if (isAlone()) untilMs = Math.max(untilMs, nowMs + aloneLeaseMs);
     const restMs = untilMs + stopAfterMs - nowMs;
     const isAway = () => away() !== returnedFrom && Number(away()) - awayMarginMs > nowMs;
-    if (restMs < 0 && !isAway()) fence(process, join(dataDir, 'leased'));
-    await delay(clock, restMs < 0 ? pollMs / 2 : restMs < pollMs ? restMs + 10 : pollMs);
+    nextExpiryMs = fence(process, join(dataDir, 'leased'), replicaLeases, restMs < 0 && !isAway());
+
+    const pauseMs = restMs < 0 ? pollMs / 2 : Math.min(restMs + 10, pollMs);
+    await delay(clock, Math.min(pauseMs, nextExpiryMs - nowMs + 10));
   }
 }
 
-function fence({ computer, world, host: { files } }: SimProcess, dir: string): void {
+/** Returns when the first replica lease of a spared pod ends. */
+function fence({ computer, world, host }: SimProcess, dir: string, leases: ReplicaLeases, isExpired: boolean): number {
+  const { files, bootClock } = host;
+  let nextExpiryMs = Number.POSITIVE_INFINITY;
   for (const container of nodeOf(computer).running.values()) {
     const file = join(dir, container.podUid);
-    if (!files.read(file)?.startsWith(container.podUid)) continue;
+    const endMs = leases.untilMs(files.exists(`${file}.leases`) ? files.read(`${file}.leases`)!.split(' ') : []);
+    const isSpared = files.exists(`${file}.spared`);
+    if ((!isExpired && !isSpared) || !files.read(file)?.startsWith(container.podUid)) continue;
+    if (endMs > bootClock.monotonicMs()) {
+      if (!isSpared) tolerating(['ENOSPC'], () => writeFileSync(`${file}.spared`, ''));
+      nextExpiryMs = Math.min(nextExpiryMs, endMs);
+      continue;
+    }
+
     world.count('agent: the lease guard fenced a container');
     container.exit(killedCode);
     tolerating(['ENOSPC'], () => {
       writeFileSync(`${file}.new`, `${container.podUid}\nstopped\n`);
       renameSync(`${file}.new`, file);
     });
+  }
+  return nextExpiryMs;
+}
+
+/** Unlike the guard, it connects only once a pod has replica leases, which saves simulation time. */
+class ReplicaLeases {
+  readonly #connect: () => Promise<Duplex>;
+  readonly #untilMs = new Map<string, number>();
+  #isConnected = false;
+
+  constructor({ host }: SimProcess, dataDir: string) {
+    this.#connect = () => host.sockets.dial(leaseFeedSocketIn(dataDir));
+  }
+
+  untilMs(files: readonly string[]): number {
+    if (files.length === 0) return 0;
+    if (!this.#isConnected) void this.#read();
+    return Math.min(...files.map((file) => this.#untilMs.get(file) ?? 0));
+  }
+
+  async #read(): Promise<void> {
+    this.#isConnected = true;
+    // The replication process may not be running.
+    const socket = await this.#connect().catch(() => undefined);
+    if (socket) await readLeaseFeed(socket, (file, untilMs) => this.#untilMs.set(file, untilMs));
+    this.#isConnected = false;
   }
 }
 

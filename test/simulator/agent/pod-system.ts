@@ -35,6 +35,8 @@ export function podSystem(agent: SimProcess, claims: ClaimVolumes): typeof linux
       ...withLinuxParts(given),
       ...teardownSteps({ ...given, ...directories }, given.options.dataDir),
       unmountBelow: directories.unmountBelow,
+      deleteAll: directories.deleteAll,
+      removeMountPoint: nothing,
       async writePodFiles(_, { paths }) {
         await mkdir(paths.files, { recursive: true });
         await writeFile(join(paths.files, lastFile), '');

@@ -22,8 +22,8 @@ export function endVolumes(host: SimHost): void {
 
 export function claimVolumesOn(network: Network, agent: SimProcess, context: AgentContext): ClaimVolumes {
   const mounts = VolumeMounts.of(agent.computer);
-  const system = { launcher: simulatedLauncher(network, agent), files: mounts.filesFor(agent) };
-  const { localDisk, mirrors, localVolumes } = volumeStorage(
+  const system = { launcher: simulatedLauncher(network, agent), files: mounts.filesFor(agent), bootClock: agent.host.bootClock };
+  const { localDisk, mirrors, replicaLeases, localVolumes } = volumeStorage(
     { ...context, executor: volumeCommands(agent) },
     () => undefined,
     system,
@@ -45,5 +45,5 @@ export function claimVolumesOn(network: Network, agent: SimProcess, context: Age
     };
   }
 
-  return { localDisk, mirrors, localVolumes, mount };
+  return { localDisk, mirrors, replicaLeases, localVolumes, mount };
 }

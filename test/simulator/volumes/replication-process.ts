@@ -1,6 +1,8 @@
 /** The replication process of a simulated host: the counterpart of src/agent/mirror/linux/main.ts and launcher.ts. */
 
+import { dirname } from 'node:path';
 import { AgentError } from '../../../src/agent/errors.ts';
+import { leaseFeedSocketIn } from '../../../src/agent/mirror/lease-feed.ts';
 import { linuxReplicaDisk } from '../../../src/agent/mirror/linux/replica-disk.ts';
 import type { ProcessOptions } from '../../../src/agent/mirror/process-calls.ts';
 import type { ReplicaDisk } from '../../../src/agent/mirror/replica-disk.ts';
@@ -51,11 +53,13 @@ async function serve(network: Network, process: SimProcess, options: ProcessOpti
     mountPoint: (path) => mounts.mountPoint(process, path),
     openChannel: (_node, endpoint, purpose, signal) => connectToReplica(network, process, endpoint, purpose, signal),
     clock: host.clock,
+    bootClock: host.bootClock,
     random: host.random,
   });
   servers.set(process, server);
   server.port = options.port;
   listenForWriters(process, options, (file, channel) => server.acceptWriter(file, channel));
+  await host.sockets.listen(leaseFeedSocketIn(dirname(options.socket)), (socket) => server.leases.accept(socket));
   await host.sockets.listen(options.socket, (socket) => server.acceptAgent(socket));
 }
 

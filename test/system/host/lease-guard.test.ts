@@ -210,14 +210,16 @@ test('a guard whose directory was force-removed still pauses between polls', asy
 test("the cases that the simulator's port passes too", async () => {
   const run = async (given: GuardCase, index: number) => {
     const { child, cgroup } = podProcess(`case-${index}`);
-    const { options, daemon, elapsedMs } = await beginGuardCase(host, cgroup, given);
+    const { options, daemon, mirror, leasedFiles, elapsedMs } = await beginGuardCase(host, cgroup, given);
     try {
       const guard = await guardOf(options);
+      guard.setLeasedFiles('pod', leasedFiles);
       guard.guard('pod', join(cgroup, 'container'));
       await until(`the pod is killed: ${given.name}`, () => ended(child));
       assert.ok(elapsedMs() >= given.killedMs[0], `killed too early: ${given.name}`);
     } finally {
       await daemon?.close();
+      await mirror.close();
     }
   };
   await Promise.all(guardCases.map(run));

@@ -50,6 +50,7 @@ const database = {
             ],
             volumeMounts: [
               { name: 'data', mountPath: '/data' },
+              { name: 'data', mountPath: '/part', subPath: 'part' },
               { name: 'saved', mountPath: '/saved' },
             ],
           },
@@ -122,6 +123,53 @@ test('a database that is mirrored while it runs goes on elsewhere with every sav
   );
   await lab.dev('heal');
   assert.equal(await inSyncReplicas(contact), [copy, first]);
+});
+
+const databasePod = () => lab.ask((client) => client.get(pods, 'db-0', { namespace }), 1);
+
+test('a database keeps writing on its replica lease while no daemon runs', async () => {
+  const node = await nodeOfPod(1);
+  const before = await databasePod();
+  const marker = join(peerOf(lab.state, node).dataDir, 'agent', 'leased', `${before.metadata.uid}.spared`);
+  const others = lab.state.peers.map(({ name }) => name).filter((name) => name !== node);
+
+  for (const name of others) await lab.dev('kill', name);
+  await lab.eventually('the node has lost its lease', async () => existsSync(marker) || undefined);
+  await waitForProgress();
+  await lab.dev('kill', node);
+  await waitForProgress();
+
+  await Promise.all([node, ...others].map((name) => lab.startPeer(name)));
+  await lab.eventually('the node has its lease again', async () => !existsSync(marker) || undefined);
+  await nodeOfPod(1);
+  await waitForProgress();
+  const after = await databasePod();
+  assert.is(after.status?.containerStatuses?.[0]?.containerID, before.status?.containerStatuses?.[0]?.containerID);
+});
+
+test("a fenced database runs again beside a pod that mounts the host's directories", async () => {
+  const node = await nodeOfPod(1);
+  await inSyncReplicas(1);
+  const shipper = userOf('shipper', ['host']);
+  const spec = { ...shipper.spec, nodeName: node, volumes: [{ name: 'host', hostPath: { path: lab.dir } }] };
+  await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ ...shipper, spec }) });
+  await lab.ok(['wait', '--for=condition=Ready', 'pod/shipper']);
+  const { uid } = (await databasePod()).metadata;
+  const mounts = () => readFileSync(`/proc/${mirrorProcess(node)}/mountinfo`, 'utf8').split('\n');
+  const isMounted = () => mounts().some((line) => line.includes(`/${uid}/`) && line.includes(' /dev/loop'));
+  assert.ok(isMounted());
+
+  // The quorum returns with the database's node, so the pod is not replaced.
+  const absent = String(otherThan(node));
+  await lab.dev('kill', absent);
+  for (const each of [absent, node]) await lab.dev('cut', each);
+  await lab.eventually('the volume is fenced', async () => !isMounted() || undefined);
+  await lab.dev('heal');
+  await waitForProgress();
+
+  await lab.startPeer(absent);
+  assert.is((await databasePod()).metadata.uid, uid);
+  await lab.ok(['delete', 'pod/shipper']);
 });
 
 test('a new mirrored volume is on two nodes before its pod writes to it', async () => {

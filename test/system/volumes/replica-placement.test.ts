@@ -41,6 +41,10 @@ test.before.each(async (context) => {
     mountPoint: fuseMountPoint(join(context.dir, file), silentLogger),
     replica: (await FileReplica.open(linuxReplicaDisk, join(context.dir, 'copies'), file, { term: 0, line: 1, common: 1 }))!,
     change: async (change) => (copies = changedReplicaRecord(copies, change) ?? copies),
+    bootClock: context.clock,
+    onLease: () => undefined,
+    hasQuorum: async () => true,
+    askEndpoint: () => Promise.reject(new Error('there is no other node')),
     connect: () => Promise.reject(new Error('there is no other node')),
   });
   await context.volume.serve(copies);

@@ -17,11 +17,12 @@ for (const given of guardCases) {
       const { host, computer } = cluster.user;
       const dir = `${computer.root}/guard`;
       mkdirSync(dir, { recursive: true });
-      const { options, elapsedMs } = await beginGuardCase(host, dir, given);
+      const { options, leasedFiles, elapsedMs } = await beginGuardCase(host, dir, given);
 
       const container = partial<RunningContainer>('container', { podUid: 'pod', exit: () => void killsMs.push(elapsedMs()) });
       nodeOf(computer).running.set('container', container);
       const guard = new SimLeaseGuard(computer, { ...options, executor: partial<Executor>('executor', {}) });
+      guard.setLeasedFiles('pod', leasedFiles);
       guard.guard('pod', 'pod');
       await guard.keep();
       await cluster.sleep(30_000);

@@ -6,11 +6,13 @@
 
 import { writeSync } from 'node:fs';
 import { chmod, readFile, rm } from 'node:fs/promises';
-import { createServer } from 'node:net';
-import { systemClock } from '../../../lib/clock.ts';
+import { createServer, type Socket } from 'node:net';
+import { dirname } from 'node:path';
+import { includingSuspend, systemClock } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { systemRandom } from '../../../lib/random.ts';
 import { convertToNocow, directRunner } from '../../host/copy-on-write.ts';
+import { leaseFeedSocketIn } from '../lease-feed.ts';
 import type { Channel, FromReplica, ToReplica } from '../messages.ts';
 import type { ProcessOptions } from '../process-calls.ts';
 import { ReplicaServer } from '../replica-server.ts';
@@ -18,6 +20,15 @@ import { fuseMountPoint, unmountStale } from './fuse-mount-points.ts';
 import { openPeerLink } from './peer-link.ts';
 import { linuxReplicaDisk } from './replica-disk.ts';
 import { openChannel, SecureServer } from './secure-channel.ts';
+
+/** The time for the last log line to reach the agent's socket. */
+const lastLogMs = 10;
+
+async function listen(path: string, accept: (socket: Socket) => void): Promise<void> {
+  await rm(path, { force: true });
+  await new Promise<void>((resolve, reject) => createServer(accept).once('error', reject).listen(path, resolve));
+  await chmod(path, 0o600);
+}
 
 async function main(options: ProcessOptions): Promise<void> {
   const { peerLink } = options;
@@ -29,6 +40,7 @@ async function main(options: ProcessOptions): Promise<void> {
     openChannel: (node, endpoint, purpose, signal) =>
       openChannel(endpoint, purpose, signal, peerLink && ((until) => openPeerLink(peerLink.streamsSocket, node, until))),
     clock: systemClock,
+    bootClock: includingSuspend(systemClock),
     random: systemRandom,
   });
   const secure = new SecureServer(await readFile(options.secretFile, 'utf8'), ({ file }, channel) =>
@@ -36,13 +48,15 @@ async function main(options: ProcessOptions): Promise<void> {
   );
   server.port = await secure.listen(options.address, options.port);
   if (peerLink) await secure.listenLocally(peerLink.socket);
-  await rm(options.socket, { force: true });
-  const local = createServer((socket) => server.acceptAgent(socket));
-  await new Promise<void>((resolve, reject) => local.once('error', reject).listen(options.socket, resolve));
-  await chmod(options.socket, 0o600);
+  await listen(leaseFeedSocketIn(dirname(options.socket)), (socket) => server.leases.accept(socket));
+  await listen(options.socket, (socket) => server.acceptAgent(socket));
   process.on('SIGTERM', async () => {
     // A thread blocked in the kernel would keep the process alive.
     if (await server.mayExit()) process.kill(process.pid, 'SIGKILL');
+  });
+  process.on('uncaughtException', (error) => {
+    server.logCrash(error);
+    setTimeout(() => process.kill(process.pid, 'SIGKILL'), lastLogMs);
   });
   writeSync(3, 'ready\n');
 }

@@ -4,7 +4,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { ignoring } from '../../../lib/errors.ts';
 import type { AgentOptions } from '../../agent-options.ts';
 import { deleteAll } from '../../host/deletion.ts';
-import { unmountBelow } from '../../host/mounts.ts';
+import { removeMountPoint, unmountBelow } from '../../host/mounts.ts';
 import { isAlive, receivesSignal } from '../../host/process-identity.ts';
 import { listPods, readRecord, writeRecord } from '../../pod-facts/linux/record-files.ts';
 import { endOrphans } from '../../runtime/exec.ts';
@@ -33,6 +33,8 @@ function linuxParts(given: Given) {
   };
   return {
     unmountBelow: directories.unmountBelow,
+    deleteAll: directories.deleteAll,
+    removeMountPoint,
     listPods,
     readRecord,
     writeRecord,

@@ -39,7 +39,7 @@ const silentLogger = { debug() {}, info() {}, warn() {}, error() {} } as never;
 const disasters = ['restoredRecord', 'restoredDisk', 'lostFile', 'rejoin', 'hungDisk', 'flippedBlock'] as const;
 type Disaster = (typeof disasters)[number];
 const reactions = ['corrections', 'conflicts', 'orphans', 'hangFailovers', 'differencesFound', 'unrecoverable'] as const;
-const counted = ['writes', 'flushes', 'terms', 'joins', 'losses', ...disasters, ...reactions] as const;
+const counted = ['writes', 'flushes', 'terms', 'joins', 'losses', 'leasesOfEndedTerms', ...disasters, ...reactions] as const;
 
 /** Event counts, to detect a run that exercises nothing. */
 export type Outcome = Record<(typeof counted)[number], number>;
@@ -88,6 +88,10 @@ class Simulation {
   #rollback: 'nothing' | 'restored' | 'blind' = 'nothing';
   /** Counts operator decisions about the replicas. */
   #decisions = 0;
+  /** The last replica lease of each node. Its pods may run until then. */
+  readonly #leases = new Map<string, { term: number; decisions: number; untilMs: number }>();
+  /** The highest term in which pods could start. */
+  #servedTerm = 0;
   #isHealing = false;
   #isDone = false;
   #record: ReplicaRecord = initialReplicaRecord('a', 2);
@@ -279,7 +283,7 @@ class Simulation {
   #start(name: string): void {
     this.#disks.get(name)!.open();
     this.#incarnations.set(name, {
-      follower: new Follower(this.#disks.get(name)!, this.#clocks.get(name)!),
+      follower: new Follower(this.#disks.get(name)!, this.#clocks.get(name)!, async () => this.#isReachable(name)),
       ended: new AbortController(),
     });
   }
@@ -459,6 +463,8 @@ class Simulation {
     }
     if (!isUsable(disk.state)) throw new Error(`${name} may write, and its replica is not complete`);
     this.outcome.terms++;
+    this.#servedTerm = Math.max(this.#servedTerm, record.term);
+    this.#checkLeases();
     // The term may be over by now; its writes are then never acknowledged.
     if (this.#record.term === record.term && decisions === this.#decisions) this.#check(name, record);
     const writer = new Writer({
@@ -471,6 +477,13 @@ class Simulation {
         logger: silentLogger,
         bytesPerSecond: 1e6,
         markEveryMs: 2_000,
+      },
+      bootClock: this.#clocks.get(name)!,
+      hasQuorum: () => this.#pause(this.#chance(0.1) ? 8_000 : 0, undefined, name).then(() => this.#isReachable(name)),
+      onLease: (untilMs) => {
+        this.#leases.set(name, { term: record.term, decisions, untilMs });
+        if (untilMs > this.#clock.monotonicMs() && this.#record.writer !== name) this.outcome.leasesOfEndedTerms++;
+        this.#checkLeases();
       },
       change: (change) => this.#changeThroughAgent(name, change, signal),
       connect: (node, stopped) => this.#connect(name, node, AbortSignal.any([signal, stopped])),
@@ -502,6 +515,15 @@ class Simulation {
     if (next.change.type === 'reconcile' && next.change.newest !== name) this.outcome.corrections++;
     this.#apply(next.change);
     return next.step === 'begin' ? this.#record : undefined;
+  }
+
+  /** Only an operator or a rollback may let a node take over from a writer that still has its lease. */
+  #checkLeases(): void {
+    if (this.#rollback !== 'nothing') return;
+    for (const [name, { term, decisions, untilMs }] of this.#leases) {
+      if (term < this.#servedTerm && decisions === this.#decisions && untilMs > this.#clock.monotonicMs())
+        this.#failure ??= new Error(`${name} has a lease for term ${term}, and term ${this.#servedTerm} is served`);
+    }
   }
 
   #check(name: string, { current, equal, term, line }: ReplicaRecord): void {

@@ -5,6 +5,7 @@ import { Follower } from '../../../../src/agent/mirror/follower.ts';
 import { covers } from '../../../../src/agent/mirror/history.ts';
 import type { FromReplica, ToReplica } from '../../../../src/agent/mirror/messages.ts';
 import { Writer } from '../../../../src/agent/mirror/writer.ts';
+import { BrokenInvariant } from '../../../../src/lib/assert.ts';
 import { delay } from '../../../../src/lib/clock.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
@@ -27,12 +28,26 @@ class Pair {
     a: new SimulatedDisk(this.#random, this.clock, true),
     b: new SimulatedDisk(this.#random, this.clock, false),
   };
-  readonly #followers = { a: new Follower(this.disks.a, this.clock), b: new Follower(this.disks.b, this.clock) };
+  readonly #followers: Record<'a' | 'b', Follower>;
   record = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'place', machine: 'b', at: 'then' })!;
   isConnected = true;
+  /** False: the follower behaves like one of an earlier release. */
+  grantsLeases = true;
+  #leaseUntilMs = 0;
 
   constructor() {
     for (const disk of Object.values(this.disks)) disk.open();
+    this.#followers = { a: new Follower(this.disks.a, this.clock), b: new Follower(this.disks.b, this.clock) };
+  }
+
+  /** Whether node a has the replica lease. */
+  get hasLease(): boolean {
+    return this.#leaseUntilMs > this.clock.monotonicMs();
+  }
+
+  restartFollower(node: 'a' | 'b'): void {
+    void this.#followers[node].end(0);
+    this.#followers[node] = new Follower(this.disks[node], this.clock);
   }
 
   change(change: ReplicaRecordChange) {
@@ -61,11 +76,18 @@ class Pair {
     const writer = new Writer({
       ...{ nodeName: node, record, replica: this.disks[node], timeline: `t${record.term}`, clock, logger: silentLogger },
       bytesPerSecond: 1e9,
+      bootClock: clock,
+      hasQuorum: async () => true,
+      onLease: (untilMs) => {
+        if (node === 'a') this.#leaseUntilMs = untilMs;
+      },
       change: async (change) => this.change(change),
       connect: async (other, signal) => {
         if (!this.isConnected) throw new Error('unreachable');
         const end = { signal, clock };
         const [ours, theirs] = channelPair<ToReplica, FromReplica>(clock, this.#random, () => true, [end, end]);
+        const send = theirs.send.bind(theirs);
+        theirs.send = (message) => send(message.type === 'welcome' ? { ...message, grantsLeases: this.grantsLeases } : message);
         void this.#followers[other as 'a' | 'b'].follow(theirs);
         return ours;
       },
@@ -188,6 +210,44 @@ test('a write without the other replica is acknowledged only once the disk prove
     failures-- > 0 ? Promise.reject(Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })) : setState(change);
   await pair.save(writer, 0);
   assert.not.ok(covers(pair.disks.b.state, pair.disks.a.state));
+});
+
+test('an idle writer keeps its lease, but gets none from a follower of an earlier release', async () => {
+  for (const grantsLeases of [true, false]) {
+    const pair = Object.assign(new Pair(), { grantsLeases });
+    await pair.begin('a', 60_000);
+    assert.equal([pair.record.current, pair.hasLease], [['a', 'b'], grantsLeases]);
+  }
+});
+
+test('a follower takes over only after its grant has expired, also when its process has restarted', async () => {
+  for (const restarts of [false, true]) {
+    const pair = new Pair();
+    await pair.begin('a');
+    pair.isConnected = false;
+    if (restarts) pair.restartFollower('b');
+    pair.change({ type: 'end', term: 1, equal: false });
+    assert.ok(pair.hasLease);
+
+    await pair.begin('b', 0);
+    assert.not.ok(pair.hasLease);
+  }
+});
+
+test('after a clean close, the follower takes over without waiting for the lease', async () => {
+  const pair = new Pair();
+  await pair.run((await pair.begin('a')).close());
+
+  const closedMs = pair.clock.monotonicMs();
+  await pair.begin('b', 0);
+  assert.ok(pair.clock.monotonicMs() - closedMs < 1_000);
+});
+
+test('a node that the record does not name cannot write, and a replica cannot return to an earlier term', async () => {
+  const pair = new Pair();
+  await pair.begin('a');
+  assert.instance(await pair.begin('b').catch((error) => error), BrokenInvariant);
+  assert.instance(await pair.run(pair.disks.b.regions.setState({ term: 0 })).catch((error) => error), BrokenInvariant);
 });
 
 test.run();
