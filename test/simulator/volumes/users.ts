@@ -17,7 +17,7 @@ import {
   replicaRecordOf,
   replicaRecordText,
 } from '../../../src/machinery/volumes/replica-record.ts';
-import { containerSpec } from '../agent/index.ts';
+import { containerSpec, runningContainers } from '../agent/index.ts';
 import { attempt } from '../aspects/aspect.ts';
 import { pick, type SimCluster } from '../cluster/cluster.ts';
 
@@ -116,6 +116,10 @@ export class VolumeUsers {
     const choices = record.unverified ? [] : choicesOf(volume, record).filter((name) => this.isReady(name));
     const machine = typeof offer === 'string' || offer.holders.some(mayWaitFor) ? pick(random, choices) : offer.machine;
     if (machine === undefined) return;
+    // As the command asks, a lost node that still runs the pod is not given up.
+    const users = runningContainers(this.#cluster.world).filter(({ pod }) => pod.metadata.labels?.app === claimOf(volume));
+    if (users.some(({ host }) => !this.isReady(host.name))) return;
+
     const type = record.conflict || record.current.includes(machine) ? 'choose' : 'accept-loss';
     const next = changedReplicaRecord(record, {
       type,

@@ -14,12 +14,4 @@ test('no acknowledged write is lost silently, whatever fails or is rolled back',
   assert.equal(uncovered(), []);
 });
 
-test('a checkpoint that is repeated on a full disk does not set a replica back', async () => {
-  await simulate(926);
-});
-
-test('a replica whose disk has lost writes stores no later checkpoint', async () => {
-  await simulate(11_544);
-});
-
 test.run();

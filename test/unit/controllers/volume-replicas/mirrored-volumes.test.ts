@@ -88,6 +88,32 @@ for (const kind of ['StatefulSet', 'Deployment'] as const) {
     }));
 }
 
+for (const isDeleted of [false, true]) {
+  test(`a ${isDeleted ? 'terminating ' : ''}pod stays while its replicas are cut off with it, and for a while after one is back`, () =>
+    withNodes(['one', 'two', 'three', 'four', 'five'], async (cluster) => {
+      await cluster.claim();
+      await cluster.workload('StatefulSet');
+      const [writer, other] = await copied(cluster);
+      const pod = () => cluster.client.all(r.pods).find(({ metadata }) => metadata.name === 'db-0');
+      const state = () => [cluster.copies()?.writer, pod()?.spec?.nodeName, pod()?.metadata.deletionTimestamp !== undefined];
+      await cluster.clock.until(() => cluster.readyPods().length > 0, 'a pod');
+
+      cluster.silent.add(writer);
+      for (const node of [other, writer]) cluster.health.set(node, 'dead', true, true);
+      if (isDeleted) await cluster.client.delete(r.pods, 'db-0', { namespace: 'default' });
+      await cluster.clock.advance(30_000);
+      assert.equal(state(), [writer, writer, isDeleted]);
+
+      cluster.health.set(other, 'alive');
+      await cluster.clock.advance(19_000);
+      assert.equal(state(), [writer, writer, isDeleted]);
+
+      await cluster.clock.advance(3_000);
+      assert.is(cluster.copies()?.writer, undefined);
+      assert.is.not(pod()?.spec?.nodeName, writer);
+    }));
+}
+
 test('a raw device is mirrored too, and a pod that is bound to its claim alone is replaced', () =>
   withNodes(['one', 'two'], async (cluster) => {
     await cluster.claim('data', { volumeMode: 'Block', accessModes: ['ReadWriteOncePod'] });
