@@ -22,6 +22,13 @@ groups:
         annotations:
           summary: "{{ $labels.part }} of {{ $labels.instance }} has made no progress for a minute"
           description: The watchdog restarts it; `kontiki logs` shows the stack trace.
+      - alert: NoLeader
+        expr: kontiki_raft_has_leader == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no leader, and cannot accept writes"
+          description: It reaches no majority of the voters. `kontiki member list` on that node shows which are missing.
       - alert: DiskLow
         expr: kontiki_disk_low == 1
         labels: { severity: critical }

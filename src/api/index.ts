@@ -138,6 +138,7 @@ export function createApi(options: ApiOptions): Api {
     keys,
     aggregator,
     parts: options.parts ?? (() => []),
+    threadMetrics: options.threadMetrics ?? (async () => ''),
   });
   const { history: source, kinds, audit } = options;
   const present = {

@@ -57,6 +57,8 @@ export interface ApiOptions {
   history?: HistorySource | undefined;
   /** Daemon components included in the health checks. Default: none. */
   parts?: () => readonly WatchedPart[];
+  /** The metrics of the daemon's other threads, in Prometheus' text format. Default: none. */
+  threadMetrics?: () => Promise<string>;
   clock: Clock;
   random: Random;
   logger: Logger;

@@ -46,7 +46,7 @@ export function auditPart({ config, openAudit, defer, clock, logger }: PartConte
   return { audit };
 }
 
-interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPart>, Pick<ApiOptions, 'parts'> {
+interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPart>, Pick<ApiOptions, 'parts' | 'threadMetrics'> {
   state: StateReplica;
   health: HealthTable;
   disk: DiskSpace;
@@ -102,6 +102,7 @@ export async function apiPart(node: Node & ApiNeeds) {
       routes: () => later.routes,
     }),
     parts: node.parts,
+    threadMetrics: node.threadMetrics,
     history: history && historySource(history.reader, encryption.clusterKeys),
     clock,
     random: host.random,

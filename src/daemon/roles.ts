@@ -29,6 +29,7 @@ import { apiPart, auditPart, servePart } from './api-parts.ts';
 import { applySettingsPart } from './apply-settings.ts';
 import { statusCallsPart } from './control/status-calls.ts';
 import { leadershipPart } from './leader/leadership.ts';
+import { metricsPart } from './metrics-part.ts';
 import type { Platform } from './platform.ts';
 import { agentPart, heapPart, loadAgentPart, loadPeerPart, progressPart } from './process-parts.ts';
 import { Role, type RoleContext } from './role.ts';
@@ -70,6 +71,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(openClusterPart)
   .add(settingsPart)
   .add(progressPart)
+  .add(metricsPart)
   .add(journalPart)
   .add(whyPart)
   .add(snapshotsPart)

@@ -10,6 +10,7 @@ import { type LendableLog, LogLender } from './log/log-loan.ts';
 import { startServices } from './node-services.ts';
 import { askMemberTimeoutMs, createPeer, type Peer, type RaftOptions } from './peer.ts';
 import type { Handlers, MainCaller, MainNotices, PeerCalls, PeerNotices, PeerThreadData, Port } from './peer-protocol.ts';
+import { RaftMetrics } from './raft-metrics.ts';
 import { RemoteStateMachine } from './remote-state-machine.ts';
 import { SoleLeader } from './sole-leader.ts';
 
@@ -34,6 +35,7 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
   const { raftDir, nodeName, incarnation, forgotten, aloneFile, awayFile, agentExpectedUntilMs } = options;
   const { transport, askAgent, counts, logger } = system;
   const state = { stateHashes: [] as readonly StateHash[], diskLow: false };
+  const metrics = new RaftMetrics();
   let log: LendableLog | undefined;
   let lender: LogLender | undefined;
 
@@ -54,11 +56,12 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
     log = await system.openLog(directory, mayBlock);
     return log;
   };
+  const raft = { stateMachine, forgotten, limits: system.logLimits, onLogWritten: (ms: number) => metrics.observeSync(ms) };
   const peer = createPeer(host, {
     nodeName,
     incarnation,
     transport,
-    raft: raftDir === undefined ? undefined : { openLog: openLog(raftDir), stateMachine, forgotten, limits: system.logLimits },
+    raft: raftDir === undefined ? undefined : { ...raft, openLog: openLog(raftDir) },
     node: {
       agentExpectedUntilMs,
       aloneFile,
@@ -70,7 +73,10 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
       onHealth: (views) => notify('health', views),
       onStateJudged: (judgement) => notify('stateJudged', judgement),
     },
-    onChanged: (status) => notify('changed', status),
+    onChanged(status) {
+metrics.observeStatus(status);
+notify('changed', status);
+},
     onFatal,
     logger,
   });
@@ -86,19 +92,23 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
         system.onStarted?.();
       },
       addresses: async () => transport.addresses(),
-      propose: ([data, leaderTerm]) => consensus().propose(data, leaderTerm),
+      propose: ([data, leaderTerm]) => metrics.observeProposal(consensus().propose(data, leaderTerm)),
       async proposeAndLend([data, leaderTerm]) {
-        const proposed = consensus().propose(data, leaderTerm);
+        const proposed = metrics.observeProposal(consensus().propose(data, leaderTerm));
         const loan = await lender?.lend(proposed);
         // Only a loan is worth waking the main thread.
         if (loan) host.immediate(() => port.flush());
         return loan;
       },
-      logReturned: (returned) => lender?.takeBack(returned),
+      logReturned(returned) {
+lender?.takeBack(returned);
+for (const ms of returned?.writesMs ?? []) metrics.observeSync(ms);
+},
       readIndex: () => consensus().readIndex(),
       changeMembership: (change) => consensus().changeMembership(change),
       transferLeadership: (to) => consensus().transferLeadership(to),
       status: async () => consensus().status(),
+      metrics: async () => metrics.text(consensus().status(), peer.members()),
       served: async () => ({ by: peer.relay.present, ...gossip.leader() }),
       ask: ({ address, request, peer }) => transport.ask(address, request, timeoutSignal(host.clock, askTimeoutMs), peer),
       askMember: ({ peer, request }) => transport.askMember(peer, request, timeoutSignal(host.clock, askMemberTimeoutMs)),

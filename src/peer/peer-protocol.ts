@@ -79,6 +79,8 @@ export interface PeerCalls {
   changeMembership(change: MembershipChange): Promise<void>;
   transferLeadership(to: string): Promise<void>;
   status(argument: null): Promise<ConsensusStatus>;
+  /** The Raft metrics, in Prometheus' text format. */
+  metrics(argument: null): Promise<string>;
   /** The node that serves this worker, and what it knows of the leader. */
   served(argument: null): Promise<Served>;
   /** See AskPeer. */

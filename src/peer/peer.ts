@@ -56,6 +56,7 @@ export interface PeerOptions {
 export interface RaftOptions {
   /** Called by `start`. The peer closes the log. `mayBlock`: whether a write may block the thread at present. */
   openLog(mayBlock: () => boolean): Promise<LogStorage & { close(): Promise<void> }>;
+  onLogWritten?: (tookMs: number) => void;
   stateMachine: StateMachine;
   forgotten?: ConsensusNodeOptions['forgotten'];
   limits?: Pick<ConsensusNodeOptions, 'logEntriesMax' | 'logBytesMax' | 'logFullBytes'> | undefined;
@@ -230,7 +231,7 @@ export function createPeer(host: Host, options: PeerOptions) {
 
   async function startRaft({ openLog, stateMachine, forgotten, limits }: RaftOptions, start: Omit<StartOptions, 'members'>) {
     storage = await openLog(() => members.length === 1 && isDiskFaster(blockingWriteMs));
-    measured = new MeasuredLogStorage(storage, host.clock);
+    measured = new MeasuredLogStorage(storage, host.clock, raft?.onLogWritten);
     const starting = new ConsensusNode({
       id,
       ...start,

@@ -27,6 +27,7 @@ import { ClusterCache } from './cluster-cache.ts';
 import { DeviceBinder, type DevicePlan } from './devices/device-binder.ts';
 import { explainUnschedulable } from './explain.ts';
 import { elsewhere } from './filters/dynamic-resources.ts';
+import type { AttemptResult, SchedulerMetrics } from './metrics.ts';
 import { type PendingPod, PendingPods } from './pending-pods.ts';
 import { fixesOf, placementOf, recordPlacement } from './placements.ts';
 import { needsOf } from './pod-needs.ts';
@@ -44,6 +45,7 @@ export interface StartSchedulerOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly record?: RecordDecision;
+  readonly metrics?: SchedulerMetrics;
   /** Tracks the pod that is being scheduled. */
   readonly progress?: LoopProgress;
   /** Whether to skip a pod because it blocked all controllers before. */
@@ -151,6 +153,7 @@ class Scheduler {
     const servicesAt = (port: Port) => services.byIndex(portIndex, portKey(port));
     this.#cache = new ClusterCache(this.volumes, options.settings?.defaultSpread, servicesAt, this.devices);
     this.#pending = new PendingPods(clock);
+    if (options.metrics) options.metrics.queueLengths = () => this.#pending.queueLengths();
     this.#recorder = new EventRecorder({ client, component: schedulerName, clock, logger, signal });
     this.#binder = new Binder({ client, clock, signal });
     this.#preemptor = new Preemptor({
@@ -277,12 +280,14 @@ class Scheduler {
 
   #decide(pending: PendingPod): void {
     const { clock, random, record } = this.#options;
+    const beganMs = clock.monotonicMs();
     const needs = needsOf(pending.pod);
     const decision = schedule(needs, this.#cache.snapshot(), (count) => (count === 1 ? 0 : random.int(count)));
     const waitsFor = decision.node === undefined ? this.#preemptor.freeUp(needs, decision) : undefined;
     const placement = placementOf(decision);
     if (record) recordPlacement(record, pending.pod, decision, placement);
     if (decision.node === undefined) {
+      this.#observeAttempt('unschedulable', beganMs);
       const failedBy = new Set(decision.nodes.flatMap(({ failure }) => (failure ? [failure.filter] : [])));
       this.#pending.park(pending, failedBy, decision.refusal?.passing);
       if (!decision.refusal?.passing || pending.attempts > 1) {
@@ -300,7 +305,12 @@ class Scheduler {
     const node = this.#cache.snapshot().byName.get(decision.node)?.node;
     const plan = node && this.devices.assume(pending.pod, node);
     this.#cache.assume(needs, decision.node);
-    this.#write(this.#bind(pending, decision.node, plan));
+    this.#write(this.#bind(pending, decision.node, plan, beganMs));
+  }
+
+  #observeAttempt(result: AttemptResult, beganMs: number): void {
+    const { metrics, clock } = this.#options;
+    metrics?.observeAttempt({ profile: schedulerName, result }, clock.monotonicMs() - beganMs);
   }
 
   #changed(...changes: ClusterChange[]): void {
@@ -315,16 +325,18 @@ class Scheduler {
     this.#writes.add(job);
   }
 
-  async #bind(pending: PendingPod, nodeName: string, plan: DevicePlan | undefined): Promise<void> {
+  async #bind(pending: PendingPod, nodeName: string, plan: DevicePlan | undefined, beganMs: number): Promise<void> {
     const { record, logger } = this.#options;
     const { pod, key } = pending;
     try {
       if (plan) await this.#waitFor(this.devices.bind(plan, this.#signal));
       await this.#bindVolumes(pod, nodeName);
       await this.#binder.bind(pod, nodeName);
+      this.#observeAttempt('scheduled', beganMs);
       this.#recorder.record(pod, 'Normal', 'Scheduled', `Successfully assigned ${key} to ${nodeName}`);
     } catch (error) {
       if (this.#signal.aborted) return;
+      this.#observeAttempt('error', beganMs);
       record?.(r.pods, pod, { type: 'binding-failed', node: nodeName, message: errorMessage(error) });
       logger.debug({ key, nodeName, error }, 'binding failed');
       if (plan) await this.#forget(plan);

@@ -48,6 +48,13 @@ export class PendingPods {
     return this.#entries.size;
   }
 
+  /** By kube-scheduler's names for its queues. */
+  queueLengths(): Record<'active' | 'backoff' | 'unschedulable', number> {
+    const lengths = { active: 0, backoff: 0, unschedulable: 0 };
+    for (const { state } of this.#entries.values()) lengths[state.in === 'parked' ? 'unschedulable' : state.in]++;
+    return lengths;
+  }
+
   /** Adds a pod or updates a waiting one. `mayFit`: it has changed so that it may fit now, which ends its parking. */
   set(key: string, pod: Pod, mayFit: boolean): void {
     const known = this.#entries.get(key);

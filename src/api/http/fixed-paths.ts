@@ -52,6 +52,7 @@ export class FixedPaths {
   readonly #keys: SigningKeys;
   readonly #aggregator: Aggregator;
   readonly #parts: () => readonly WatchedPart[];
+  readonly #threadMetrics: () => Promise<string>;
   readonly #flowControl: FlowControl;
   readonly #health = new HealthSeries('readyz');
   /** The paths for the current kinds. */
@@ -65,6 +66,7 @@ export class FixedPaths {
     keys: SigningKeys;
     aggregator: Aggregator;
     parts: () => readonly WatchedPart[];
+    threadMetrics: () => Promise<string>;
     flowControl: FlowControl;
   }) {
     this.#store = options.store;
@@ -73,6 +75,7 @@ export class FixedPaths {
     this.#keys = options.keys;
     this.#aggregator = options.aggregator;
     this.#parts = options.parts;
+    this.#threadMetrics = options.threadMetrics;
     this.#flowControl = options.flowControl;
   }
 
@@ -102,11 +105,7 @@ export class FixedPaths {
         await exchange.send(200, 'application/json', encode(versionInfo, { encoding: 'json', pretty: true }));
         return true;
       case '/metrics':
-        await exchange.send(
-          200,
-          metricsType,
-          Buffer.from(clusterText(this.#store, this.#table) + (await metricsText()) + this.#flowControl.metricsText()),
-        );
+        await exchange.send(200, metricsType, Buffer.from(await this.#metricsText()));
         return true;
       case '/metrics/slis': {
         const checks = this.#checks('readyz', exchange.signal);
@@ -135,6 +134,11 @@ export class FixedPaths {
         return path.startsWith(openApiV3Root) && (await this.#openApiV3(exchange, path.slice(openApiV3Root.length)));
       }
     }
+  }
+
+  async #metricsText(): Promise<string> {
+    const [own, ofThreads] = await Promise.all([metricsText(), this.#threadMetrics()]);
+    return clusterText(this.#store, this.#table) + own + ofThreads + this.#flowControl.metricsText();
   }
 
   async #openApiV2(exchange: Exchange): Promise<void> {

@@ -15,6 +15,7 @@ import { SharedInformerCaches } from '../../machinery/client/shared-informer-cac
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Pod } from '../../machinery/types.ts';
 import { loopName as schedulerLoop, startScheduler } from '../../scheduler/index.ts';
+import { SchedulerMetrics } from '../../scheduler/metrics.ts';
 import type { ControllerManagerOptions, LeaderCalls } from './controller-protocol.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
 
@@ -30,10 +31,12 @@ export function startControllerManager(
   let { namespacedResources, credentials } = given;
   const credentialsListeners = new Set<() => void>();
   const progress = new LoopProgress(clock);
+  const metrics = new SchedulerMetrics();
 
   const handlers = {
     begin,
     progress: () => progress.report(),
+    metrics: () => metrics.text(),
     streamEvents: (batch: StreamEvents) => client.streamEvents(batch),
     health: (views: NodeHealthView[]) => nodeHealth.update(views),
     namespacedResources: (resources: typeof namespacedResources) => {
@@ -93,6 +96,7 @@ export function startControllerManager(
     };
     const scheduler = {
       ...common,
+      metrics,
       settings: given.scheduler,
       isSetAside: (key: string, pod: Pod) => quarantine.holds(schedulerLoop, key, pod),
       logger: logger.child({ part: 'scheduler' }),

@@ -31,7 +31,7 @@ export function leadershipPart(node: Needs) {
   const leadership = new Leadership(node);
   node.defer(() => leadership.stop());
   node.defer(node.state.onRole((status) => leadership.update(status)));
-  return { controllerProgress: () => leadership.progress() };
+  return { controllerProgress: () => leadership.progress(), schedulerMetrics: (signal: AbortSignal) => leadership.schedulerMetrics?.(signal) };
 }
 
 class Leadership {
@@ -41,6 +41,7 @@ class Leadership {
   #term: { number: number; abort: AbortController; ended: Promise<void> } | undefined;
   /** The controllers' progress, while they run here. */
   progress: () => WatchedPart[] = () => [];
+  schedulerMetrics: ((signal: AbortSignal) => Promise<string>) | undefined;
 
   constructor(node: Needs) {
     this.#node = node;
@@ -126,6 +127,7 @@ class Leadership {
         throw error;
       } finally {
         this.progress = () => [];
+        this.schedulerMetrics = undefined;
         unwatch();
       }
       if (!signal.aborted) logger.info({}, 'restarting the controllers with new settings');
@@ -150,8 +152,9 @@ class Leadership {
       isMember: (name) => store.get(nodeNameKey(name)) !== undefined,
       keepTag: tagResolver({ store, api, nodeName, logger }),
       setAside: () => quarantinedKeys(store, clock),
-      onStarted: (progress) => {
+      onStarted: (progress, metrics) => {
         this.progress = progress;
+        this.schedulerMetrics = metrics;
       },
     };
   }

@@ -40,8 +40,8 @@ export interface RunControllersOptions {
   prepared: Promise<void>;
   /** The keys that the controllers must skip. Read when they start. */
   setAside: () => readonly QuarantinedKey[];
-  /** Gets a function that reports on the thread and each controller until the thread ends. */
-  onStarted?: (parts: () => WatchedPart[]) => void;
+  /** Gets functions that work until the thread ends: for its progress and each controller's, and for the scheduler's metrics. */
+  onStarted?: (parts: () => WatchedPart[], metrics: (signal: AbortSignal) => Promise<string>) => void;
   nodeName: string;
   logLevel: LogLevel;
   clock: Clock;
@@ -125,13 +125,14 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     },
   });
   watch.start();
-  options.onStarted?.(() => [
+  const parts = () => [
     { name: 'control-loops', ageMs: watch.silentMs, ageMsMax: silenceMsMax },
     ...reports.map(({ loop, ageMs, work }) => {
       const part = { name: `control-loops/${loop}`, ageMs: ageMs + watch.silentMs, ageMsMax: reconcileTimeoutMs };
       return work ? { ...part, at: work.key } : part;
     }),
-  ]);
+  ];
+  options.onStarted?.(parts, (timeout) => rpc.call('metrics', null, timeout));
   try {
     await Promise.race([prepared, ended.promise]);
     rpc.notify('begin', setAside());

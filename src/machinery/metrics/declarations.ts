@@ -1,6 +1,7 @@
 /**
  * All Kontiki metrics, by endpoint. To add one: declare it here, measure it using this declaration (daemon: src/api/http/metrics,
- * src/cluster/state/metrics.ts; node and pods: src/agent/stats), then run `npm run generate` for docs/reference/metrics.md.
+ * src/cluster/state/metrics.ts, src/peer/raft-metrics.ts, src/scheduler/metrics.ts; node and pods: src/agent/stats),
+ * then run `npm run generate` for docs/reference/metrics.md.
  */
 
 export interface Metric<Label extends string = string> {
@@ -85,6 +86,27 @@ export const apiMetrics = named({
     ...webhook,
   ),
   aggregator_unavailable_apiservice: gauge('1 for each unavailable APIService', 'name'),
+  kontiki_raft_has_leader: gauge('1 if this node knows a leader; 0 during an election and without quorum'),
+  kontiki_raft_is_leader: gauge('1 if this node is the leader'),
+  kontiki_raft_term: gauge('Current Raft term; it grows with each election, also one that nobody wins'),
+  kontiki_raft_leader_changes_seen_total: counter('Elected leaders that this node has seen, including the first'),
+  kontiki_raft_commit_index: gauge('Last log entry that this node knows to be committed'),
+  kontiki_raft_applied_index: gauge('Last log entry that this node has passed to its store'),
+  kontiki_raft_proposals_pending: gauge('Proposals of this node that wait for their commit; each is a batch of writes'),
+  kontiki_raft_proposals_failed_total: counter('Proposals of this node that were rejected or timed out, including retries'),
+  kontiki_raft_follower_lag_entries: gauge('Log entries that a follower has not acknowledged; only on the leader', 'follower'),
+  kontiki_raft_fsync_duration_seconds: histogram('Time to write and sync one batch to the Raft log'),
+  scheduler_pending_pods: gauge('Pending pods by queue: active, backoff or unschedulable; only on the leader', 'queue'),
+  scheduler_schedule_attempts_total: counter(
+    'Scheduling attempts by result: scheduled, unschedulable or error; only on the leader',
+    'profile',
+    'result',
+  ),
+  scheduler_scheduling_attempt_duration_seconds: histogram(
+    'Duration of a scheduling attempt, including the binding; only on the leader',
+    'profile',
+    'result',
+  ),
   kontiki_last_progress_age_seconds: gauge(
     'Time since each thread, process and controller last made progress; 0 when idle. Alert above 60',
     'part',

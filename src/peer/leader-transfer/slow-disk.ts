@@ -18,12 +18,14 @@ const closeEntries = 1_000;
 export class MeasuredLogStorage implements LogStorage {
   readonly #storage: LogStorage;
   readonly #clock: Clock;
+  readonly #onWritten: ((tookMs: number) => void) | undefined;
   #samples: { endedMs: number; tookMs: number }[] = [];
   #beganMs: number | undefined;
 
-  constructor(storage: LogStorage, clock: Clock) {
+  constructor(storage: LogStorage, clock: Clock, onWritten?: (tookMs: number) => void) {
     this.#storage = storage;
     this.#clock = clock;
+    this.#onWritten = onWritten;
   }
 
   load(): Promise<StoredLog | undefined> {
@@ -40,6 +42,7 @@ export class MeasuredLogStorage implements LogStorage {
       this.#beganMs = undefined;
       this.#samples.push({ endedMs, tookMs: endedMs - beganMs });
       if (this.#samples.length > samplesMax) this.#samples.shift();
+      this.#onWritten?.(endedMs - beganMs);
     }
   }
 

@@ -17,8 +17,8 @@ import { type EntryBatch, packEntries, unpackEntries } from './entry-batch.ts';
 const stallMs = 20;
 const rest = { factor: 50, msMax: 60_000 };
 
-/** Undefined: the loan was not used, or never arrived. */
-export type ReturnedLog = (Omit<LoanResult, 'entries'> & { entries: EntryBatch }) | undefined;
+/** Undefined: the loan was not used, or never arrived. `writesMs`: how long each entry's write took. */
+export type ReturnedLog = (Omit<LoanResult, 'entries'> & { entries: EntryBatch; writesMs: number[] }) | undefined;
 
 export type LendableLog = LogStorage & Pick<FileLogStorage, 'lend' | 'takeBack' | 'close'>;
 export type OpenLoan = (loan: LogLoan) => Pick<BorrowedLog, 'lastIndex' | 'append' | 'close'>;
@@ -82,6 +82,7 @@ export class LogBorrower {
   readonly #options: LogBorrowerOptions;
   /** The loan, from the request on. The log is set when the response arrives. */
   #loan: { log?: ReturnType<OpenLoan> } | undefined;
+  readonly #writesMs: number[] = [];
   #isApplying = false;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -107,7 +108,7 @@ export class LogBorrower {
     if (!this.#loan) return;
     const use = this.#loan.log?.close();
     this.#loan = undefined;
-    this.#options.giveBack(use && { ...use, entries: packEntries(use.entries) });
+    this.#options.giveBack(use && { ...use, entries: packEntries(use.entries), writesMs: this.#writesMs.splice(0) });
   }
 
   #append(data: Uint8Array): Entry | undefined {
@@ -119,6 +120,7 @@ export class LogBorrower {
     if (beganMs < this.#restsUntilMs) return undefined;
     const entry = log.append(data);
     const tookMs = clock.monotonicMs() - beganMs;
+    if (entry) this.#writesMs.push(tookMs);
     if (tookMs > stallMs) this.#restsUntilMs = beganMs + tookMs + Math.min(rest.msMax, tookMs * rest.factor);
     return entry;
   }

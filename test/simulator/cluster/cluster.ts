@@ -5,7 +5,7 @@ import { delay, timeoutSignal } from '../../../src/lib/clock.ts';
 import { errorCode, errorMessage } from '../../../src/lib/errors.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
-import { createHttpClient } from '../../../src/machinery/client/http-client.ts';
+import { createHttpClient, type HttpClient } from '../../../src/machinery/client/http-client.ts';
 import { StatusError } from '../../../src/machinery/status.ts';
 import type { JsonCall, RequestOf, ResponseOf } from '../../../src/rpc/table.ts';
 import { SimHost, type SimProcess, type World } from '../kernel/index.ts';
@@ -35,7 +35,7 @@ export class SimCluster {
   readonly nodes: SimNode[] = [];
   /** Runs all actions and checks. No fault reaches it. */
   readonly user: SimProcess;
-  readonly #clients = new Map<SimNode, Client>();
+  readonly #clients = new Map<SimNode, HttpClient>();
 
   constructor(world: World) {
     this.world = world;
@@ -86,7 +86,7 @@ export class SimCluster {
     this.world.log('user', 'warn', {}, text);
   }
 
-  client(node: SimNode): Client {
+  client(node: SimNode): HttpClient {
     if (!this.#clients.has(node)) this.#clients.set(node, createHttpClient({ socketPath: apiPortOf(node.host) }));
     return this.#clients.get(node)!;
   }
