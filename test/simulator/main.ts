@@ -9,7 +9,7 @@ import { simulateLargeCluster } from './large-cluster.ts';
 import { loadNames, type OverloadOptions, simulateOverload } from './overload.ts';
 import { type Plan, planOf, weights } from './plan.ts';
 import { runPlan } from './run.ts';
-import { asTest, lineText, shrink, timeline } from './shrink.ts';
+import { lineText, shrink, timeline } from './shrink.ts';
 
 const { values } = parseArgs({
   options: {
@@ -59,7 +59,7 @@ async function runSeed(seed: number): Promise<void> {
   failed++;
   if (shrinkRuns === 0) return;
   const smallest = await shrink(plan, violation, shrinkRuns);
-  console.log(`${await timeline(smallest)}\n${asTest(smallest, violation)}`);
+  console.log(`${await timeline(smallest)}\nnpm run sim -- --cluster --shrink 0 --plan '${JSON.stringify(smallest)}'`);
 }
 
 async function runDegraded(seed: number, condition: BadConditionName): Promise<void> {

@@ -39,6 +39,3 @@ export async function timeline(plan: Plan): Promise<string> {
   });
   return [...lines, `${((violation?.atMs ?? 0) / 1_000).toFixed(3).padStart(9)} FAIL ${violation?.message}`].join('\n');
 }
-
-export const asTest = (plan: Plan, { invariant }: Violation): string =>
-  `test('${invariant}, seed ${plan.seed}', () => passes(${JSON.stringify(plan)}));`;

@@ -7,14 +7,13 @@ import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { timeoutMs as upgradeTimeoutMs } from '../../../src/cluster/upgrade/plan.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { conditionOf, isReady } from '../../../src/machinery/conditions.ts';
-import { nodes, pods, statefulSets } from '../../../src/machinery/resources.ts';
+import { nodes, pods, serviceAccounts, statefulSets } from '../../../src/machinery/resources.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
 import { containerHooks, containerSpec, heldBy, nodeOf, runningContainers } from '../../simulator/agent/index.ts';
 import { watchContainers } from '../../simulator/aspects/invariants/containers.ts';
 import { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { World } from '../../simulator/kernel/index.ts';
-import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
 const timeoutMs = 30_000;
@@ -238,30 +237,31 @@ test('the stop of a container does not spin when its SIGKILL is due a fraction o
   }));
 
 test('a pod whose token is due a fraction of a millisecond later does not spin', () =>
-  passes({
-    seed: 5001047,
-    nodes: 2,
-    witness: true,
-    steps: [
-      [5363, 'power loss', 557496],
-      [6258, 'scale', 545350],
-      [6848, 'slow disk', 249912],
-      [9583, 'scale', 197728],
-      [9644, 'one-way partition', 97626],
-      [10339, 'upgrade', 172569],
-      [14716, 'starved CPU', 589543],
-      [14900, 'crash', 727761],
-      [20620, 'volume: lost file', 866506],
-      [22113, 'power loss', 27926],
-      [22956, 'crash', 55300],
-      [24105, 'one-way partition', 333215],
-      [24539, 'power loss', 79698],
-      [32365, 'volume: process pause', 549192],
-      [38528, 'loss and delay', 354466],
-      [38808, 'volume: failed sync', 140147],
-      [44353, 'join', 794429],
-      [48795, 'rotate keys', 731335],
-    ],
+  withCluster(1, async (cluster) => {
+    const { world } = cluster;
+    const { host } = cluster.leader!;
+    const api = cluster.client(cluster.leader!);
+    const namespace = 'default';
+    const metadata = { name: 'a', namespace };
+    await api.create(serviceAccounts, { metadata });
+    await api.create(pods, { metadata, spec: { serviceAccountName: 'a', containers: [containerSpec()] } });
+    await eventually(cluster, () => runningContainers(world).length === 1);
+
+    // Without the account, the next agent fails to renew the token at a fixed interval.
+    const retryMs = 10_000;
+    const failedAtMs: number[] = [];
+    world.onLog.push(({ atMs, fields }) => fields.code === 'TokenRenewalFailed' && failedAtMs.push(atMs));
+    await api.delete(serviceAccounts, 'a', { namespace });
+    agentOn(host)!.kill();
+    await eventually(cluster, () => failedAtMs.length === 2);
+
+    // The pod's worker wakes up so shortly before the next attempt that a wall time cannot hold the difference.
+    const dueAtMs = failedAtMs[1]! + retryMs;
+    await cluster.sleep(dueAtMs - 100 - world.nowMs);
+    agentOn(host)!.block(dueAtMs - 0.00001 - world.nowMs);
+    await api.patch(pods, 'a', 'merge', { metadata: { labels: { changed: 'yes' } } }, { namespace });
+    await eventually(cluster, () => failedAtMs.length === 3, 1_000);
+    assert.ok(Math.abs(failedAtMs[2]! - dueAtMs) < 2, 'the token was due at another time');
   }));
 
 test.run();

@@ -1,12 +1,12 @@
-/** How nodes join, leave and change their role, and shrunk runs that found faults in that. */
+/** How nodes join, leave and change their role. */
 import '../../simulator/kernel/index.ts';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { removeNodeData } from '../../../src/cluster/membership/linux/reset.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
-import { passes } from './passes.ts';
+import type { SimNode } from '../../simulator/cluster/node.ts';
 import { eventually, withCluster } from './story.ts';
 
 const votes = ({ role }: MemberView) => role === 'voter' || role === 'leader';
@@ -51,19 +51,43 @@ test('nodes whose data directories were wiped rejoin by themselves, a voter as w
     await membersWhen(cluster, (members) => isWhole(members) && members.filter(isNew).length === wiped.length);
   }));
 
+async function addWitness(cluster: SimCluster): Promise<SimNode> {
+  const witness = cluster.install(true);
+  await cluster.join(witness, cluster.leader);
+  await membersWhen(cluster, (members) => votersOf(members).length === 3);
+  return witness;
+}
+
+/** Wipes the data directory of one of three voters, and waits until it votes under a new identity. */
+async function wipeAndRejoin(cluster: SimCluster, node: SimNode): Promise<void> {
+  const before = await membersWhen(cluster, (members) => votersOf(members).length === 3);
+  const formerId = before.find(({ name }) => name === node.name)!.id;
+
+  node.host.powerOff();
+  node.host.disk.root.delete('kontiki');
+  node.boot();
+  await membersWhen(cluster, (members) => votersOf(members).length === 3 && members.every(({ id }) => id !== formerId));
+  await eventually(cluster, () => node.isReady);
+}
+
 test('a witness that lost its data rejoins, although its service still has --join', () =>
-  passes({ seed: 1, nodes: 2, witness: true, steps: [[0, 'lost disk', 2]] }));
+  withCluster(2, async (cluster) => {
+    const witness = await addWitness(cluster);
+    assert.ok(witness.join);
+    await wipeAndRejoin(cluster, witness);
+  }));
 
 test('a witness that lost its data rejoins, although both nodes got new identities since it started', () =>
-  passes({
-    seed: 1,
-    nodes: 2,
-    witness: true,
-    steps: [
-      [0, 'lost disk', 1],
-      [20_000, 'lost disk', 3],
-      [40_000, 'lost disk', 2],
-    ],
+  withCluster(2, async (cluster) => {
+    const nodes = [...cluster.nodes];
+    const witness = await addWitness(cluster);
+    for (const node of nodes) await wipeAndRejoin(cluster, node);
+
+    // The witness looks for the members in this file after it has lost its data.
+    const members = await membersWhen(cluster, (found) => found.length === 3);
+    const others = members.filter(({ name }) => name !== witness.name);
+    await eventually(cluster, () => others.every(({ id }) => readFileSync(witness.config.noteFile, 'utf8').includes(id)));
+    await wipeAndRejoin(cluster, witness);
   }));
 
 test('a reset survives a power failure right after it', () =>

@@ -10,11 +10,15 @@ import { SimDisk, SimHost, World } from '../../simulator/kernel/index.ts';
 import { type Plan, planOf } from '../../simulator/plan.ts';
 import { runPlan } from '../../simulator/run.ts';
 import { shrink, timeline } from '../../simulator/shrink.ts';
-import { passes } from './passes.ts';
 
 const seconds = 30;
 
-for (const seed of [1, 2, 3, 4]) test(`seed ${seed} breaks no invariant`, () => passes(planOf(seed, seconds * 1_000)));
+for (const seed of [1, 2, 3, 4]) {
+  test(`seed ${seed} breaks no invariant`, async () => {
+    const plan = planOf(seed, seconds * 1_000);
+    if ((await runPlan(plan)).violation) throw new Error(await timeline(plan));
+  });
+}
 
 test('a seed gives the same digest in a new process as after other runs, and another seed another', async () => {
   const [seven, eight] = [await runPlan(planOf(7, seconds * 1_000)), await runPlan(planOf(8, seconds * 1_000))];

@@ -14,9 +14,8 @@ import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { volumes } from '../../simulator/volumes/index.ts';
 import { failingDisks, replicationProcessOf } from '../../simulator/volumes/replication-process.ts';
-import { VolumeUsers } from '../../simulator/volumes/users.ts';
+import { claimOf, VolumeUsers } from '../../simulator/volumes/users.ts';
 import { dataFilesOn } from '../../simulator/volumes/volume-files.ts';
-import { passes } from './passes.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
 interface LocalVolume {
@@ -39,15 +38,35 @@ const withLocalVolume = (story: (cluster: SimCluster, local: LocalVolume) => Pro
     await aspect.finish!();
   });
 
+/** Starts a pod that writes to a volume with two replicas. `converge` waits until the volume is in sync and written, or lost. */
+async function startMirrored(cluster: SimCluster) {
+  const aspect = volumes.create(cluster);
+  const volume = () => cluster.state.list(persistentVolumes)[0]!;
+  const record = () => replicaRecordOf(volume())!;
+
+  await aspect.actions['volume: create'](seededRandom(2));
+  await eventually(cluster, () => cluster.world.reached.has('volumes: acknowledged writes') && record().current.length === 2);
+
+  const writer = cluster.nodes.find(({ name }) => name === record().writer)!;
+  const follower = cluster.nodes.find((node) => node !== writer && record().current.includes(node.name))!;
+  return { volume, record, writer, follower, converge: aspect.finish! };
+}
+
 test("the writer's file is deleted just before the other replica is dropped: that one is kept, and the loss is reported", () =>
-  passes({
-    seed: 116,
-    nodes: 3,
-    steps: [
-      [0, 'volume: create', 104845],
-      [3860, 'volume: lost file', 304238],
-      [5599, 'volume: set replicas', 607914],
-    ],
+  withCluster(2, async (cluster) => {
+    const { volume, writer, follower } = await startMirrored(cluster);
+    const users = new VolumeUsers(cluster);
+    const kinds = () => dataFilesOn(follower.host).map(({ kind }) => kind);
+
+    // Later writes would go only to the deleted file.
+    runningContainers(cluster.world)[0]!.process.pause(60_000);
+    rmSync(dataFilesOn(writer.host).find(({ kind }) => kind === 'replica')!.path);
+    await users.mirror(seededRandom(1), volume(), 1);
+    await eventually(cluster, () => !kinds().includes('replica'));
+    assert.equal(kinds(), ['orphan']);
+
+    await users.restart(seededRandom(1), claimOf(volume()));
+    await eventually(cluster, () => isMissing(volume()));
   }));
 
 test('a pod is replaced when the agent that fenced its volume dies before it has unmounted it', () =>
@@ -70,17 +89,19 @@ test('a pod is replaced when the agent that fenced its volume dies before it has
   }));
 
 test('a pod is replaced when its replication process dies just before a quorum recovery', () =>
-  passes({
-    seed: 6000256,
-    nodes: 2,
-    witness: true,
-    steps: [
-      [0, 'back up', 739585],
-      [5018, 'volume: move', 640300],
-      [5490, 'volume: create', 421966],
-      [5835, 'recover quorum', 445804],
-      [7021, 'volume: process crash', 304699],
-    ],
+  withCluster(3, async (cluster) => {
+    const { volume, record, writer, follower, converge } = await startMirrored(cluster);
+    const { podUid } = runningContainers(cluster.world)[0]!;
+
+    // The next agent sees only the record that a recovery leaves, which names no writer.
+    await writer.stop();
+    replicationProcessOf(writer.host)!.kill();
+    const patch = replicaRecordPatch(record(), changedReplicaRecord(record(), { type: 'restore' })!);
+    await cluster.client(follower).patch(persistentVolumes, volume().metadata.name, 'json', patch);
+    writer.start();
+
+    await eventually(cluster, () => runningContainers(cluster.world).some((container) => container.podUid !== podUid));
+    await converge();
   }));
 
 test('a complete replica is offered although the writer died after it had recorded the start of its resync', () =>
@@ -101,15 +122,14 @@ test('a complete replica is offered although the writer died after it had record
   }));
 
 test('a node whose disk failed once gets a replica again as soon as its refusal ends', () =>
-  passes({
-    seed: 4100573,
-    nodes: 2,
-    witness: true,
-    steps: [
-      [45655, 'restore', 498250],
-      [48322, 'volume: set replicas', 324617],
-      [52603, 'volume: failed sync', 988872],
-    ],
+  withCluster(2, async (cluster) => {
+    const { record, follower } = await startMirrored(cluster);
+    failingDisks.add(follower.host);
+    await eventually(cluster, () => record().current.length === 1);
+
+    await cluster.sleep(55_000);
+    assert.is(record().current.length, 1);
+    await eventually(cluster, () => record().current.length === 2, 10_000);
   }));
 
 test('a node whose disk fails gets its replica back after a minute, and after two the next time', () =>
