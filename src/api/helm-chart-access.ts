@@ -1,5 +1,5 @@
 /** Admission: Helm runs with administrator permissions, so only administrators may specify what it installs. */
-import { type HelmChartConfig, helmChartConfigs, helmCharts, helmGroup, helmWarnings } from '../machinery/helm-charts.ts';
+import { type HelmChartConfig, helmChartConfigs, helmCharts, helmGroup, helmWarnings, inputsOf } from '../machinery/helm-charts.ts';
 import { customResourceDefinitions } from '../machinery/resources.ts';
 import { sameJson } from '../machinery/same-json.ts';
 import type { StoreReader } from '../store/types.ts';
@@ -25,5 +25,11 @@ export const helmChartAccess: AdmissionPlugin = {
     if (!access.authorizer.decide({ user: request.target.user, verb: '*', group: '*', resource: '*' }).allowed)
       throw refusal(request, 'charts are installed with the rights of cluster-admin, so only a cluster-admin may set the spec');
     for (const text of helmWarnings(next)) warn(request, text);
+
+    const added = inputsOf(next).filter((input) => !inputsOf(before).includes(input));
+    if (added.length > 0 && request.target.namespace !== 'kube-system') {
+      const rule = 'from now on only a cluster-admin may change them; check what other users have written there before';
+      warn(request, `Helm runs as cluster-admin and trusts its inputs (${added.join(', ')}): ${rule}`);
+    }
   },
 };

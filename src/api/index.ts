@@ -29,6 +29,7 @@ import { usageQueries } from './computed/usage-queries.ts';
 import { webhookConversion } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
 import { FlowControl } from './flow-control/flow-control.ts';
+import { privilegedInputs } from './privileged-inputs.ts';
 import { helmChartAccess } from './helm-chart-access.ts';
 import { planning } from './history/planning.ts';
 import { PointInTimeRequests, pointInTimeRoot } from './history/point-in-time-requests.ts';
@@ -92,6 +93,7 @@ export function createApi(options: ApiOptions): Api {
   const admission = new AdmissionChain(
     standardPlugins([
       helmChartAccess,
+      privilegedInputs,
       ...(options.addressProblem ? [sharedAddress(options.addressProblem)] : []),
       mutatingAdmissionPolicy(policies),
       ...hooks.mutating,

@@ -16,6 +16,7 @@ import { validatingAdmissionPolicy } from './admission-policy/validating-plugin.
 import { LocalClient } from './clients/local-client.ts';
 import type { ConversionClient } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
+import { privilegedInputs } from './privileged-inputs.ts';
 import { helmChartAccess } from './helm-chart-access.ts';
 import { KindTable } from './objects/kind-table.ts';
 import { Registry } from './registry.ts';
@@ -57,6 +58,7 @@ export function whatIfSandboxes(present: PresentParts): Api['suppose'] {
     const plugins = standardPlugins([
       markDryRun,
       helmChartAccess,
+      privilegedInputs,
       mutatingAdmissionPolicy(policies),
       ...hooks.mutating,
       validatingAdmissionPolicy(policies),

@@ -56,6 +56,20 @@ export const isHelmChart = (object: KubeObject): object is HelmChart =>
 export const targetNamespaceOf = ({ metadata, spec }: HelmChart): string =>
   spec?.targetNamespace || metadata.namespace || 'default';
 
+/** The objects of its own namespace that a HelmChart or HelmChartConfig names, as RESOURCE/NAME. */
+export function inputsOf(spec: HelmChartSpec = {}): string[] {
+  const { valuesSecrets = [], authSecret, dockerRegistrySecret, repoCAConfigMap } = spec;
+  const secrets = [...valuesSecrets, authSecret, dockerRegistrySecret].flatMap((one) => (one?.name ? `secrets/${one.name}` : []));
+  return repoCAConfigMap?.name ? [...secrets, `configmaps/${repoCAConfigMap.name}`] : secrets;
+}
+
+/** The release that a Secret or ConfigMap is a record of. Helm finds its records by these labels. */
+export const releaseNameOf = ({ metadata: { labels } }: KubeObject): string | undefined =>
+  labels?.owner === 'helm' ? labels.name : undefined;
+
+/** Admission sets this annotation on a release record to the user who wrote it, unless that user may steer the HelmChart. */
+export const untrustedWriter = 'kontiki.io/untrusted-writer';
+
 /** Explains the fields that work differently here than in k3s. */
 export function helmWarnings(spec: HelmValues = {}): string[] {
   const ofJobs = ['jobImage', 'backOffLimit', 'podSecurityContext', 'securityContext'].filter((field) => field in spec);

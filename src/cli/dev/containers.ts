@@ -92,7 +92,9 @@ export class ContainerCluster {
     if (count > 1) {
       const token = this.#run('exec', first, 'kontiki', 'token', 'create', '--machines', String(count - 1)).trim();
       const address = `${this.#run('exec', first, 'hostname', '-i').trim().split(' ')[0]}:7420`;
-      for (let number = 2; number <= count; number++) start(number, '--env', `KONTIKI_TOKEN=${token}`, image, '--join', address);
+      // The engine inherits it. Every local user could read an argument.
+      process.env.KONTIKI_TOKEN = token;
+      for (let number = 2; number <= count; number++) start(number, '--env', 'KONTIKI_TOKEN', image, '--join', address);
     }
     await untilReady(kubeconfig, count);
     return kubeconfig;

@@ -1,6 +1,10 @@
 /** `kontiki ui`: a one-time sign-in link to the dashboard. */
 
 import { execFile } from 'node:child_process';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { Command } from 'commander';
 import { counted } from '../../machinery/words.ts';
 import { type AccessOptions, withAccess, withApi } from '../client/api-access.ts';
@@ -32,18 +36,22 @@ async function ui(options: UiOptions): Promise<void> {
     const { code } = await ask<{ code: string }>('POST', '/ui/codes');
     const link = new URL(`/ui/#code=${code}`, url).href;
     process.stdout.write(`${link}\n`);
-    if (options.open && hasDesktop()) await opened(link);
+    if (options.open && hasDesktop()) await openInBrowser(link);
   });
 }
 
 const hasDesktop = () => Boolean(process.env.DISPLAY || process.env.WAYLAND_DISPLAY);
 
-/** The link is already printed, so failing to open it is not an error. */
-function opened(link: string): Promise<void> {
-  return new Promise((resolve) => {
-    execFile('xdg-open', [link], { timeout: 5_000 }, (error) => {
-      if (error) process.stderr.write('failed to launch a browser: open the link yourself\n');
-      resolve();
-    });
-  });
+/** The browser gets a private file that redirects to the link, since every local user can read its arguments. */
+async function openInBrowser(link: string): Promise<void> {
+  const directory = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'kontiki');
+  const file = join(directory, 'sign-in.html');
+  try {
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await writeFile(file, `<!doctype html><meta http-equiv="refresh" content="0;url=${link}">\n`, { mode: 0o600 });
+    await promisify(execFile)('xdg-open', [file], { timeout: 5_000 });
+  } catch {
+    // The link is already printed, so this is not an error.
+    process.stderr.write('failed to launch a browser: open the link yourself\n');
+  }
 }

@@ -4,6 +4,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { parse } from 'yaml';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { onPeer, statusOf } from '../../../src/cli/lab/peers.ts';
 import { helmCharts } from '../../../src/machinery/helm-charts.ts';
@@ -186,6 +187,16 @@ test('a k3s directory installs its charts from a repository, a registry and char
   await becomes({ a: 'default' }, 'inline', 'kube-system');
   // The Thing has waited for the CRD of the chart in its own file.
   await lab.eventually('the Thing', async () => (await source('oci.yaml'))?.isDone || undefined);
+});
+
+test("`set` gives the values of Helm's --set-string, and an archive's URL may have a password", async () => {
+  const set = { a: '', b: '{x}', c: '{}', d: 'x\\,y\\\\z', 'e.f[0]': '007', g: 'x=y\n', h: '{x\\,y}' };
+  const archive = `http://ann:word@${new URL(repo).host}/private/demo-1.0.0.tgz`;
+  save({ 'set.yaml': chart('set', `chart: "${archive}", set: ${JSON.stringify(set)}`) });
+  await reaches('Deployed', 'set');
+
+  const rendered = helm('template', 'demo', ...Object.entries(set).map(([key, text]) => `--set-string=${key}=${text}`));
+  assert.is(await value('set', 'kube-system'), parse(rendered).data.value);
 });
 
 test('an install that a crash of the leader interrupts is finished', async () => {

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Clock, timeoutSignal } from '../../../lib/clock.ts';
 import { errorMessage } from '../../../lib/errors.ts';
+import { unescaped } from '../../../lib/escapes.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type RepositoryConfig, repositoryName } from '../../../machinery/settings/repositories.ts';
 import type { Secret } from '../../../machinery/types.ts';
@@ -92,8 +93,9 @@ export class Repositories extends Reconciler {
     }
   }
 
-  async #latest({ config: { git: url = '', branch, secret }, commit }: Known, signal: AbortSignal): Promise<Commit> {
-    const git = this.#options.openGit(await this.#access(url, secret, signal));
+  async #latest({ config: { git: configured = '', branch, secret }, commit }: Known, signal: AbortSignal): Promise<Commit> {
+    const { url, access } = withoutUser(configured, await this.#access(configured, secret, signal));
+    const git = this.#options.openGit(access);
     try {
       const head = await latestHead(git, url, branch, signal);
       return commit?.hash === head.hash ? commit : await fetchCommit(git, url, head, signal);
@@ -113,6 +115,13 @@ export class Repositories extends Reconciler {
     if (password !== undefined && url.startsWith('http:')) throw new Error('password authentication requires an https URL');
     return { key, knownHosts, username, password };
   }
+}
+
+/** The user name of an HTTP URL may be a token, and every local user can read git's arguments. */
+function withoutUser(url: string, access: Access): { url: string; access: Access } {
+  const [, scheme, user, rest] = /^(https?:\/\/)([^/]+)@(.*)$/.exec(url) ?? [];
+  if (user === undefined) return { url, access };
+  return { url: `${scheme}${rest}`, access: { ...access, username: unescaped(user), password: access.password ?? '' } };
 }
 
 export function wantedCommit(name: string, { git, path }: RepositoryConfig, commit: Commit): WantedSource {

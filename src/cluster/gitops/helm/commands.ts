@@ -10,6 +10,8 @@ export interface Referenced {
   config: HelmValues;
   /** The values files, lowest precedence first. */
   values: readonly string[];
+  /** What no message may show. */
+  secretTexts(): string[];
   /** The data of `authSecret`. */
   auth: Readonly<Record<string, string>>;
   dockerConfig: string | undefined;
@@ -31,7 +33,7 @@ function jobOf(chart: HelmChart, kubeconfig: string, commands: string[][], files
   return {
     commands: commands.map((words) => ['helm', ...words]),
     files: files.set('/helm/kubeconfig', kubeconfig),
-    environment: { KUBECONFIG: '/helm/kubeconfig', HELM_CONFIG_HOME: '/helm', HELM_DRIVER: driver },
+    environment: { KUBECONFIG: '/helm/kubeconfig', HELM_CONFIG_HOME: '/helm', HELM_CACHE_HOME: '/helm/cache', HELM_DRIVER: driver },
     hasNetwork: true,
     directHost: /server: https:\/\/(\S+)/.exec(kubeconfig)?.[1],
     timeoutMs: timeoutFactor * Math.max(timeoutMsMin, durationMs(timeout)),
@@ -67,12 +69,20 @@ export function installJob(chart: HelmChart, referenced: Referenced, kubeconfig:
     source = `repo/${name}`;
   }
   source ??= name.includes('://') || repo === '' ? name : `${repo.replace(/\/$/, '')}/${name}`;
+  const isSecretUrl = /^https?:/.test(source) && credentialsIn(source).length > 0;
+  if (isSecretUrl) {
+    // Only a repository's index lets Helm read an archive's URL from a file.
+    const archive = [{ apiVersion: 'v2', name: 'archive', version: '1.0.0', urls: [source] }];
+    file('cache/repository/repo-index.yaml', JSON.stringify({ apiVersion: 'v1', entries: { archive } }));
+    file('repositories.yaml', JSON.stringify({ repositories: [{ name: 'repo', url: new URL(source).origin }] }));
+    source = 'repo/archive';
+  }
   const registry = /^oci:\/\/([^/]+)/.exec(source)?.[1];
   const login = { auth: Buffer.from(`${auth.username}:${auth.password}`).toString('base64') };
   const logins = registry && auth.password && JSON.stringify({ auths: { [registry]: login } });
   file('registry/config.json', referenced.dockerConfig ?? logins);
   const options = {
-    version: spec.chartContent ? undefined : spec.version,
+    version: spec.chartContent || isSecretUrl ? undefined : spec.version,
     'ca-file': caFile,
     'cert-file': certFile,
     'key-file': keyFile,
@@ -94,13 +104,23 @@ export function installJob(chart: HelmChart, referenced: Referenced, kubeconfig:
     ...values.map((text, index) => `--values=${file(`values-${index}.yaml`, text || '{}')}`),
     ...Object.entries(spec.set ?? {})
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(setOption),
+      .map(([key, value], index) => setOption(key, value, `/helm/set-${index}`, files)),
   ]);
   return jobOf(chart, kubeconfig, commands, files);
 }
 
-function setOption([key, value]: [string, string | number]): string {
+/** A string may be a password, so it is passed in a file, with the result that `--set-string` has in k3s. */
+function setOption(key: string, value: string | number, path: string, files: JobFiles): string {
   if (typeof value !== 'string' || /^(?:true|false|null)$/i.test(value)) return `--set=${key}=${value}`;
-  // Helm splits at commas that are not escaped.
-  return `--set-string=${key}=${value.replace(/\\*,/g, (run) => (run.length % 2 === 1 ? `\\${run}` : run))}`;
+
+  // k3s escapes all commas, so a list has one item.
+  const item = /^\{((?:[^\\}]|\\.)*)\}$/s.exec(value)?.[1];
+  files.set(path, (item ?? value).replace(/\\(.?)/gs, '$1'));
+  return `--set-file=${key}=${item === undefined ? path : `{${path}}`}`;
+}
+
+/** The parts of a URL that may be secret. */
+export function credentialsIn(text: string | undefined): string[] {
+  const url = URL.parse(text ?? '');
+  return url ? [url.password || url.username, url.search.slice(1)].filter(Boolean) : [];
 }

@@ -16,9 +16,10 @@ import { ifFound, isReason } from '../../../machinery/status.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { Reconciler, records } from '../../part.ts';
 import type { Sandbox } from '../linux/sandbox.ts';
+import { redacted } from '../manifests/sops.ts';
 import { installJob, type Referenced, uninstallJob } from './commands.ts';
 import { referencesOf } from './references.ts';
-import { latestRelease, markFailed, nextLabels } from './releases.ts';
+import { latestRelease, markFailed, nextLabels, requireTrustedRecords } from './releases.ts';
 
 /** A change of a referenced Secret is noticed after this time. */
 const roundMs = 10_000;
@@ -121,6 +122,7 @@ export class HelmController extends Reconciler {
           events.record(chart, 'Warning', 'FieldIgnored', text);
         await this.#report(chart, 'Installing', 'Helm is running', configHash, signal);
       }
+      await requireTrustedRecords(client, chart, signal);
       const latest = await latestRelease(client, chart, signal);
       if (latest?.isInterrupted) await markFailed(client, chart, latest, signal);
       try {
@@ -130,8 +132,10 @@ export class HelmController extends Reconciler {
         const isAborted =
           (config.failurePolicy ?? chart.spec?.failurePolicy) === 'abort' &&
           (await latestRelease(client, chart, signal))?.revision !== latest?.revision;
-        if (!isAborted) throw error;
-        return this.#report(chart, 'Aborted', errorMessage(error), configHash, signal);
+        // Users who may not read Secrets can read Events.
+        const message = redacted(errorMessage(error), referenced.secretTexts());
+        if (!isAborted) throw new NodeError('ProgramFailed', message);
+        return this.#report(chart, 'Aborted', message, configHash, signal);
       }
       await this.#report(chart, 'Deployed', `the release is deployed in ${targetNamespaceOf(chart)}`, configHash, signal);
     });
@@ -163,6 +167,7 @@ export class HelmController extends Reconciler {
     const { client, sandbox, kubeconfig, logger } = this.#options;
     const { name, namespace } = chart.metadata;
     if ((await latestRelease(client, chart, signal))?.isOwned) {
+      await requireTrustedRecords(client, chart, signal);
       const job = uninstallJob(chart, await kubeconfig());
       const reason = { type: 'object-deleted', kind: helmCharts.kind, name: `${namespace}/${name}` } as const;
       await destroy(`Helm release ${targetNamespaceOf(chart)}/${name}`, { reason, logger }, () => sandbox(job, signal));

@@ -1,12 +1,24 @@
 /** Reads the HelmChartConfig, Secrets and ConfigMap of a HelmChart. */
 
+import { parseDocument, visit } from 'yaml';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type HelmChart, type HelmValues, helmChartConfigs } from '../../../machinery/helm-charts.ts';
 import { configMaps, secrets } from '../../../machinery/resources.ts';
 import { ifFound } from '../../../machinery/status.ts';
 import { hashOf } from '../saved-files.ts';
-import type { Referenced } from './commands.ts';
+import { credentialsIn, type Referenced } from './commands.ts';
+
+/** The values of a YAML text, as far as it can be parsed. */
+function scalarsIn(text: string): string[] {
+  const found: string[] = [];
+  visit(parseDocument(text), {
+    Scalar(role, { value }) {
+      if (role !== 'key' && typeof value !== 'boolean') found.push(String(value ?? ''));
+    },
+  });
+  return found;
+}
 
 /** Rejects if something is missing. */
 export async function referencesOf(client: Client, { metadata, spec = {} }: HelmChart, signal: AbortSignal): Promise<Referenced> {
@@ -17,6 +29,7 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
   };
   const config = (await ifFound(client.get(helmChartConfigs, metadata.name, options)))?.spec ?? {};
   const values: string[] = [];
+  const secretValues: string[] = [];
   const watched: string[] = [];
   for (const { valuesContent, values: structured, valuesSecrets = [] } of [spec, config] as HelmValues[]) {
     values.push(valuesContent ?? '', JSON.stringify(structured ?? {}));
@@ -26,6 +39,7 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
         const text = data?.[key];
         if (text === undefined && !ignoreUpdates) throw new NodeError('InvalidConfig', `the Secret ${name} has no key ${key}`);
         values.push(text ?? '');
+        secretValues.push(text ?? '');
         if (!ignoreUpdates) watched.push(text ?? '');
       }
     }
@@ -35,6 +49,7 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
   return {
     config,
     values,
+    secretTexts: () => [...secretValues.flatMap(scalarsIn), ...[spec.repo, spec.chart].flatMap(credentialsIn)],
     auth: await secret(spec.authSecret?.name),
     dockerConfig: (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'],
     caCertificates: [spec.repoCA ?? '', ...Object.values(cas)].filter(Boolean),

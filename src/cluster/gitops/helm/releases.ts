@@ -1,8 +1,9 @@
 /** Reads Helm's record of a release, and repairs it after an interrupted run. */
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { NodeError } from '../../../lib/node-error.ts';
 import { readJson } from '../../../machinery/bodies/exact-json.ts';
 import type { Client } from '../../../machinery/client/client.ts';
-import { type HelmChart, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
+import { type HelmChart, targetNamespaceOf, untrustedWriter } from '../../../machinery/helm-charts.ts';
 import { configMaps, type Resource, secrets } from '../../../machinery/resources.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
 
@@ -27,10 +28,26 @@ const storageOf = ({ spec }: HelmChart) => (spec?.driver === 'configmap' ? confi
 export const nextLabels = ({ metadata }: HelmChart, latest: Release | undefined): string =>
   `${ownerLabel}=${metadata.uid},${revisionLabel}=${(latest?.revision ?? 0) + 1}`;
 
-export async function latestRelease(client: Client, chart: HelmChart, signal: AbortSignal): Promise<Release | undefined> {
+async function recordsOf(client: Client, chart: HelmChart, signal: AbortSignal): Promise<Stored[]> {
   const labelSelector = `owner=helm,name=${chart.metadata.name}`;
   const { items } = await client.list(storageOf(chart), { namespace: targetNamespaceOf(chart), labelSelector, signal });
-  const releases = items.map((stored): Release => {
+  return items;
+}
+
+/** Helm runs the hooks of a record, and deletes the objects that it lists. Rejects with NodeError 'InvalidConfig'. */
+export async function requireTrustedRecords(client: Client, chart: HelmChart, signal: AbortSignal): Promise<void> {
+  for (const { metadata } of await recordsOf(client, chart, signal)) {
+    const writer = metadata.annotations?.[untrustedWriter];
+    if (writer === undefined) continue;
+
+    const records = `${storageOf(chart).resource} -n ${metadata.namespace} -l owner=helm,name=${chart.metadata.name}`;
+    const fix = `review the release with helm get all, then accept it: kubectl annotate ${records} ${untrustedWriter}-`;
+    throw new NodeError('InvalidConfig', `${writer}, who is not a cluster-admin, wrote the release record ${metadata.name}; ${fix}`);
+  }
+}
+
+export async function latestRelease(client: Client, chart: HelmChart, signal: AbortSignal): Promise<Release | undefined> {
+  const releases = (await recordsOf(client, chart, signal)).map((stored): Release => {
     const { labels = {} } = stored.metadata;
     const isInterrupted = labels[revisionLabel] === labels.version && /^pending-/.test(labels.status ?? '');
     return { revision: Number(labels.version), isOwned: labels[ownerLabel] === chart.metadata.uid, isInterrupted, stored };

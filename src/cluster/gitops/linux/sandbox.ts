@@ -1,5 +1,5 @@
 /**
- * Runs kustomize and Helm as the user `nobody`, in their own namespaces. Their root directory is a tmpfs with only the binaries
+ * Runs kustomize and Helm as an unprivileged user, in their own namespaces. Their root directory is a tmpfs with only the binaries
  * and the given files. So they cannot read the node's files, and decrypted input never reaches a disk, even after a crash.
  */
 import { spawn } from 'node:child_process';
@@ -16,6 +16,11 @@ const filesBytesMax = 256 << 20;
 const outputBytesMax = 32 << 20;
 /** Only the end of a longer error output is kept. */
 const errorLengthMax = 16_384;
+/**
+ * Distributions assign this ID to no account. Any process of the same user can read the sandbox's files through /proc, and many
+ * services run as `nobody`.
+ */
+const userId = 65_521;
 
 export interface SandboxJob {
   /** Run in order until one fails. Each starts with the name of a binary on PATH. */
@@ -70,7 +75,7 @@ call('pivot_root', $pivot, '.', '.');
 # A copy of the node's mounts would keep its volumes busy.
 call('umount', $umount, '.', 2);
 chdir('/');
-if (!$uid) { call('setgroups', $setgroups, 0, 0); $( = $) = 65534; ($<, $>) = (65534, 65534); $< && $> or die "setuid: $!\n" }
+if (!$uid) { call('setgroups', $setgroups, 0, 0); $( = $) = ${userId}; ($<, $>) = (${userId}, ${userId}); $< && $> or die "setuid: $!\n" }
 die_with_parent();
 # A parent that was killed before that call sends no signal, and the commands would run without a time limit.
 vec(my $readable = '', fileno($parent_gone), 1) = 1;

@@ -69,6 +69,8 @@ export function settingsOf(storageClass: StorageClass, claim: PersistentVolumeCl
       const [, which = '', part = ''] = /^(.*)-(name|namespace)$/.exec(key.slice(prefix.length)) ?? [];
       if (which !== defaultSecret && !Object.hasOwn(secretKeys, which))
         throw new Error(`found unknown parameter key "${key}" with reserved prefix ${prefix}`);
+      if (part === 'namespace' && /\$\{pvc\.(?!namespace\})/.test(value))
+        throw new Error(`"${key}" must not use a PVC's name or annotations: its author could select any namespace's Secret`);
       secrets.set(which, { ...secrets.get(which), [part]: filledIn(value, claim) });
     }
   }

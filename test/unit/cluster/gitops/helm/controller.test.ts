@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { HelmController } from '../../../../../src/cluster/gitops/helm/controller.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { type HelmChartSpec, helmChartConfigs, helmCharts } from '../../../../../src/machinery/helm-charts.ts';
+import { type HelmChartSpec, helmChartConfigs, helmCharts, untrustedWriter } from '../../../../../src/machinery/helm-charts.ts';
 import * as r from '../../../../../src/machinery/resources.ts';
 import { ifFound } from '../../../../../src/machinery/status.ts';
 import { type WholeCluster, withWholeCluster } from '../../../controllers/whole-cluster.ts';
@@ -37,7 +37,7 @@ const withController = (run: (world: World) => Promise<void>) =>
           const labels = { ...own, owner: 'helm', name: args[1], version: own['kontiki.io/revision'] };
           await client.create(r.secrets, { metadata: { name: `release-${runs.length}`, labels } }, { namespace });
         }
-        if (helm.fails) throw new Error('a hook has failed');
+        if (helm.fails) throw new Error('a hook has failed: hunter2');
         return Buffer.alloc(0);
       },
     });
@@ -129,6 +129,37 @@ test('deleting uninstalls only a release that this HelmChart has installed and s
       assert.is(await state(name), 'gone', name);
     }
     assert.equal(runs, ['upgrade', 'upgrade', 'uninstall']);
+  });
+});
+
+test('a release that a user of the namespace has written is left alone until a cluster-admin accepts it', async () => {
+  await withController(async ({ api, client, clock, runs, create, state }) => {
+    const roleRef = { apiGroup: r.roles.group, kind: 'ClusterRole', name: 'cluster-admin' };
+    const subjects = [{ kind: 'User', name: 'ann' }];
+    await client.create(r.roleBindings, { metadata: { name: 'ann' }, roleRef, subjects }, { namespace });
+    const ann = api.client({ name: 'ann', groups: [] });
+    const accept = { metadata: { annotations: { [untrustedWriter]: null } } };
+    for (const name of ['adopted', 'dropped']) {
+      await ann.create(r.secrets, { metadata: { name, labels: { owner: 'helm', name, version: '1' } } }, { namespace });
+      await ann.patch(r.secrets, name, 'merge', accept, { namespace });
+      await create(name);
+      assert.equal([runs, await state(name)], [[], 'Failed']);
+    }
+
+    await client.patch(r.secrets, 'adopted', 'merge', accept, { namespace });
+    await client.delete(helmCharts, 'dropped', { namespace });
+    await clock.advance(30_000);
+    assert.equal([runs, await state('adopted'), await state('dropped')], [['upgrade'], 'Deployed', 'gone']);
+  });
+});
+
+test("Helm's error is reported without the values of Secrets", async () => {
+  await withController(async ({ client, helm, create }) => {
+    helm.fails = true;
+    await client.create(r.secrets, { metadata: { name: 'values' }, stringData: { v: 'hook: [hunter2]' } }, { namespace });
+    await create('a', { valuesSecrets: [{ name: 'values', keys: ['v'] }] });
+    const { status } = await client.get(helmCharts, 'a', { namespace });
+    assert.is(status?.conditions?.[0]?.message, 'a hook has failed: ***');
   });
 });
 
