@@ -163,10 +163,16 @@ agent:
   # nodeIp when the agent starts. Set it only if large packets are dropped.
   #underlayMtu: 0
   # How pod traffic reaches other nodes. auto: direct routes within a subnet if the network forwards them; otherwise WireGuard
-  # (UDP 8473) if the nodes are in several networks, else a VXLAN tunnel. tunnel: always VXLAN. wireguard: always encrypted
-  # (UDP 51820) between nodes with this setting. WireGuard uses wireguard-tools, and wireguard-go if the kernel has no
-  # WireGuard.
+  # (UDP 8473) if the nodes are in several networks, else a VXLAN tunnel; between public IP addresses, only WireGuard. tunnel:
+  # always VXLAN. wireguard: always encrypted (UDP 51820) between nodes with this setting. WireGuard uses wireguard-tools, and
+  # wireguard-go if the kernel has no WireGuard.
   #podRoutes: auto
+  # Allows direct routes, and VXLAN while WireGuard does not answer, also between public IP addresses and on paths that have
+  # been encrypted. Set it on both nodes of a path.
+  #allowUnencryptedPodTraffic: false
+  # Opens all Services, including ClusterIPs, and all host ports on every interface, whatever the host's firewall says about
+  # incoming traffic.
+  #servicesBypassFirewall: false
   # Pod network provider. builtin: Kontiki's own. cni: a CNI plugin such as flannel, Calico or Cilium, once it has written its
   # configuration to agent.cni.confDir. Use the same value on all nodes, and set cluster.podCidr to the plugin's pod CIDR.
   # Reboot the host after changing it.

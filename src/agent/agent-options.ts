@@ -74,6 +74,8 @@ export interface AgentOptions extends RegistrySettings {
   underlayMtu?: number;
   /** How packets are routed to pods on other nodes. Default: 'tunnel'. */
   podRoutes?: PodRoutes;
+  allowUnencryptedPodTraffic?: boolean;
+  servicesBypassFirewall?: boolean;
   /** Directories of CNI plugins and network configurations. Default: the standard ones. */
   cni?: CniSettings;
   eviction?: EvictionSettings;

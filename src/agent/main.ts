@@ -117,6 +117,7 @@ async function main(): Promise<void> {
     logger,
     underlayMtu: options.underlayMtu,
     podRoutes: options.podRoutes,
+    allowsUnencrypted: options.allowUnencryptedPodTraffic,
     externalIp: options.nodeExternalIp,
     cni: options.cni,
   });

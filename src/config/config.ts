@@ -85,6 +85,8 @@ export interface NodeConfig {
     resolvConf: string;
     underlayMtu: number;
     podRoutes: 'auto' | 'tunnel' | 'wireguard';
+    allowUnencryptedPodTraffic: boolean;
+    servicesBypassFirewall: boolean;
     network: 'builtin' | 'cni';
     cni: { confDir: string; binDirs: string[]; networkPolicies: boolean };
     eviction: EvictionConfig;

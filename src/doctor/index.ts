@@ -12,6 +12,7 @@ import { NodeError } from '../lib/node-error.ts';
 import { examineBackupTarget } from './backups.ts';
 import { examineContainerRuntime } from './container-runtime.ts';
 import { examineDevices } from './devices.ts';
+import { examineExposure } from './exposure.ts';
 import { type Finding, good, problem } from './finding.ts';
 import { examineFirewall, readFirewalls } from './firewall.ts';
 import { examineCgroups, examineDisk, examineKernel, examineMirroring, examinePrograms } from './host.ts';
@@ -35,6 +36,7 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
     ...(await examineVolumeDisk(pathsOf(config.dataDir).agent)),
     ...examineHostSystem(config),
     ...examineFirewall(config, readFirewalls(config), runningDaemon(pathsOf(config.dataDir)) !== undefined),
+    ...(await examineExposure({ nodeIp: config.nodeIp, externalIp: config.nodeExternalIp })),
     ...(await examineStart(config)),
     ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),
     ...(await examinePodNetwork(config.agent)),

@@ -61,8 +61,8 @@ export function withSecondaryNetworks(options: SecondaryNetworksOptions): PodNet
       await further.detach(podUid);
       await network.detach(podUid);
     },
-    async setPeers(peers) {
-      await network.setPeers(peers);
+    async setPeers(peers, own) {
+      await network.setPeers(peers, own);
       further.setRanges({ pods: peers.flatMap(({ podCidr }) => podCidr.split(',')) });
     },
     async setServices(frontends, ranges) {

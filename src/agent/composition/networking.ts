@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
 import { ClusterDns } from '../dns/cluster-dns.ts';
 import { clusterDomain } from '../dns/pod-resolver.ts';
+import { ClientFilterSync } from '../firewall/client-filter-sync.ts';
 import { keepFirewallOpen } from '../firewall/node-firewall.ts';
 import { IngressServer } from '../ingress/ingress-server.ts';
 import { awaitEndpointSync } from '../lease-watch.ts';
@@ -92,7 +93,10 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
     sysctls: () => announcer.sysctls(),
     restore: () => announcer.repair(),
   });
-  const refreshFirewall = keepFirewallOpen(basis, statusUpdater.nodes);
+  const { nodeIp, nodeExternalIp: externalIp, servicesBypassFirewall: isBypassed } = options;
+  const clientFilter = new ClientFilterSync({ network, executor, nodeIp, externalIp, isBypassed, clock, logger });
+  kernel.subscribe({ name: 'the client filter', on: ['firewall', 'routes'], restore: () => clientFilter.refresh() });
+  const refreshFirewall = keepFirewallOpen(basis, statusUpdater.nodes, () => clientFilter.refresh());
   kernel.subscribe({ name: 'the rules in the host firewall', on: ['firewall'], restore: refreshFirewall });
   let reportedProblem: string | undefined;
   network.onPaths?.((problem) => {
@@ -116,7 +120,7 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
   /** Runs after the pod network starts and before any pod is attached. `running`: network namespaces of existing pods. */
   const onNetworkStarted = async (running: () => ReadonlyMap<string, string>) => {
     const startRest = async () => {
-      await policies.start();
+      await Promise.all([clientFilter.start(signal), policies.start()]);
       await proxy.start(signal);
       await announcements.start(signal);
       await localNames.start(signal);

@@ -32,6 +32,8 @@ export interface HostFirewallOptions {
   nodeIp: string;
   clock: Clock;
   logger: Logger;
+  /** Called when a check finds other iptables rules than the last one. The kernel does not report changes of legacy iptables. */
+  onChange?: () => void;
 }
 
 interface State {
@@ -76,7 +78,7 @@ export class HostFirewall {
         return (['nft', 'legacy'] as const).map((backend) => ({
           name: `${ip}tables-${backend}`,
           table: tables[backend],
-          rules: new Iptables(executor, backend, family),
+          rules: new Iptables(executor, backend, family, options.onChange),
         }));
       }),
       // The table shows that firewalld manages this network namespace. D-Bus would also reach that of a local cluster's host.

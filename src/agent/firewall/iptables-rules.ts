@@ -131,7 +131,7 @@ function ownChains(openings: Openings, family: Family): Record<string, string[]>
       `${state('RELATED,ESTABLISHED')} ${accept}`,
       // With direct routes, pods of other nodes come through the host's own interface.
       usesCni ? fromPods : `-o ${bridgeName} ${fromPods}`,
-      // Other clients reach pods only through Services and host ports.
+      // Other clients reach pods only through Services and host ports. The client filter decides which connections get DNAT.
       `${state('DNAT')} ${toPods}`,
       `-m mark --mark ${serviceMark} ${state('DNAT')} ${accept}`,
     ],

@@ -13,8 +13,11 @@ export class Iptables {
   readonly #executor: Executor;
   /** The rules as listed after the last change: each iptables version prints them differently. */
   #applied: { openings: Openings | undefined; rules: string } | undefined;
+  readonly #onChange: (() => void) | undefined;
+  #listing = '';
 
-  constructor(executor: Executor, backend: 'nft' | 'legacy', family: Family) {
+  constructor(executor: Executor, backend: 'nft' | 'legacy', family: Family, onChange?: () => void) {
+    this.#onChange = onChange;
     this.#executor = executor;
     this.#backend = backend;
     this.#family = family;
@@ -37,7 +40,10 @@ export class Iptables {
   }
 
   async #list() {
-    return parseFilterTable(await this.#run('', ['-S']));
+    const listing = await this.#run('', ['-S']);
+    if (listing !== this.#listing) this.#onChange?.();
+    this.#listing = listing;
+    return parseFilterTable(listing);
   }
 
   /** Plain `iptables` differs between hosts, so the backend's own binary is called. */

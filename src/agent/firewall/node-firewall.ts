@@ -26,12 +26,12 @@ export interface NodeFirewallOptions {
 }
 
 /** Returns the function to call when another program has changed nftables, or when the tunnel ports have changed. */
-export function keepFirewallOpen(parts: NodeFirewallOptions, nodes: Informer<Node>): () => void {
+export function keepFirewallOpen(parts: NodeFirewallOptions, nodes: Informer<Node>, onChange: () => void): () => void {
   const { options, network, executor, aligned: clock, logger, signal } = parts;
   const { nodeName, nodeIp, dataDir, daemonPorts, kubelet, cni } = options;
   // An agent without a daemon is no cluster member.
   if (!daemonPorts) return () => undefined;
-  const firewall = new HostFirewall({ executor, dataDir, nodeIp, clock, logger });
+  const firewall = new HostFirewall({ executor, dataDir, nodeIp, clock, logger, onChange });
   const onError = (error: unknown) => signal.aborted || logger.warn({ error }, 'failed to check the host firewall');
   const poll = new RepeatingTask({
     clock,

@@ -86,7 +86,7 @@ sub route_change {
     # RTA_DST in fe80::/10 or ff00::/8: every new device has these.
     return if $family == 10 && $body =~ /^.{20}\x14\0\x01\0(?:\xfe\x80|\xff)/s;
     # The kernel's routes, an administrator's, and Kontiki's. Routing daemons change theirs all the time.
-    return ($protocol <= 4 || $protocol == 242) && 'routes';
+    return ($protocol <= 4 || $protocol == 242 || $protocol == 243) && 'routes';
   }
   if ($type == 28 || $type == 29) {    # RTM_NEWNEIGH, RTM_DELNEIGH: also forwarding entries
     my ($index, $state) = unpack 'x4 L S', $body;

@@ -29,6 +29,8 @@ export interface KernelState extends Trace {
   tunnelPorts: readonly number[];
   /** Why WireGuard does not run although the nodes are in several networks. */
   wireguardProblem?: string | undefined;
+  /** The nodes without a route on purpose: their path must be encrypted, and one end runs no WireGuard. */
+  blockedNodes?: readonly string[] | undefined;
 }
 
 const proof = (cause: NetworkCause, detail: string): Diagnosis => ({ cause, detail, evidence: 'proof' });
@@ -42,8 +44,14 @@ const isWireGuard = (device = '') => isOurs(device) && !isVxlan(device) && devic
 export const portsOf = (device: string | undefined, ports: readonly number[]): number[] =>
   ports.filter((port) => (port === vxlanPort ? isVxlan(device) : isWireGuard(device)));
 
-/** `broken` is not empty. A missing device explains missing routes, and so on: the order goes from cause to effect. */
-export function diagnose(broken: readonly Path[], state: KernelState, nodeIp: string): Diagnosis {
+/** `all` is not empty. A missing device explains missing routes, and so on: the order goes from cause to effect. */
+export function diagnose(all: readonly Path[], state: KernelState, nodeIp: string): Diagnosis {
+  const broken = all.filter(({ peer }) => !peer || !state.blockedNodes?.includes(peer.name));
+  if (broken.length === 0) {
+    const cause = state.wireguardProblem ?? 'the path must be encrypted, and the other node runs no WireGuard';
+    return guess('PacketsLost', `${cause}. To allow plain text, set agent.allowUnencryptedPodTraffic on both nodes`);
+  }
+
   const first = (check: (path: Path) => Diagnosis | undefined) => broken.map(check).find(Boolean);
   return (
     deviceDown(bridgeName, state) ??

@@ -15,6 +15,7 @@ export interface Inspection {
   ownIps: readonly string[];
   tunnelPorts: readonly number[];
   wireguardProblem: string | undefined;
+  blockedNodes?: readonly string[] | undefined;
   signal: AbortSignal;
 }
 
@@ -52,6 +53,7 @@ export async function inspect(broken: readonly Path[], options: Inspection): Pro
     hasLegacyTables: legacy.exitCode === 0,
     tunnelPorts,
     wireguardProblem: options.wireguardProblem,
+    blockedNodes: options.blockedNodes,
     ...traced,
   };
 }

@@ -180,10 +180,17 @@ export class NetworkProbe {
         const { clientIps = [], serverIps = [] } = this.#attached ?? {};
         if (serverIps.length === 0) throw new Error('the probe is not attached');
         const { tunnelPorts = [], annotations = {} } = service.network;
-        const wireguardProblem = podPathsOf({
+        const paths = podPathsOf({
           metadata: { name: '', annotations: annotations as Record<string, string> },
-        })?.problem;
-        const inspection = { executor, logger, signal, tunnelPorts, wireguardProblem };
+        });
+        const inspection = {
+          executor,
+          logger,
+          signal,
+          tunnelPorts,
+          wireguardProblem: paths?.problem,
+          blockedNodes: paths?.blocked,
+        };
         return diagnose(broken, await inspect(broken, { ...inspection, ownIps: [...clientIps, ...serverIps] }), nodeIp);
       },
       rebuild: () => this.#rebuild(),

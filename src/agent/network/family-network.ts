@@ -9,7 +9,9 @@ import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 import { gatewayOf, type PodRange, parseRange } from './address.ts';
+import { Blackholes } from './blackholes.ts';
 import { bridgeName } from './bridge.ts';
+import { type ClientFilter, clientFilterRules } from './client-filter.ts';
 import { DirectRoutes } from './direct-routes.ts';
 import { dnsRules } from './dns.ts';
 import type { Part } from './elements.ts';
@@ -17,7 +19,7 @@ import { hostPortPart } from './host-ports.ts';
 import { IpTool, isUp, type Link, linkWith } from './ip-tool.ts';
 import { loopbackRules, loopbackSetting } from './loopback.ts';
 import { masqueradePart } from './masquerade.ts';
-import { PodIpAllocator } from './pod-ip-allocator.ts';
+import { addressFiles, PodIpAllocator } from './pod-ip-allocator.ts';
 import { PolicyRules } from './policies.ts';
 import { outermost } from './ranges.ts';
 import { redirectRules } from './redirects.ts';
@@ -26,7 +28,7 @@ import { deleteStaleFlows, udpTargets } from './stale-flows.ts';
 import { Sysctls } from './sysctls.ts';
 import { NftTable } from './table.ts';
 import { type Peer, Tunnel } from './tunnel.ts';
-import { tunnelGuardRules } from './tunnel-guard.ts';
+import { encryptedNodes, tunnelGuardRules } from './tunnel-guard.ts';
 import type { DnsListener, HostPortForward, PodIsolation, ServiceFrontend } from './types.ts';
 import { uplinkOf } from './uplink.ts';
 
@@ -41,8 +43,6 @@ export interface FamilyNetworkOptions {
   pluginRanges?: readonly string[] | undefined;
 }
 
-const addressFiles = { IPv4: 'addresses.json', IPv6: 'addresses6.json' } as const;
-
 /** Sysctls of devices for pods and for guests of Docker, libvirt and others, and those not specific to a device. */
 const toGuests =
   /\/(all|default|kontiki[^/]*|ktk[^/]*|veth[^/]*|tap[^/]*|vnet\d+|docker\d+|br-[\da-f]{12}|podman\d+|nerdctl\d+|cni[^/]*|cali[^/]*|lxc[^/]*|virbr\d+)\//;
@@ -52,6 +52,7 @@ export class FamilyNetwork {
   readonly ip: IpTool;
   readonly allocator: PodIpAllocator;
   readonly sysctls: Sysctls;
+  readonly blackholes: Blackholes;
   readonly #logger: Logger;
   readonly #executor: Executor;
   readonly #tunnel: Tunnel;
@@ -83,6 +84,7 @@ export class FamilyNetwork {
   readonly #policies = new PolicyRules();
   #isolations: readonly PodIsolation[] = [];
   #dnsListener: DnsListener | undefined;
+  #clientRules: readonly string[] = [];
 
   constructor({ family, dataDir, executor, logger, direct, pluginRanges }: FamilyNetworkOptions) {
     this.family = family;
@@ -91,6 +93,7 @@ export class FamilyNetwork {
     this.ip = new IpTool(executor, family);
     this.allocator = new PodIpAllocator(join(dataDir, 'network', addressFiles[family]), logger);
     this.sysctls = new Sysctls(executor, this.allocator);
+    this.blackholes = new Blackholes(this.ip);
     this.#tunnel = new Tunnel({ ip: this.ip, family, logger });
     this.#directRoutes = new DirectRoutes({ ip: this.ip, executor, logger });
     this.#findsDirect = direct && !pluginRanges;
@@ -136,7 +139,7 @@ export class FamilyNetwork {
     this.#knowsPeers = true;
     this.#otherNodes = new Set(addresses);
     // Must precede the first tunnel packets from these nodes.
-    await this.#table.replace(this.#masquerade(this.#podRanges()), otherNodes([...this.#otherNodes], this.#gateways()));
+    await this.#table.replace(...this.#peerParts());
     // Existing direct routes stay.
     if (!this.#pluginRanges) await this.#route((peer) => this.hasPlainRoute(peer));
     if (this.#knowsServices) await this.setServices(this.#frontends, this.#serviceRanges);
@@ -146,7 +149,7 @@ export class FamilyNetwork {
   async findDirect(): Promise<readonly Peer[] | undefined> {
     if (!this.#findsDirect) return [];
     // A direct route uses the node IP, so only that IP family has them.
-    const near = this.#peers.filter(({ nodeIp }) => familyOf(nodeIp) === this.family);
+    const near = this.#peers.filter(({ nodeIp, forbidsDirectRoute }) => familyOf(nodeIp) === this.family && !forbidsDirectRoute);
     return this.#directRoutes.find(near, this.#self());
   }
 
@@ -180,6 +183,12 @@ export class FamilyNetwork {
     if (changed) await this.#forgetStaleFlows();
   }
 
+  async setClientFilter(filter: ClientFilter): Promise<void> {
+    const lines = clientFilterRules(filter, this.#pluginRanges !== undefined);
+    await this.#table.replace({ lines });
+    this.#clientRules = lines;
+  }
+
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {
     const { part, done } = this.#policies.change(isolations, await this.#table.content());
     await this.#table.replace(part);
@@ -204,6 +213,7 @@ export class FamilyNetwork {
     if (this.#pluginRanges) return;
     await this.#tunnel.start(range, this.#nodeIp, { ...this.#tunnelSettings, links });
     await this.#directRoutes.start({ podCidr: range.cidr });
+    this.blackholes.forget();
     // Until the peers are known, the routes of the previous agent must stay.
     if (!this.#knowsPeers) return;
     // Direct routes come back without a new check. The peers still use theirs, and a strict rp_filter drops traffic on asymmetric routes.
@@ -228,8 +238,8 @@ export class FamilyNetwork {
     const policies = this.#policies.change(this.#isolations, await this.#table.content());
     await this.#table.replace(
       { lines: this.#guards() },
-      this.#masquerade(this.#podRanges()),
-      otherNodes([...this.#otherNodes], this.#gateways()),
+      ...this.#peerParts(),
+      { lines: this.#clientRules },
       hostPortPart(this.#forwards ?? []),
       { lines: dnsRules(this.#dnsListener) },
       services.part,
@@ -293,6 +303,17 @@ export class FamilyNetwork {
   async #removePodRoutes(): Promise<void> {
     await this.#directRoutes.stop();
     await this.#tunnel.stop();
+    this.blackholes.forget();
+    await this.blackholes.set([]);
+  }
+
+  #peerParts(): Part[] {
+    const encrypted = this.#peers.filter(({ nodeIp, dropsTunnelPackets }) => dropsTunnelPackets && this.#otherNodes.has(nodeIp));
+    return [
+      this.#masquerade(this.#podRanges()),
+      otherNodes([...this.#otherNodes], this.#gateways()),
+      encryptedNodes(encrypted.map(({ nodeIp }) => nodeIp)),
+    ];
   }
 
   #masquerade(ranges: readonly string[], { cidr } = this.range): Part {
@@ -341,8 +362,11 @@ export class FamilyNetwork {
     this.sysctls.keep([`/proc/sys/net/ipv4/conf/${bridgeName}/send_redirects`], '0');
   }
 
-  /** A direct route, else the peer's device, else the tunnel. Each peer always has one of them. */
-  async #route(isPlain: (peer: Peer) => boolean): Promise<void> {
+  /** A direct route, else the peer's device, else the tunnel or a blackhole. Each peer always has one of them. */
+  async #route(isNeighbour: (peer: Peer) => boolean): Promise<void> {
+    await this.blackholes.set(this.#peers.filter(({ forbidsTunnel }) => forbidsTunnel).map(({ podCidr }) => podCidr));
+
+    const isPlain = (peer: Peer) => isNeighbour(peer) && !peer.forbidsDirectRoute;
     const plain = this.#peers.filter(isPlain).map(({ nodeName, nodeIp, podCidr }) => ({ nodeName, nodeIp, podCidr }));
     const others = this.#peers.filter((peer) => !isPlain(peer));
     const direct = [...plain, ...others.filter(({ device }) => device)];
@@ -350,7 +374,9 @@ export class FamilyNetwork {
     if (this.family === 'IPv4') {
       await this.sysctls.set(Object.fromEntries(devices.map((device) => [loopbackSetting(device), '1'])));
     }
-    await this.#tunnel.setPeers(others.filter(({ device, probesTunnel }) => !device || probesTunnel));
+    await this.#tunnel.setPeers(
+      others.filter(({ device, probesTunnel, forbidsTunnel }) => !forbidsTunnel && (!device || probesTunnel)),
+    );
     await this.#directRoutes.keep(direct);
   }
 

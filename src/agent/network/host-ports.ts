@@ -1,5 +1,6 @@
 /** The nftables rules that forward host ports to pods. Existing connections are not cut. Pure. */
 import { bridgeName } from './bridge.ts';
+import { clientChains } from './client-filter.ts';
 import { type Part, setOf, table } from './elements.ts';
 import { programsOnly } from './loopback.ts';
 import type { HostPortForward } from './types.ts';
@@ -11,11 +12,10 @@ export function hostPortPart(forwards: readonly HostPortForward[]): Part {
   const bound = forwards.filter(({ hostIp }) => hostIp !== undefined);
   const key = ({ protocol, hostPort }: HostPortForward) => `${protocol} . ${hostPort}`;
   const value = ({ podIp, port }: HostPortForward) => `${podIp} . ${port}`;
-  const rules = [
-    `dnat ip to ip daddr . ${target} map @host_ports_of`,
-    `fib daddr type local dnat ip to ${target} map @host_ports`,
-  ];
+  const atHostIp = `dnat ip to ip daddr . ${target} map @host_ports_of`;
+  const atAnyAddress = `fib daddr type local dnat ip to ${target} map @host_ports`;
   const lines = [
+    ...clientChains,
     `add map ${table} host_ports { type inet_proto . inet_service : ipv4_addr . inet_service; }`,
     `add map ${table} host_ports_of { type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service; }`,
     `add set ${table} host_ports_self { type ipv4_addr . ipv4_addr; }`,
@@ -25,9 +25,11 @@ export function hostPortPart(forwards: readonly HostPortForward[]): Part {
     // Hairpin: a pod that connects to itself through the node would drop packets from its own address.
     `add chain ${table} host_ports_back { type nat hook postrouting priority 95; }`,
     ...['host_ports_in', 'host_ports_out', 'host_ports_back'].map((chain) => `flush chain ${table} ${chain}`),
-    ...rules.map((rule) => `add rule ${table} host_ports_in ${rule}`),
+    ...['jump clients', atHostIp, 'jump host_port_clients', atAnyAddress].map(
+      (rule) => `add rule ${table} host_ports_in ${rule}`,
+    ),
     `add rule ${table} host_ports_out ip daddr ${programsOnly} return`,
-    ...rules.map((rule) => `add rule ${table} host_ports_out ${rule}`),
+    ...[atHostIp, atAnyAddress].map((rule) => `add rule ${table} host_ports_out ${rule}`),
     `add rule ${table} host_ports_back ip saddr . ip daddr @host_ports_self masquerade`,
     // A pod could not reply to a loopback address.
     `add rule ${table} host_ports_back ip saddr 127.0.0.0/8 oifname ${bridgeName} masquerade`,

@@ -26,7 +26,7 @@ const probesPerRound = 32;
 
 interface Link {
   path: MeshPath;
-  /** Both nodes have `podRoutes: wireguard`. */
+  /** The path must be encrypted, so VXLAN is no fallback. */
   isRequired: boolean;
   hasAnswered: boolean;
   misses: number;
@@ -59,6 +59,14 @@ export class MeshLinks {
       this.#links.set(key, { path, ...unmeasured, vxlanStreak: 0, probedInRound: 0, ...this.#links.get(key), isRequired });
     }
     this.choose();
+  }
+
+  requireEncryption(key: string): void {
+    const link = this.#links.get(key);
+    if (!link) return;
+
+    link.isRequired = true;
+    link.path = this.#bestPath(key, link);
   }
 
   has(key: string): boolean {

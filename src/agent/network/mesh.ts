@@ -9,14 +9,17 @@ import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { RepeatingTask } from '../../lib/repeating-task.ts';
-import type { PodPath } from '../../machinery/network/pod-paths.ts';
+import { type PodPath, podPath } from '../../machinery/network/pod-paths.ts';
 import { autoWireguardPort, type MeshIdentity, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
+import type { Node } from '../../machinery/types.ts';
 import type { Executor } from '../host/types.ts';
 import { allOrFirstError } from '../promises.ts';
 import { type PodRange, parseRange } from './address.ts';
 import { IpTool, type Link } from './ip-tool.ts';
 import { MeshLinks, type MeshPath, probesToDecide } from './mesh-links.ts';
 import { probe, probeAddressOf, probeTimeoutMs, serveReports } from './mesh-probes.ts';
+import type { PathHistory } from './path-history.ts';
+import { type PathScope, scopeOf } from './path-scope.ts';
 import type { Peer } from './tunnel.ts';
 import type { NodePeer, PodRoutes } from './types.ts';
 import { type Uplink, uplinkOf } from './uplink.ts';
@@ -32,6 +35,9 @@ export interface MeshOptions {
   clock: Clock;
   mode: PodRoutes;
   externalIp: string | undefined;
+  history: PathHistory;
+  /** The administrator accepts plain text wherever WireGuard does not work. */
+  allowsUnencrypted: boolean;
   /** Runs `change` in the caller's queue, then sets the routes from `routeTo`. */
   commit(change: () => Promise<void>): Promise<void>;
 }
@@ -62,6 +68,8 @@ export class Mesh {
   #present: ReadonlyMap<string, PresentPeer> = new Map();
   /** The endpoint that was last set for each peer whose link is down. */
   #tried: ReadonlyMap<string, string | undefined> = new Map();
+  /** The nodes whose path became encrypted since the last `repair`. Their last packets may still come through VXLAN. */
+  readonly #switching = new Set<string>();
   #applied = '';
   #roundStartMs = 0;
   /** Why WireGuard does not run although the nodes are in several networks. */
@@ -102,6 +110,19 @@ export class Mesh {
     if (this.#peers) await this.#apply();
   }
 
+  /** Records the paths that an earlier release has left. After a reboot, only the annotation of `own` still shows them. */
+  async inheritPaths(peers: readonly NodePeer[], own: Pick<Node, 'metadata'> | undefined): Promise<void> {
+    const { history } = this.#options;
+    const routed = this.#links ? await this.#routedRanges() : new Set();
+    for (const peer of peers) {
+      const published = (own && podPath(own, peer.nodeName)) ?? '';
+      if (routed.has(peer.podCidr.split(',')[0]!) || /^(wireguard|relay:)/.test(published)) history.addEncrypted(peer);
+    }
+
+    history.inherit(peers.filter((peer) => this.#scopeOf(peer).isPublic && !history.wasEncrypted(peer)));
+    await this.#saveHistory();
+  }
+
   /** `route` sets the routes that `routeTo` names. It runs while both the old and the new paths work. */
   async setPeers(peers: readonly NodePeer[], route: () => Promise<void>): Promise<void> {
     this.#peers = peers;
@@ -117,6 +138,7 @@ export class Mesh {
   /** Tries again after a problem, and corrects the device's peers, whose changes send no notification. */
   async repair(route: () => Promise<void>): Promise<void> {
     if (!this.#peers) return;
+    this.#switching.clear();
     if (this.problem) await this.#startDevice(await this.#ip.links());
     await this.setPeers(this.#peers, route);
   }
@@ -128,10 +150,28 @@ export class Mesh {
   }
 
   /** Empty: through the tunnel. */
-  routeTo(peer: NodePeer): Pick<Peer, 'device' | 'probesTunnel'> {
+  routeTo(peer: NodePeer): Omit<Peer, keyof NodePeer> {
     const path = this.#pathTo(peer);
     if (path.type === 'vxlan') return {};
-    return { device: this.device, probesTunnel: path.type === 'none' && !this.#isRequired(peer) };
+    if (!this.#mustEncrypt(peer)) return { device: this.device, probesTunnel: path.type === 'none' };
+
+    const { isPublic } = this.#scopeOf(peer);
+    return {
+      ...(!this.isBlocked(peer) && { device: this.device }),
+      forbidsTunnel: true,
+      forbidsDirectRoute: isPublic,
+      dropsTunnelPackets: isPublic && !this.#switching.has(peer.nodeName),
+    };
+  }
+
+  /** The path must be encrypted, but one of the two nodes runs no WireGuard. */
+  isBlocked(peer: NodePeer): boolean {
+    return !this.#isConfigured(peer) && !this.#links?.has(this.#keyOf(peer) ?? '') && this.#mustEncrypt(peer);
+  }
+
+  /** The path is public and unencrypted, and no setting allows that. */
+  isExposed(peer: NodePeer): boolean {
+    return !this.#options.allowsUnencrypted && this.#scopeOf(peer).isPublic && !this.#mustEncrypt(peer);
   }
 
   describe(peer: NodePeer): PodPath {
@@ -150,24 +190,61 @@ export class Mesh {
 
   /** Two sites can have the same subnet. They also have a node in a third network then, or different external addresses. */
   #isWanted(peers: readonly NodePeer[]): boolean {
-    const { mode, externalIp } = this.#options;
-    const uplink = this.#uplink;
+    const { mode } = this.#options;
     if (mode !== 'auto') return mode === 'wireguard';
-    if (!uplink) return this.#links !== undefined;
-    return !uplink.isVpn && peers.some((peer) => !uplink.hasInSubnet(peer.nodeIp) || peer.externalIp !== externalIp);
+
+    const scopes = peers.map((peer) => this.#scopeOf(peer));
+    if (scopes.some(({ isPublic }) => isPublic)) return true;
+    return this.#uplink ? scopes.some(({ isRemote }) => isRemote) : this.#links !== undefined;
   }
 
-  #isRequired({ publicKey }: NodePeer): boolean {
+  #scopeOf(peer: NodePeer): PathScope {
+    return scopeOf({ nodeIp: this.#node.nodeIp, externalIp: this.#options.externalIp }, peer, this.#uplink);
+  }
+
+  #mustEncrypt(peer: NodePeer): boolean {
+    const { history, allowsUnencrypted } = this.#options;
+    if (this.#isConfigured(peer)) return true;
+    if (allowsUnencrypted) return false;
+
+    const { isRemote, isPublic } = this.#scopeOf(peer);
+    if (isPublic && !history.isInherited(peer)) return true;
+
+    // Within a subnet, a node may stop WireGuard: after a change of `podRoutes`, a rollback, or when the last remote node has left.
+    const isOffered = (this.#links ?? this.problem) !== undefined && this.#keyOf(peer) !== undefined;
+    return history.wasEncrypted(peer) && (isRemote || isOffered);
+  }
+
+  #rememberEncrypted(links: MeshLinks): void {
+    const { history } = this.#options;
+    for (const [key, peer] of this.#members) {
+      if (!links.isUp(key) && links.pathTo(key)?.type !== 'relay') continue;
+
+      if (!this.#mustEncrypt(peer)) this.#switching.add(peer.nodeName);
+      history.addEncrypted(peer);
+      if (this.#mustEncrypt(peer)) links.requireEncryption(key);
+    }
+  }
+
+  /** A full disk must not cut pods off. */
+  async #saveHistory(): Promise<void> {
+    const { history, logger } = this.#options;
+    await history.save().catch((error: unknown) => logger.warn({ error }, 'failed to store which paths are encrypted; retrying'));
+  }
+
+  /** Both nodes have `podRoutes: wireguard`. */
+  #isConfigured({ publicKey }: NodePeer): boolean {
     return this.#options.mode === 'wireguard' && publicKey !== undefined;
   }
 
   #keyOf(peer: NodePeer): string | undefined {
-    return this.#isRequired(peer) ? peer.publicKey : peer.mesh?.publicKey;
+    return this.#isConfigured(peer) ? peer.publicKey : peer.mesh?.publicKey;
   }
 
   /** Peers of earlier releases answer no probes, and are reached as they were. */
   #pathTo(peer: NodePeer): MeshPath {
-    return this.#links?.pathTo(this.#keyOf(peer) ?? '') ?? { type: this.#isRequired(peer) ? 'wireguard' : 'vxlan' };
+    if (this.isBlocked(peer)) return { type: 'none' };
+    return this.#links?.pathTo(this.#keyOf(peer) ?? '') ?? { type: this.#isConfigured(peer) ? 'wireguard' : 'vxlan' };
   }
 
   async #startDevice(links: readonly Link[]): Promise<void> {
@@ -179,7 +256,7 @@ export class Mesh {
     } catch (error) {
       // A device that has worked is tried again by the caller.
       if (mode === 'wireguard' || this.#links) throw error;
-      const problem = `the nodes are in several networks, and ${errorMessage(error)}. Pod traffic uses VXLAN, which is not encrypted and does not pass NAT`;
+      const problem = `the nodes are in several networks or a public one, and ${errorMessage(error)}. Paths that must be encrypted are down, and the others use VXLAN`;
       if (problem !== this.problem) logger.warn({ code: 'WireGuardUnavailable' }, problem);
       this.problem = problem;
       await this.#wireguard.stop(await this.#ip.links());
@@ -207,7 +284,7 @@ export class Mesh {
     links.setPeers(
       measured.map(([key, peer]) => ({
         key,
-        isRequired: this.#isRequired(peer),
+        isRequired: this.#mustEncrypt(peer),
         path: pathInKernel?.(key, peer) ?? this.#pathTo(peer),
       })),
     );
@@ -218,10 +295,14 @@ export class Mesh {
     await this.#serve();
   }
 
+  async #routedRanges(): Promise<Set<string>> {
+    const ip = new IpTool(this.#options.executor, familyOf(this.#node.ranges[0]!.cidr));
+    return new Set((await ip.routes(['dev', this.device])).map(({ dst }) => dst));
+  }
+
   /** The paths that the previous agent has left. */
   async #pathsInKernel(): Promise<(key: string, peer: NodePeer) => MeshPath> {
-    const ip = new IpTool(this.#options.executor, familyOf(this.#node.ranges[0]!.cidr));
-    const routed = new Set((await ip.routes(['dev', this.device])).map(({ dst }) => dst));
+    const routed = await this.#routedRanges();
     const owners = new Map(
       [...(await this.#wireguard.peers())].flatMap(([key, { ranges }]) => ranges.map((range) => [range, key])),
     );
@@ -270,6 +351,8 @@ export class Mesh {
   async #commitChanges(): Promise<void> {
     this.#links?.choose();
     if (this.#state() === this.#applied) return;
+    // At once: other changes in the caller's queue already see the new paths.
+    if (this.#links) this.#rememberEncrypted(this.#links);
     try {
       await this.#options.commit(async () => {
         if (this.#state() !== this.#applied) await this.#apply();
@@ -299,7 +382,7 @@ export class Mesh {
     const addresses = this.#uplink?.hasInSubnet(nodeIp) ? [nodeIp, externalIp] : [externalIp, nodeIp];
     return addresses
       .filter((address): address is string => address !== this.#node.nodeIp && parseAddress(address ?? '') !== undefined)
-      .map((address) => hostPort(address, this.#isRequired(peer) ? wireguardPort : (mesh?.port ?? wireguardPort)));
+      .map((address) => hostPort(address, this.#isConfigured(peer) ? wireguardPort : (mesh?.port ?? wireguardPort)));
   }
 
   /** Undefined while the link is up: WireGuard then follows the address from which the peer's packets come. */
@@ -312,6 +395,7 @@ export class Mesh {
 
   async #apply(): Promise<void> {
     if (!this.#links) return;
+    this.#rememberEncrypted(this.#links);
     const state = this.#state();
     const owned = Map.groupBy(this.#members, ([key, peer]) => {
       const path = this.#pathTo(peer);
@@ -332,5 +416,6 @@ export class Mesh {
     this.#present = await this.#wireguard.setPeers(peers);
     this.#tried = retries;
     this.#applied = state;
+    await this.#saveHistory();
   }
 }

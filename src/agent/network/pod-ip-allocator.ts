@@ -8,6 +8,8 @@ import type { Logger } from '../../lib/logger.ts';
 import { AgentError } from '../errors.ts';
 import { nextAddress, type PodRange } from './address.ts';
 
+export const addressFiles = { IPv4: 'addresses.json', IPv6: 'addresses6.json' } as const;
+
 interface State {
   podCidr: string;
   nodeIp: string;

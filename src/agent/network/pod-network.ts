@@ -12,16 +12,19 @@ import type { Logger } from '../../lib/logger.ts';
 import { formatPodPaths, podPathsAnnotation } from '../../machinery/network/pod-paths.ts';
 import { formatMeshIdentity, meshAnnotation, vxlanPort, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
 import { sameJson } from '../../machinery/same-json.ts';
+import type { Node } from '../../machinery/types.ts';
 import { AgentError } from '../errors.ts';
 import type { Executor } from '../host/types.ts';
 import { macOf, type PodRange, parseRange } from './address.ts';
 import { Bridge, bridgeName, bridgeSettings } from './bridge.ts';
+import type { ClientFilter } from './client-filter.ts';
 import { FamilyNetwork } from './family-network.ts';
 import { HiddenNodes } from './hidden-nodes.ts';
 import { IpTool, type Link } from './ip-tool.ts';
 import type { KernelChange } from './kernel-watch.ts';
 import { Mesh } from './mesh.ts';
 import { routeAcceptSysctls } from './neighbour-settings.ts';
+import { PathHistory } from './path-history.ts';
 import { deviceOf, isPlugged, type Namespace, namespaceAt, PodLinks, podDevices } from './pod-links.ts';
 import { tunnelBytes, tunnelNames } from './tunnel.ts';
 import type {
@@ -47,6 +50,8 @@ export interface PodNetworkOptions {
   externalIp?: string | undefined;
   /** How packets are routed to pods on other nodes. Default: 'tunnel'. */
   podRoutes?: PodRoutes | undefined;
+  /** `agent.allowUnencryptedPodTraffic` */
+  allowsUnencrypted?: boolean | undefined;
   /**
    * If set, CNI plugins attach the pods, with addresses in these CIDRs, and this network handles only Services, host ports, DNS
    * and NetworkPolicies.
@@ -65,6 +70,7 @@ export function createPodNetwork(options: PodNetworkOptions): PodNetwork {
 /** The latest settings, replayed for an IP family that is added later. */
 interface Settings {
   peers?: readonly NodePeer[];
+  clientFilters?: Record<Family, ClientFilter>;
   forwards?: readonly HostPortForward[];
   services?: { frontends: readonly ServiceFrontend[]; ranges: readonly string[] };
   isolations?: readonly PodIsolation[];
@@ -81,6 +87,7 @@ class NodePodNetwork implements PodNetwork {
   /** The network namespace of each connected pod, by uid. */
   readonly #pods = new Map<string, Namespace>();
   readonly #mesh: Mesh;
+  readonly #history: PathHistory;
   readonly #hidden = new HiddenNodes();
   readonly #pathListeners: ((problem: string | undefined) => void)[] = [];
   readonly #encrypts: boolean;
@@ -118,7 +125,9 @@ class NodePodNetwork implements PodNetwork {
         await this.#route();
       });
     const mode = this.#connects ? podRoutes : 'tunnel';
-    this.#mesh = new Mesh({ executor, dataDir, logger, clock: systemClock, mode, externalIp, commit });
+    this.#history = new PathHistory(dataDir);
+    const encryption = { history: this.#history, allowsUnencrypted: mode === 'tunnel' || options.allowsUnencrypted === true };
+    this.#mesh = new Mesh({ executor, dataDir, logger, clock: systemClock, mode, externalIp, commit, ...encryption });
     const common = { dataDir, executor, logger, direct: podRoutes === 'auto', pluginRanges };
     this.#all = new Map(families.map((family) => [family, new FamilyNetwork({ ...common, family })]));
   }
@@ -134,6 +143,7 @@ class NodePodNetwork implements PodNetwork {
         throw new AgentError('Network', message, { nodeIp, podCidr });
       }
       if (!this.#connects) await this.#refuseOwnPods();
+      await this.#history.open();
       for (const [index, family] of started.entries()) await family.allocator.open(ranges[index]!, nodeIp);
       this.#nodeIp = nodeIp;
       const links = await this.#ip.links();
@@ -147,6 +157,8 @@ class NodePodNetwork implements PodNetwork {
       for (const [index, family] of started.entries()) {
         // The second IP family was added; the first keeps running.
         if (this.#families.includes(family) && family.range.cidr === ranges[index]!.cidr) continue;
+        // After a reboot, pods may run before the peers are known.
+        await family.blackholes.add(this.#history.encryptedCidrs.filter((cidr) => isOf(family, cidr)));
         await family.start(ranges[index]!, nodeIp, this.#mtu, links);
         if (!this.#families.includes(family)) await this.#bringUpToDate(family);
       }
@@ -184,11 +196,12 @@ class NodePodNetwork implements PodNetwork {
     this.#pathListeners.push(listener);
   }
 
-  async setPeers(all: readonly NodePeer[]): Promise<void> {
+  async setPeers(all: readonly NodePeer[], node?: Pick<Node, 'metadata'>): Promise<void> {
     await this.#serializer.run('node', async () => {
       // Not by its IP address: nodes of two sites may have the same.
       const own = this.#started()[0]!.range.cidr;
       const peers = all.filter(({ podCidr }) => !podCidr.split(',').includes(own));
+      if (this.#history.isUpgrading) await this.#mesh.inheritPaths(peers, node);
       this.#settings.peers = peers;
       await this.#mesh.setPeers(peers, () => this.#route());
     });
@@ -221,6 +234,10 @@ class NodePodNetwork implements PodNetwork {
     await this.#change({ services: { frontends, ranges } }, (family) =>
       setServices(family, this.#hidden.translate(frontends), ranges),
     );
+  }
+
+  async setClientFilters(clientFilters: Record<Family, ClientFilter>): Promise<void> {
+    await this.#change({ clientFilters }, (family) => family.setClientFilter(clientFilters[family.family]));
   }
 
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {
@@ -292,6 +309,7 @@ class NodePodNetwork implements PodNetwork {
       await this.#ip.deleteLinks([...podDevices(links).map(({ ifname }) => ifname), bridgeName]);
       for (const family of this.#all.values()) await family.stop();
       await this.#mesh.stop(links);
+      await this.#history.remove();
     });
   }
 
@@ -309,7 +327,8 @@ class NodePodNetwork implements PodNetwork {
   }
 
   async #bringUpToDate(family: FamilyNetwork): Promise<void> {
-    const { peers, forwards, services, isolations, dnsAddresses, dnsListeners } = this.#settings;
+    const { peers, forwards, services, isolations, dnsAddresses, dnsListeners, clientFilters } = this.#settings;
+    if (clientFilters) await family.setClientFilter(clientFilters[family.family]);
     if (isolations) await setPolicies(family, isolations);
     if (services) await setServices(family, this.#hidden.translate(services.frontends), services.ranges);
     if (dnsAddresses) await setDnsAddress(family, dnsAddresses);
@@ -341,9 +360,12 @@ class NodePodNetwork implements PodNetwork {
     }
     const { identity, problem } = this.#mesh;
     const paths = new Map(peers.map((peer) => [peer.nodeName, isDirect(peer) ? 'direct' : this.#mesh.describe(peer)] as const));
+    const namesOf = (some: readonly NodePeer[]) => some.map(({ nodeName }) => nodeName);
+    const unencrypted = namesOf(peers.filter((peer) => this.#mesh.isExposed(peer)));
+    const blocked = namesOf(peers.filter((peer) => !isDirect(peer) && this.#mesh.isBlocked(peer)));
     const annotations = {
       [meshAnnotation]: identity && formatMeshIdentity(identity),
-      [podPathsAnnotation]: this.#connects ? formatPodPaths(paths, problem) : undefined,
+      [podPathsAnnotation]: this.#connects ? formatPodPaths(paths, problem, { unencrypted, blocked }) : undefined,
     };
     if (!this.#settings.peers || sameJson(annotations, this.annotations)) return;
     this.annotations = annotations;

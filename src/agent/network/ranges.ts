@@ -58,3 +58,26 @@ export function outermost(blocks: readonly string[]): string[] {
 export const addressText = ([first, last]: Range<Address>) =>
   first === last ? formatAddress(first) : `${formatAddress(first)}-${formatAddress(last)}`;
 export const numberText = ([first, last]: Range) => (first === last ? String(first) : `${first}-${last}`);
+
+/** `block` is an address, a CIDR or `FIRST-LAST`. */
+export function contains(block: string, ip: string): boolean {
+  const address = parseAddress(ip);
+  const ends = block.split('-').map((end) => addressesOf(end, familyOf(ip)));
+  const first = ends[0]?.[0];
+  const last = ends.at(-1)?.[1];
+  return address !== undefined && first !== undefined && last !== undefined && first <= address && address <= last;
+}
+
+/** Not routed on the internet: private, shared (RFC 6598), loopback and link-local addresses. */
+export const privateCidrs: Record<Family, readonly string[]> = {
+  IPv4: ['10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16'],
+  IPv6: ['::1/128', 'fc00::/7', 'fe80::/10'],
+};
+
+const privateRanges = Object.values(privateCidrs).flatMap((cidrs) => cidrs.map((cidr) => addressesOf(cidr, familyOf(cidr))!));
+
+export function isPublicIp(ip: string): boolean {
+  const address = parseAddress(ip);
+  if (address === undefined) return false;
+  return !privateRanges.some(([first, last]) => typeof first === typeof address && first <= address && address <= last);
+}

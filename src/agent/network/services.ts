@@ -5,6 +5,7 @@
  */
 
 import { parseAddress } from '../../lib/addresses.ts';
+import { clientChains } from './client-filter.ts';
 import { ChangingElements, type Part, setOf, table } from './elements.ts';
 import { FrontendGroups, keyOf } from './frontend-groups.ts';
 import { programsOnly } from './loopback.ts';
@@ -88,6 +89,8 @@ const chains: Record<string, { hook?: string; rules: string[] }> = {
       'ip daddr @other_machines return',
       // A port on which a host process listens, such as sshd's, stays with that process.
       'fib daddr type local socket wildcard { 0, 1 } return',
+      'jump clients',
+      'jump node_port_clients',
       'jump node_ports_of',
       'jump service_ports_of',
     ],
@@ -162,7 +165,7 @@ export class ServiceRules {
     const content = [...new Map([...this.#elements, ['service_ranges', setOf(outermost(ranges))]])];
     const fresh = [...this.#needed].filter(([name]) => !this.#chains.has(name));
     const lines = [
-      ...(this.#declared ? [] : [...declarations, ...fixedChains()]),
+      ...(this.#declared ? [] : [...declarations, ...clientChains, ...fixedChains()]),
       ...fresh.flatMap(([name, rules]) => [
         `add chain ${table} ${name}`,
         `flush chain ${table} ${name}`,

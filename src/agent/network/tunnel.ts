@@ -30,6 +30,11 @@ export interface Peer {
   device?: string;
   /** Keep the tunnel route to the peer's tunnel address although `device` is set, so that probes can test it. */
   probesTunnel?: boolean;
+  /** Never send through the tunnel. Without `device` or a direct route, the packets are discarded. */
+  forbidsTunnel?: boolean;
+  forbidsDirectRoute?: boolean;
+  /** Drop tunnel packets with this node's address. */
+  dropsTunnelPackets?: boolean;
 }
 
 export class Tunnel {

@@ -1,7 +1,8 @@
 /** The pod network, as the rest of the agent sees it. */
 import type { Address, Family } from '../../lib/addresses.ts';
 import type { MeshIdentity } from '../../machinery/network/tunnel-ports.ts';
-import type { Pod } from '../../machinery/types.ts';
+import type { Node, Pod } from '../../machinery/types.ts';
+import type { ClientFilter } from './client-filter.ts';
 import type { KernelChange } from './kernel-watch.ts';
 import type { Range } from './ranges.ts';
 
@@ -140,8 +141,10 @@ export interface PodNetwork {
   readonly tunnelPorts?: readonly number[];
   /** NetworkPolicies are enforced by another component. */
   readonly leavesPolicies?: boolean;
-  /** Sets routes and forwarding entries for the other nodes. Takes the complete list after every change. */
-  setPeers(peers: readonly NodePeer[]): Promise<void>;
+  /** Sets the routes to the other nodes. Takes the complete list after every change. `own` has the paths that an earlier release published. */
+  setPeers(peers: readonly NodePeer[], own?: Pick<Node, 'metadata'>): Promise<void>;
+  /** Restricts the clients from outside the cluster. Established connections continue. */
+  setClientFilters?(filters: Record<Family, ClientFilter>): Promise<void>;
   /**
    * Connects a pod's network namespace with a veth pair, address and routes. Idempotent for each pod uid; the address survives restarts of
    * the agent. `connected` is needed for networks of CNI plugins.

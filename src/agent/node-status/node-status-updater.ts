@@ -353,7 +353,7 @@ export class NodeStatusUpdater {
       const peers = peersOf(this.nodes.list(), options.nodeName);
       this.#peerCount = peers.length;
       const peersJson = JSON.stringify(peers);
-      if (peersJson !== this.#appliedPeers) await network.setPeers(peers);
+      if (peersJson !== this.#appliedPeers) await network.setPeers(peers, this.#node);
       this.#appliedPeers = peersJson;
     }
     // Last, so that the first IP family keeps working if this node cannot have the second.

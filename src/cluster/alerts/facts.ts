@@ -18,7 +18,7 @@ import { fillingUp } from './filling-up.ts';
 import { ioFaults } from './io-fault-rules.ts';
 import { failingManifests } from './manifest-rules.ts';
 import type { Findings } from './plan.ts';
-import { brokenPodNetworks, nodePrefix } from './pod-network-rules.ts';
+import { brokenPodNetworks, mayBeUnencrypted, nodePrefix, unencryptedPodTraffic } from './pod-network-rules.ts';
 import {
   expiringAccess,
   failingWorkloads,
@@ -86,7 +86,7 @@ export class Facts {
       machines: lostNodes(known),
       quorum: quorumAtRisk(known),
       network: slowNetwork(nodes, new Set(known.filter(votes).map(({ name }) => name))),
-      'pod-network': brokenPodNetworks(this.#nodesWithLosses()),
+      'pod-network': [...brokenPodNetworks(this.#nodesWithLosses()), ...unencryptedPodTraffic(this.#unencryptedNodes())],
       'slow-disks': slowDisks(nodes),
       disks: fullDisks(await fillingUp(client, clock), low),
       copies: [...degradedVolumes(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...unresolvedReplicas(mirrored)],
@@ -103,6 +103,11 @@ export class Facts {
       const bytes = asBuffer(record.value);
       return bytes.includes('"NetworkUnavailable"') && !bytes.includes('"PodNetworkReady"') ? (objectOf(record) as Node) : [];
     });
+  }
+
+  #unencryptedNodes(): Node[] {
+    const { records } = this.#options.store.list(nodePrefix);
+    return records.filter(mayBeUnencrypted).map((record) => objectOf(record) as Node);
   }
 
   async #workloads(): Promise<Workload[]> {

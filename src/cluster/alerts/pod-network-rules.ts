@@ -1,7 +1,9 @@
-/** Alerts for the results of the nodes' pod network probes. Pure. */
+/** Alerts for broken and unencrypted paths of the pod network. Pure. */
 import { asBuffer } from '../../lib/bytes.ts';
+import { podPathsOf } from '../../machinery/network/pod-paths.ts';
 import { currentProbeCondition, networkFix } from '../../machinery/network-probe.ts';
 import type { Node } from '../../machinery/types.ts';
+import { listed } from '../../machinery/words.ts';
 import type { Problem } from '../../rpc/messages/alerts.ts';
 import type { StoreEvent, StoreRecord } from '../../store/types.ts';
 
@@ -14,6 +16,28 @@ export const isNewlyCutOff = ({ record, previous }: StoreEvent): boolean => isUn
 
 /** The faulty end of a path usually marks itself sooner, and gets the only alert. */
 const pathMs = 20_000;
+
+/** Like `isUnavailable`, for the PodPaths field. */
+export const mayBeUnencrypted = ({ value }: StoreRecord) => asBuffer(value).includes('\\"unencrypted\\":');
+
+export function unencryptedPodTraffic(nodes: readonly Node[]): Problem[] {
+  const ends = nodes.flatMap((node) => {
+    const peers = podPathsOf(node)?.unencrypted;
+    return Array.isArray(peers) ? [node.metadata.name, ...peers.map(String)] : [];
+  });
+  if (ends.length === 0) return [];
+
+  return [
+    {
+      id: 'pod-network/unencrypted',
+      name: 'PodTrafficUnencrypted',
+      about: 'pod network',
+      cause: `pod traffic crosses a public network unencrypted, on paths between ${listed([...new Set(ends)].sort())}`,
+      cure: 'open UDP 8473 between these nodes and check kontiki member list; or accept it with agent.allowUnencryptedPodTraffic on each',
+      afterMs: pathMs,
+    },
+  ];
+}
 
 export function brokenPodNetworks(nodes: readonly Node[]): Problem[] {
   return nodes.flatMap((node) => {

@@ -71,6 +71,8 @@ export function agentOptions(config: NodeConfig, paths: NodePaths, { files, netw
     resolvConf: config.agent.resolvConf,
     underlayMtu: config.agent.underlayMtu,
     podRoutes: config.agent.podRoutes,
+    allowUnencryptedPodTraffic: config.agent.allowUnencryptedPodTraffic,
+    servicesBypassFirewall: config.agent.servicesBypassFirewall,
     cni: cniSettings(config),
     eviction: evictionSettings(config.agent.eviction),
     switchOffGrace: {

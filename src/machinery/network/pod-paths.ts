@@ -13,17 +13,31 @@ export interface PodPaths {
   except: Record<string, PodPath>;
   /** Why this node cannot use WireGuard although it should, with the fix. */
   problem?: string;
+  /** The nodes that are reached in plain text over a public network, as before an upgrade. */
+  unencrypted?: readonly string[];
+  /** The nodes that must be reached encrypted, while one end runs no WireGuard. */
+  blocked?: readonly string[];
 }
 
 /** The most paths that are published. In larger clusters none are: each node that joins would make every node write its Node. */
 const pathsMax = 100;
 
 /** The annotation's value. `paths` is keyed by node name. */
-export function formatPodPaths(paths: ReadonlyMap<string, PodPath>, problem?: string): string | undefined {
+export function formatPodPaths(
+  paths: ReadonlyMap<string, PodPath>,
+  problem?: string,
+  nodes: Pick<PodPaths, 'unencrypted' | 'blocked'> = {},
+): string | undefined {
+  const lists = Object.entries(nodes).filter(([, names]) => names.length > 0);
   const groups = paths.size > pathsMax ? [] : [...Map.groupBy(paths, ([, path]) => path)];
-  if (groups.length === 0 && problem === undefined) return undefined;
+  if (groups.length + lists.length === 0 && problem === undefined) return undefined;
   const [largest, ...others] = groups.sort(([, a], [, b]) => b.length - a.length);
-  return JSON.stringify({ usual: largest?.[0], except: Object.fromEntries(others.flatMap(([, entries]) => entries)), problem });
+  return JSON.stringify({
+    usual: largest?.[0],
+    except: Object.fromEntries(others.flatMap(([, entries]) => entries)),
+    problem,
+    ...Object.fromEntries(lists),
+  });
 }
 
 /** Undefined for nodes of earlier releases, with CNI plugins, or without other nodes. */

@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { Firewalls } from '../../support/firewalls.ts';
-import { Lab } from '../../support/lab.ts';
+import { execute, Lab } from '../../support/lab.ts';
 
 const test = suite('a cluster behind host firewalls');
 const lab = new Lab();
@@ -63,6 +63,26 @@ test('ufw is enabled and reloaded', async () => {
     await firewalls.run('ufw', '--force', command);
     await recovers(`ufw ${command}`, ['iptables', '-S', 'FORWARD'], 'KONTIKI-FORWARD');
   }
+});
+
+test('ufw deny closes a NodePort, and doctor stops listing it', async () => {
+  const spec = { type: 'NodePort', ports: [{ port: 80, nodePort: 30_001 }] };
+  await lab.ok(['patch', 'service', 'a', '-p', JSON.stringify({ spec })]);
+  const network = new LabNetwork(lab.state.id);
+  const isOpen = async () => {
+    const connect = ['timeout', '2', 'bash', '-c', `</dev/tcp/${network.peer(1).address}/30001`];
+    return (await execute('nsenter', [`--net=${network.bridgeFile}`, ...connect])).code === 0;
+  };
+  const isListed = async () => {
+    const { stdout } = await execute('./kontiki', ['doctor', '-o', 'json', '--config', lab.state.peers[0]!.configFile]);
+    return stdout.includes('30001/tcp');
+  };
+  await lab.eventually('an open port', async () => (await isOpen()) || undefined);
+  assert.ok(await isListed());
+
+  await firewalls.run('ufw', 'deny', '30001/tcp');
+  await lab.eventually('a closed port', async () => !(await isOpen()) || undefined);
+  assert.not.ok(await isListed());
   await firewalls.run('/lib/ufw/ufw-init', 'flush-all');
 });
 

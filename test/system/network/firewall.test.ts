@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ClientFilterSync } from '../../../src/agent/firewall/client-filter-sync.ts';
 import { HostFirewall } from '../../../src/agent/firewall/host-firewall.ts';
 import type { Openings } from '../../../src/agent/firewall/openings.ts';
 import type { Executor } from '../../../src/agent/host/types.ts';
@@ -132,6 +133,7 @@ async function check(listing: () => Promise<string>, reload: () => Promise<unkno
     firewall.set(openings);
     await untilOpen();
     assert.equal(await passing(denied), []);
+    await new ClientFilterSync({ ...one, clock: systemClock, logger: silentLogger }).sync();
     await reload();
     firewall.refresh();
     await untilOpen();

@@ -159,7 +159,7 @@ test('a relay that dies is replaced, and nothing for it leaves unencrypted', asy
   await Promise.all([reaches(home, office), reaches(cloud, office)]);
 });
 
-test('nodes in routed subnets: VXLAN without WireGuard, then WireGuard without loss, and VXLAN when it is gone', async () => {
+test('nodes in routed subnets: VXLAN without WireGuard, then WireGuard without loss, and VXLAN again only by the setting', async () => {
   await nodes.remove();
   const [one, two] = (await hosts.make(2)).map(({ name, netnsFile, podCidr, run }, index) => {
     const nodeIp = `10.99.${index}.1`;
@@ -212,6 +212,14 @@ const answer = () => bound;`,
   const stale = two.annotations;
   Object.defineProperty(two, 'annotations', { get: () => stale, set: () => undefined });
   await two.startAgent('tunnel');
+  await until(
+    () => 'no path',
+    () => podPath(one.object, 'm2') === 'none',
+  );
+  assert.not.match(await one.run('ip route'), 'kontiki.vx');
+
+  one.options.allowsUnencrypted = true;
+  await one.startAgent();
   await until(
     () => 'VXLAN',
     () => podPath(one.object, 'm2') === 'vxlan',

@@ -12,7 +12,7 @@ require('node:readline').createInterface(process.stdin).on('close', () => proces
 
 export class Program {
   readonly #child;
-  readonly #answers = new EventEmitter();
+  readonly #answers = new EventEmitter().setMaxListeners(0);
   #asked = 0;
 
   /** `source` declares `answer`, and prints nothing. */

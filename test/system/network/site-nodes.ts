@@ -19,6 +19,7 @@ export interface SiteNodeOptions {
   nodeIp: string;
   externalIp?: string | undefined;
   podCidr: string;
+  allowsUnencrypted?: boolean;
 }
 
 type Method = 'start' | 'setPeers' | 'attach' | 'setServices' | 'repair' | 'stop';
@@ -64,8 +65,13 @@ export class SiteNode {
   /** Replaces the running agent, if there is one. */
   async startAgent(podRoutes: PodRoutes = 'auto', env: NodeJS.ProcessEnv = {}): Promise<void> {
     await this.killAgent();
-    const { netnsFile, dataDir, externalIp, podCidr, nodeIp } = this.options;
-    const command = [`--net=${netnsFile}`, process.execPath, program, JSON.stringify({ dataDir, externalIp, podRoutes })];
+    const { netnsFile, dataDir, externalIp, podCidr, nodeIp, allowsUnencrypted } = this.options;
+    const command = [
+      `--net=${netnsFile}`,
+      process.execPath,
+      program,
+      JSON.stringify({ dataDir, externalIp, podRoutes, allowsUnencrypted }),
+    ];
     this.#child = spawn('nsenter', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], env: { ...process.env, ...env } });
     this.#child.on('message', ({ id = -1, result, error, annotations }: Message) => {
       if (error === undefined) this.#calls.get(id)?.resolve(result);
@@ -123,7 +129,7 @@ export class SiteNodes {
       const peers = peersOf(objects, node.options.name);
       if (node.sentPeers === undefined || node.sentPeers === JSON.stringify(peers)) continue;
       node.sentPeers = JSON.stringify(peers);
-      node.call('setPeers', peers).catch((error: unknown) => this.errors.push(error));
+      node.call('setPeers', peers, node.object).catch((error: unknown) => this.errors.push(error));
     }
   }
 

@@ -44,6 +44,12 @@ const cases: [name: string, broken: Path[], state: Partial<KernelState>, expecte
   ['an unused tunnel missing', [remote], { links: [eth0, bridge], routes: direct }, 'PacketsLost none'],
   ['route missing', [remote], { routes: byDefault }, 'RouteMissing proof'],
   ['blackhole route', [remote], { routes: routes({ [remote.ip]: { error: 'Invalid argument' } }) }, 'RouteMissing proof'],
+  [
+    'no WireGuard where it is required',
+    [remote],
+    { routes: routes({ [remote.ip]: { error: 'Invalid argument' } }), blockedNodes: ['b'] },
+    'PacketsLost none',
+  ],
   ['ip_forward', [local], { forwardingOff: ['/proc/sys/net/ipv4/ip_forward'] }, 'ForwardingDisabled proof'],
   [
     'IPv6 forwarding',
