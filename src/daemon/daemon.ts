@@ -88,9 +88,9 @@ export class Daemon {
     restoreIdentity(this.#files, note, this.#options.config.dataDir);
   }
 
-  endPods(): Promise<void> {
+  beginHostShutdown(): Promise<void> {
     this.#stopped = true;
-    this.#work = this.#work.then(() => this.#node?.endPods());
+    this.#work = this.#work.then(() => this.#node?.beginHostShutdown());
     return this.#work;
   }
 

@@ -5,7 +5,7 @@ import type { Joining } from '../cluster/membership/node.ts';
 import type { Lifecycle } from '../cluster/part.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { NodeError } from '../lib/node-error.ts';
-import type { Platform } from './platform.ts';
+import type { AgentHandle, Platform } from './platform.ts';
 import { createScope, type RoleContext } from './role.ts';
 import { controlPlane, worker } from './roles.ts';
 
@@ -16,8 +16,8 @@ export interface NodeOptions extends DaemonContext, Platform, Omit<Lifecycle, 'l
 }
 
 export interface RunningNode {
-  /** See AgentHandle. The daemon keeps running. */
-  endPods(): Promise<void>;
+  /** Ends the pods, and makes `stop` transfer the only vote. The daemon keeps running. */
+  beginHostShutdown(): Promise<void>;
   /** With `announce` false, the caller has already notified the other nodes. */
   stop(announce?: boolean): Promise<void>;
 }
@@ -52,7 +52,10 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<R
       },
     });
     logger.info({ peer: identity.id, api: config.api.port }, 'the daemon is ready');
-    return running(node, () => node.state.handOver());
+    return running(node, async (isHostShutdown) => {
+      if (isHostShutdown) await node.transferVote();
+      await node.state.handOver();
+    });
   } catch (error) {
     if (error === restarting) return undefined;
     // When the cluster has removed this node, onRemoved ends the process.
@@ -83,12 +86,16 @@ function contextOf<Options extends NodeOptions>(options: Options, parent?: Abort
 }
 
 function running(
-  node: RoleContext & { agent: Pick<RunningNode, 'endPods'>; announceShutdown(): Promise<void> },
-  transferLeadership?: () => Promise<void>,
+  node: RoleContext & { agent: Pick<AgentHandle, 'endPods'>; announceShutdown(): Promise<void> },
+  transferLeadership?: (isHostShutdown: boolean) => Promise<void>,
 ): RunningNode {
-  const { logger } = node;
+  const { config, logger } = node;
+  let isHostShutdown = false;
   return {
-    endPods: () => node.agent.endPods(),
+    async beginHostShutdown() {
+      isHostShutdown = true;
+      if (config.agent.shutdownGracePeriodSeconds > 0) await node.agent.endPods();
+    },
     async stop(announce = true) {
       logger.info({}, 'stopping; containers keep running');
       node.abort(new NodeError('Stopped', 'the daemon is stopping'));
@@ -97,7 +104,7 @@ function running(
           .announceShutdown()
           .catch((error: unknown) => logger.warn({ error }, 'failed to notify other nodes of the shutdown'));
       }
-      await transferLeadership?.();
+      await transferLeadership?.(isHostShutdown);
       await node.close();
     },
   };

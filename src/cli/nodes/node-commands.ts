@@ -165,11 +165,11 @@ async function up(options: UpOptions): Promise<void> {
   const daemon = await starting;
   const end = async () => {
     const graceMs = config.agent.shutdownGracePeriodSeconds * 1_000;
-    if (graceMs > 0 && (await isHostShuttingDown())) {
+    if (await isHostShuttingDown()) {
       await manager.extendStopTimeout(graceMs + stopMs).catch((error: unknown) => {
         logger.warn({ error }, "failed to extend systemd's stop timeout; it may not wait for all pods");
       });
-      await daemon.endPods();
+      await daemon.beginHostShutdown();
     }
     await daemon.stop();
   };

@@ -12,6 +12,7 @@ import { allNodesSynced, leaveService, returnToService } from './api-service.ts'
 import { openCluster, refreshMember } from './bootstrap.ts';
 import type { HealthTable } from './health-table.ts';
 import { MembershipTask, tokenCleanup } from './leader.ts';
+import { transferSoleVote } from './leave/vote-transfer.ts';
 import { type Joining, OwnMembership } from './node.ts';
 import { announceRestart, announceStop } from './planned-restart.ts';
 import { finishReplacement } from './replace/replacement.ts';
@@ -98,7 +99,11 @@ export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>
       if (ids.length > 0) await api.certificates.revoke(ids, signal);
     },
   });
-  return { administration };
+  const transferVote = () =>
+    transferSoleVote({ state, health, client: api.client(), clock, logger }).catch((error: unknown) => {
+      logger.warn({ error }, 'failed to transfer the only vote; the control plane may be down until this node is back');
+    });
+  return { administration, transferVote };
 }
 
 /** Announces that this node serves, and provides the announcement of its shutdown. */

@@ -5,7 +5,9 @@
  * votes only when no other node can fill the seat. An administrator's choice takes precedence. Each round takes at most one step,
  * so a leader that dies in between leaves nothing half done. Pure.
  */
+
 import type { Membership, MembershipChange, PeerId } from '../../consensus/types.ts';
+import { isAlone } from '../../peer/sole-leader.ts';
 import type { LogRole } from '../../records/cluster-records.ts';
 import { chooseControlPlane, oddAtMost, votersMax } from './control-plane-size.ts';
 import type { MembershipView } from './view.ts';
@@ -69,6 +71,13 @@ export function changeOf(
     voters: [...voters.filter((peer) => !leave.includes(peer)), ...enter],
     learners: learners.filter((peer) => !enter.includes(peer)),
   };
+}
+
+/** The learner that can take the vote of this leader, if that is the only voter and no administrator has pinned it. */
+export function successorOfSoleVoter(view: MembershipView): PeerId | undefined {
+  const { id, role, membership } = view.status;
+  if (role !== 'leader' || !isAlone(membership, id) || view.recorded.get(id)?.wanted === 'voter') return undefined;
+  return candidatesOf(view).find((peer) => view.recorded.get(peer)?.log === 'held');
 }
 
 /** The next step for a node that is not a Raft member. */

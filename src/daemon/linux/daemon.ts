@@ -28,7 +28,7 @@ interface Options extends Pick<DaemonOptions, 'config' | 'join' | 'newCluster' |
 }
 
 /** Resolves when the node works. Throws NodeError when it cannot. */
-export async function startDaemon(options: Options): Promise<Pick<Daemon, 'endPods' | 'stop'>> {
+export async function startDaemon(options: Options): Promise<Pick<Daemon, 'beginHostShutdown' | 'stop'>> {
   try {
     return await start(options);
   } catch (error) {
@@ -39,7 +39,7 @@ export async function startDaemon(options: Options): Promise<Pick<Daemon, 'endPo
   }
 }
 
-async function start(options: Options): Promise<Pick<Daemon, 'endPods' | 'stop'>> {
+async function start(options: Options): Promise<Pick<Daemon, 'beginHostShutdown' | 'stop'>> {
   const { config, newCluster, peerThread, platform = linuxPlatform(peerThread) } = options;
   const { dataDir } = config;
   const paths = pathsOf(dataDir);
@@ -66,7 +66,7 @@ async function start(options: Options): Promise<Pick<Daemon, 'endPods' | 'stop'>
     finishStaging(dataDir);
     const daemon = new Daemon({ ...options, ...platform, paths, disk, clock, logger: nodeLogger });
     await daemon.start(note);
-    return { endPods: () => daemon.endPods(), stop: () => daemon.stop().finally(() => releaseLock(paths)) };
+    return { beginHostShutdown: () => daemon.beginHostShutdown(), stop: () => daemon.stop().finally(() => releaseLock(paths)) };
   } catch (error) {
     releaseLock(paths);
     throw error;

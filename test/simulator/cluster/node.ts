@@ -32,7 +32,7 @@ export class SimNode {
   /** Why the daemon last exited by itself. */
   lastExit: string | undefined;
   readonly #cluster: SimCluster;
-  #running: { stop(): Promise<void>; endPods?(): Promise<void> } | undefined;
+  #running: { stop(): Promise<void>; beginHostShutdown?(): Promise<void> } | undefined;
 
   constructor(cluster: SimCluster, number: number, isWitness: boolean) {
     this.#cluster = cluster;
@@ -87,7 +87,7 @@ export class SimNode {
     const ended = new Promise((resolve) => daemon.onEnd.add(resolve));
     this.#cluster.world.schedule(this.config.agent.shutdownGracePeriodSeconds * 1_000 + stopTimeoutMs, () => daemon.kill());
     void daemon.run(async () => {
-      await running.endPods?.();
+      await running.beginHostShutdown?.();
       this.#shutDown(daemon, 'host shutdown');
     });
     await ended;
