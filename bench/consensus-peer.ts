@@ -39,6 +39,7 @@ const peer = new PeerThread(
   {
     ...{ id, privateKey: options.privateKey, incarnation: 1, nodeName: options.name, nodeIp: '127.0.0.1' },
     ...{ peerPort: options.peerPort, raftDir: join(dir, 'raft'), durable: store.durable(), logLevel: 'warn' as const },
+    dataDir: dir,
     rpcSocket: join(dir, 'door.sock'),
     ...{ agentSocket: join(dir, 'agent.sock'), streamsSocket: join(dir, 'streams.sock') },
     ...{ leaseSocket: join(dir, 'lease.sock'), imagesSocket: join(dir, 'images.sock'), aloneFile: join(dir, 'alone') },

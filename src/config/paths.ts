@@ -20,6 +20,7 @@ export function pathsOf(dataDir: string) {
     imagesSocket: `${dataDir}/run/images.sock`,
     awayFile: `${dataDir}/run/away`,
     aloneFile: `${dataDir}/run/alone`,
+    cloneFile: `${dataDir}/run/clone`,
     controlSocket: `${dataDir}/run/control.sock`,
     rpcSocket: `${dataDir}/run/door.sock`,
     kubeconfig: `${dataDir}/admin.kubeconfig`,

@@ -2,6 +2,7 @@
  * Runs the role that this node has, control plane or worker, and switches when the leader changes it. A switch restarts all parts but
  * not the process. Containers keep running, and the other nodes are notified first.
  */
+
 import { announceDemotion } from '../cluster/membership/api-service.ts';
 import { bootstrapOrRejoin, checkFamilies } from '../cluster/membership/join/bootstrap-check.ts';
 import { joinOrRejoin, type MembershipFile, restoreIdentity } from '../cluster/membership/membership-file.ts';
@@ -9,6 +10,7 @@ import { announceTimeoutMs } from '../cluster/membership/part.ts';
 import { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import { AddressWatch } from '../config/address-watch.ts';
 import { type NodePaths, setNodeIp } from '../config/config.ts';
+import { recordedCloneRefusal } from '../data-dir/clone-file.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from '../data-dir/identity.ts';
 import type { Files } from '../host/host.ts';
 import { assert } from '../lib/assert.ts';
@@ -45,6 +47,7 @@ export class Daemon {
   /** `note` is what the node has stored of its membership outside the data directory. */
   async start(note: MembershipFile | undefined): Promise<void> {
     const { config, join, newCluster, host, chooseNodeIp, checkStart } = this.#options;
+    await this.#refuseClone();
     if (!readIdentity(this.#files, this.#paths)?.member && !join && !newCluster) {
       // If the node IP is not this host's, the other members' addresses may belong to unrelated hosts too.
       await chooseNodeIp(config);
@@ -59,6 +62,14 @@ export class Daemon {
     this.#work = joinOrRejoin({ files: this.#files, config, note, join, rejoin }, () => this.#startRole());
     await this.#work;
     if (!config.isNodeIpGiven) this.#watchAddress(former);
+  }
+
+  /** A clone has containers if it started without a network, or was copied with its memory. */
+  async #refuseClone(): Promise<void> {
+    const refusal = recordedCloneRefusal(this.#files, this.#paths);
+    if (!refusal) return;
+    await this.#options.endContainers(this.#options.config);
+    throw refusal;
   }
 
   /** Other nodes recognize this one by its key, from any address. */

@@ -24,6 +24,8 @@ export interface Identity {
   client?: boolean;
   /** This node only votes and holds the log. */
   witness?: boolean;
+  /** The public key of the cluster's CA, as last seen. It authenticates members that this peer does not know. */
+  caPublicKey?: string;
   /** The end of the log that this peer once dropped. */
   forgotten?: DiscardedLog;
   /** The cluster has removed this peer. The identity must not be used again. */

@@ -26,6 +26,7 @@ export interface OwnState {
   leaseMs: number;
   syncMs: number;
   diskLow: boolean;
+  clone?: Heartbeat['clone'];
   /** Undefined on a worker. */
   quorum: QuorumReport | undefined;
   /** Only on a witness. */

@@ -7,7 +7,7 @@ import type { Heartbeat, Member } from './types.ts';
 
 export interface HealthSources {
   own: Required<Pick<NodeHealthView, 'nodeName' | 'agentReady' | 'leaseMs' | 'diskLow' | 'syncMs'>> &
-    Pick<Heartbeat, 'badLinks' | 'paths'>;
+    Pick<Heartbeat, 'badLinks' | 'paths' | 'clone'>;
   self: string;
   members: readonly Member[];
   detector: Pick<FailureDetector, 'members' | 'verdict'>;
@@ -52,6 +52,7 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
       syncMs,
       ...named(badLinks),
       ...namedPaths(own.paths),
+      ...(own.clone && { clone: own.clone }),
     },
     ...others.map(({ id, nodeName, log }): NodeHealthView => {
       const member = viewsByPeer.get(id);
@@ -69,6 +70,7 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
         ...(member?.heartbeat.version === undefined ? {} : { version: member.heartbeat.version }),
         ...named(member?.heartbeat.badLinks),
         ...namedPaths(member?.heartbeat.paths),
+        ...(member?.heartbeat.clone && { clone: member.heartbeat.clone }),
         ...fencing(id),
       };
     }),

@@ -51,6 +51,7 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat {
     ...(fields.leaseMs === undefined ? {} : { leaseMs: amount(fields, 'leaseMs') }),
     ...(fields.fencedAfterMs === undefined ? {} : { fencedAfterMs: amount(fields, 'fencedAfterMs') }),
     ...(fields.diskLow === undefined ? {} : { diskLow: flag(fields, 'diskLow') }),
+    ...(fields.clone === undefined ? {} : { clone: clone(asFields(fields.clone, 'clone')) }),
     ...(fields.syncMs === undefined ? {} : { syncMs: amount(fields, 'syncMs') }),
     ...(fields.reachesAll === undefined ? {} : { reachesAll: flag(fields, 'reachesAll') }),
     ...(fields.overLinks === undefined ? {} : { overLinks: flag(fields, 'overLinks') }),
@@ -116,6 +117,10 @@ function flag(fields: Fields, name: string): boolean {
   const value = fields[name];
   if (typeof value !== 'boolean') throw invalid(`${name} is not a boolean`);
   return value;
+}
+
+function clone(fields: Fields): Heartbeat['clone'] {
+  return { ip: text(fields, 'ip'), ...(fields.cloneIp === undefined ? {} : { cloneIp: text(fields, 'cloneIp') }) };
 }
 
 function resources(fields: Fields, name: string): Resources {

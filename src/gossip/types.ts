@@ -1,6 +1,6 @@
 /** Members, heartbeats and verdicts. */
 import type { LogRole } from '../records/cluster-records.ts';
-import type { PeerAddress } from '../transport/types.ts';
+import type { CloneSighting, PeerAddress } from '../transport/types.ts';
 
 /** What a peer needs to know about a member of the cluster. */
 export interface Member extends PeerAddress {
@@ -59,6 +59,8 @@ export interface Heartbeat {
   /** The median time of the latest writes to the sender's log. */
   syncMs?: number;
   diskLow?: boolean;
+  /** A clone of the sender was refused recently. */
+  clone?: CloneSighting;
   /** Whether the sender has a link to every member that it considers not dead. Earlier versions omit it. */
   reachesAll?: boolean;
   /** The sender accepts heartbeats over its links, not only by gossipsub. Earlier versions omit it. */

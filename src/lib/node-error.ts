@@ -8,6 +8,8 @@ export type NodeErrorCode =
   | 'DiskFull'
   | 'NotAMember'
   | 'Removed'
+  /** Another host runs with this node's identity. */
+  | 'Cloned'
   | 'NoSuchMember'
   | 'MemberRefused'
   | 'NoHistory'

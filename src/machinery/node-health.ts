@@ -16,6 +16,8 @@ export interface NodeHealthView {
   leaseMs?: number;
   /** The data directory's disk is nearly full, as of the last heartbeat. */
   diskLow?: boolean;
+  /** The IP addresses of the node and of a clone that was refused recently. */
+  clone?: { ip: string; cloneIp?: string };
   /** The median latency of its recent log writes. */
   syncMs?: number;
   /** Its degraded links to other nodes, as it observes them. See src/gossip/types.ts for the kinds. */

@@ -114,6 +114,7 @@ for (const ms of returned?.writesMs ?? []) metrics.observeSync(ms);
       askMember: ({ peer, request }) => transport.askMember(peer, request, timeoutSignal(host.clock, askMemberTimeoutMs)),
       loggedBy: async (member) => gossip.loggedBy(member),
       refusedBy: async () => transport.refusedBy(),
+      neighbors: peer.neighbors,
       stop() {
         system.onStopping?.();
         services.close();

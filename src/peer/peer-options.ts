@@ -9,6 +9,7 @@ export function commonPeerOptions(config: NodeConfig, identity: Identity, paths:
     privateKey: identity.privateKey,
     incarnation: identity.incarnation,
     nodeName: config.nodeName,
+    dataDir: config.dataDir,
     nodeIp: config.nodeIp,
     externalIp: config.nodeExternalIp,
     peerPort: config.peer.port,

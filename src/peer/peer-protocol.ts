@@ -8,7 +8,7 @@ import type { LogLevel } from '../lib/logger.ts';
 import type { ThreadRpc } from '../lib/thread-rpc.ts';
 import type { NodeHealthView } from '../machinery/node-health.ts';
 import type { StateHash } from '../store/types.ts';
-import type { Answer } from '../transport/types.ts';
+import type { Answer, Stranger } from '../transport/types.ts';
 import type { EntryBatch } from './log/entry-batch.ts';
 import type { OpenLoan, ReturnedLog } from './log/log-loan.ts';
 
@@ -20,6 +20,7 @@ export interface PeerThreadOptions {
   privateKey: string;
   incarnation: number;
   nodeName: string;
+  dataDir: string;
   nodeIp: string;
   /** The external address of 1:1 NAT. */
   externalIp?: string | undefined;
@@ -60,6 +61,12 @@ export interface Served {
   leader: string | undefined;
 }
 
+/** See Transport. */
+export interface Neighbors {
+  connected: string[];
+  strangers: Stranger[];
+}
+
 export interface StartOptions extends Pick<ConsensusNodeOptions, 'bootstrap' | 'expectsLog' | 'confirmed'> {
   members: Member[];
 }
@@ -90,6 +97,7 @@ export interface PeerCalls {
   loggedBy(peer: string): Promise<number | undefined>;
   /** Members that do not accept this peer as a member. */
   refusedBy(argument: null): Promise<string[]>;
+  neighbors(argument: null): Promise<Neighbors>;
   stop(argument: null): Promise<void>;
 }
 

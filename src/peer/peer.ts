@@ -115,6 +115,7 @@ export function createPeer(host: Host, options: PeerOptions) {
       syncMs: node ? Math.round(diskMedianMs()) : 0,
       quorum: consensus && quorumReport(consensus),
       ...(version !== undefined && { version }),
+      ...cloneReport(transport),
     }),
     askAgent: node?.askAgent,
     counts: node?.counts,
@@ -277,6 +278,7 @@ export function createPeer(host: Host, options: PeerOptions) {
     consensus: started,
     members: () => members,
     reachable: () => reachable,
+    neighbors: async () => ({ connected: transport.connected(), strangers: transport.takeStrangers() }),
     isDiskFaster,
     send,
     receive,
@@ -309,6 +311,11 @@ export function createPeer(host: Host, options: PeerOptions) {
       await transport.close();
     },
   };
+}
+
+function cloneReport(transport: Transport): Pick<OwnState, 'clone'> {
+  const clone = transport.cloneSighting();
+  return clone ? { clone } : {};
 }
 
 function quorumReport(consensus: ConsensusNode): QuorumReport {

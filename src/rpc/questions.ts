@@ -6,7 +6,20 @@ import type { ConsensusStatus } from '../consensus/types.ts';
 import type { MemberRecord } from '../records/cluster-records.ts';
 import type { MemberUpdate } from './messages/membership.ts';
 
+export interface SignedMembers {
+  members: MemberUpdate['members'];
+  /** The cross-certificates from former CAs to the current one, oldest first. */
+  bridges: string[];
+  signature: string;
+}
+
 interface Questions {
+  /** The first request of the join handshake. */
+  hello: { answer: { knowsWitness?: true } };
+  /** The public key of the cluster's CA. */
+  ca: { answer: { publicKey: string } };
+  /** The sender and the members that it needs to rejoin, confirmed by a quorum. Only to members. */
+  members: { question: { nonce: string }; answer: { signed?: SignedMembers } };
   /** Whether the sender is a member, confirmed by a quorum. */
   standing: { answer: { member: boolean } };
   /** The last log index that the sender has reported as durable, if this peer knows one. */
@@ -46,7 +59,9 @@ export function decodeAnswer<Type extends QuestionType>(type: Type, bytes: Uint8
 }
 
 /** The fields are untrusted. Undefined if the bytes are not JSON. */
-export function readQuestion(bytes: Uint8Array): { type?: string; member?: unknown; peer?: unknown } | undefined {
+export function readQuestion(
+  bytes: Uint8Array,
+): { type?: string; member?: unknown; peer?: unknown; nonce?: unknown } | undefined {
   try {
     return JSON.parse(Buffer.from(bytes).toString()) ?? undefined;
   } catch {

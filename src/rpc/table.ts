@@ -202,7 +202,7 @@ function ownBackups(request: BackupRecordRequest, { nodeName }: CallingNode): Ba
 
 /** Other requests must come directly, because only the transport authenticates the sender. */
 function mayForward(question: ForwardedQuestion, { id }: CallingNode): ForwardedQuestion | false {
-  return question.asked === id && ['standing', 'hello', 'join'].includes(typeOf(question.request)) && question;
+  return question.asked === id && ['standing', 'hello', 'join', 'members'].includes(typeOf(question.request)) && question;
 }
 
 function typeOf(question: string): string {

@@ -24,10 +24,11 @@ export async function askOver(
   request: Uint8Array,
   signal: AbortSignal,
   logger: Logger,
+  protocol = askProtocol,
 ): Promise<Uint8Array> {
   if (request.length > askBytesMax) throw new TransportError('AskFailed', `a request of ${request.length} bytes is too large`);
   const bounded = AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]);
-  const duplex = toDuplex(await connection.newStream(askProtocol, { signal: bounded }));
+  const duplex = toDuplex(await connection.newStream(protocol, { signal: bounded }));
   duplex.on('error', (error) => logger.debug({ error: errorMessage(error) }, 'the request was truncated'));
   try {
     duplex.write(encodeFrame(request));
@@ -52,7 +53,7 @@ export class Answerer {
     this.#handler = handler;
   }
 
-  /** The libp2p handler of askProtocol. */
+  /** The libp2p handler of the protocol. */
   async accept(stream: Stream, connection: Connection): Promise<void> {
     const from = connection.remotePeer.toString();
     const duplex = toDuplex(stream);

@@ -130,8 +130,12 @@ export class Connections {
     return best;
   }
 
+  ofMember(peer: PeerId): Connection[] {
+    return [...(this.#members.get(peer) ?? [])];
+  }
+
   abortMember(peer: PeerId, reason: Error): void {
-    for (const connection of [...(this.#members.get(peer) ?? [])]) abortConnection(connection, reason);
+    for (const connection of this.ofMember(peer)) abortConnection(connection, reason);
   }
 
   abortGuest(peer: PeerId, reason: Error): void {

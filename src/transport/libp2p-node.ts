@@ -12,7 +12,7 @@ import { eagerTcp } from './eager-tcp.ts';
 import { envelopeId } from './envelope.ts';
 import { TransportError } from './errors.ts';
 import { muxerFactory } from './muxer.ts';
-import { nativeTls } from './native-tls.ts';
+import { type HandshakeGate, nativeTls } from './native-tls.ts';
 import { updateWindowByHalves } from './stream-window.ts';
 
 export type Node = Libp2p<{ pubsub: GossipSub }>;
@@ -26,6 +26,7 @@ export interface NodeOptions {
   admit: (peer: string) => boolean;
   /** Resolves with whether the handshake of a connection from this multiaddr may begin. Default: at once. */
   admitHandshake?: (address: string) => Promise<boolean>;
+  gate?: HandshakeGate;
 }
 
 const nothing = () => undefined;
@@ -72,7 +73,7 @@ export async function createNode(options: NodeOptions): Promise<CreatedNode> {
         listenOpts: { noDelay: true, keepAlive: true },
       }),
     ],
-    connectionEncrypters: [nativeTls()],
+    connectionEncrypters: [nativeTls(options.gate)],
     streamMuxers: [muxerFactory],
     connectionManager: {
       // Twice as many as members, because two may dial each other at the same time.

@@ -1,8 +1,10 @@
 /** The Transport over libp2p: a link to each member, gossipsub, service streams and requests. */
+
 import type { Duplex } from 'node:stream';
 import { TopicValidatorResult } from '@libp2p/gossipsub';
 import type { Connection, Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
+import { canonical, peerAddress } from '../lib/addresses.ts';
 import { assert } from '../lib/assert.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { errorMessage } from '../lib/errors.ts';
@@ -11,27 +13,34 @@ import { type Random, systemRandom } from '../lib/random.ts';
 import { RepeatingTask } from '../lib/repeating-task.ts';
 import { ask } from './asker.ts';
 import { Answerer, askOver, askProtocol, askTimeoutMs } from './asking.ts';
+import { identityCertificate } from './certificate.ts';
+import { CloneGuard, cloneProtocol } from './clones.ts';
 import { Connections, withoutPeer } from './connections.ts';
+import { Discovery } from './discovery.ts';
 import { EnvelopeWriter, readEnvelope } from './envelope.ts';
 import { TransportError } from './errors.ts';
 import { type Keepalive, readFrames, refuseFrames } from './frame-stream.ts';
 import { dialTimeoutMs, Guests } from './guests.ts';
 import { HandshakeQueue } from './handshake-queue.ts';
 import { readIdentity } from './identity.ts';
+import { openLan } from './lan.ts';
 import { type CreatedNode, createNode, type Node } from './libp2p-node.ts';
 import { frameProtocol, Link, purposes } from './link.ts';
+import type { Handshake } from './native-tls.ts';
 import { Paths } from './paths.ts';
 import { relaysOf } from './relayed-connection.ts';
 import { Services, serviceProtocol, serviceStreamsMax } from './services.ts';
 import type {
   Answer,
   AskHandler,
+  CloneSighting,
   FrameHandler,
   GossipHandler,
   PeerAddress,
   PeerId,
   Purpose,
   ServiceHandler,
+  Stranger,
   Transport,
   TransportMember,
 } from './types.ts';
@@ -43,19 +52,23 @@ export interface TransportOptions {
   listen: string[];
   /** Further multiaddrs at which others reach this peer, such as the external address of 1:1 NAT. */
   announce?: string[];
+  /** Called once if another host already runs with this key. The transport then closes. */
+  onCloned?: (otherIp: string) => void;
   logger: Logger;
   clock?: Clock;
   random?: Random;
 }
 
 const tickMs = 1000;
+/** The earliest stranger is forgotten when there are more. */
+const strangersMax = 8;
 /** How long addresses are cached. Each heartbeat carries them, and querying the OS costs as much as the rest of it. */
 const addressesMs = 10_000;
 
 /** Resolves when the transport listens. Rejects when it cannot listen on an address, or when the key is invalid. */
 export async function createTransport(options: TransportOptions): Promise<Transport> {
   const transport = new Libp2pTransport(options);
-  await transport.start(options.privateKey, options.listen);
+  await transport.start(options);
   return transport;
 }
 
@@ -84,11 +97,16 @@ class Libp2pTransport implements Transport {
   #allowsLongSilence: (peer: PeerId) => boolean = () => false;
   readonly #connectionHandlers: ((peer: PeerId, connected: boolean) => void)[] = [];
   readonly #ticker: RepeatingTask;
+  readonly #discovery: Discovery;
+  readonly #strangers = new Map<PeerId, Stranger>();
+  /** Of the first listening address. */
+  readonly #endpoint: { ip: string; port: number };
+  #clones: CloneGuard | undefined;
   #libp2p: CreatedNode | undefined;
   #closed = false;
   #addresses: { found: string[]; readMs: number } = { found: [], readMs: Number.NEGATIVE_INFINITY };
 
-  constructor({ privateKey, announce = [], logger, clock = systemClock, random = systemRandom }: TransportOptions) {
+  constructor({ privateKey, listen, announce = [], logger, clock = systemClock, random = systemRandom }: TransportOptions) {
     this.id = readIdentity(privateKey).id;
     this.#logger = logger;
     this.#clock = clock;
@@ -110,6 +128,16 @@ class Libp2pTransport implements Transport {
         this.#connections.isMembers(connection) ||
         (this.#connections.isGuests(connection) && this.#servicesForGuests.has(service)),
     );
+    const [, , ip = '', , port] = listen[0]?.split('/') ?? [];
+    this.#endpoint = { ip: canonical(ip), port: Number(port) };
+    this.#discovery = new Discovery({
+      id: this.id,
+      members: this.#members,
+      connected: this.#connected,
+      openLan: (listener) => openLan(this.#endpoint.ip, listener, logger),
+      clock,
+      logger,
+    });
     this.#paths = new Paths({
       id: this.id,
       libp2p: () => this.#created,
@@ -117,6 +145,7 @@ class Libp2pTransport implements Transport {
       members: this.#members,
       connected: this.#connected,
       linkTo: (peer) => this.#linkTo(peer),
+      hints: (peer) => this.#discovery.hints(peer),
       isGuest: (peer) => this.#guests.has(peer),
       clock,
       random,
@@ -132,9 +161,32 @@ class Libp2pTransport implements Transport {
     });
   }
 
-  async start(privateKey: Uint8Array, listen: string[]): Promise<void> {
+  async start({ privateKey, listen, onCloned }: TransportOptions): Promise<void> {
+    const { key } = readIdentity(privateKey);
+    const certificate = await identityCertificate(key);
+    const clones = new CloneGuard({
+      key,
+      cert: certificate.cert,
+      ip: this.#endpoint.ip,
+      isMember: (peer) => this.#members.has(peer),
+      connectionsOf: (peer) => this.#connections.ofMember(peer),
+      onRefused: (otherIp) => {
+        if (this.#closed) return;
+        this.close().catch((error: unknown) => this.#logger.warn({ error }, 'failed to close the transport'));
+        onCloned?.(otherIp);
+      },
+      clock: this.#clock,
+      logger: this.#logger,
+    });
+    this.#clones = clones;
+
     this.#libp2p = await createNode({
-      privateKey: readIdentity(privateKey).key,
+      privateKey: key,
+      gate: {
+        certificate,
+        check: async (handshake) => (this.#members.has(handshake.peer) ? clones.check(handshake) : this.#noteStranger(handshake)),
+        onRefused: (reason) => void clones.refused(reason),
+      },
       listen,
       isMember: (connection) => this.#connections.isMembers(connection),
       admit: (peer) => !this.#closed && this.#connections.admits(peer),
@@ -149,6 +201,7 @@ class Libp2pTransport implements Transport {
     const accept = this.#services.accept.bind(this.#services);
     await node.handle(serviceProtocol, accept, { maxInboundStreams: serviceStreamsMax, maxOutboundStreams: serviceStreamsMax });
     await node.handle(askProtocol, (stream, connection) => this.#acceptAsk(stream, connection));
+    await node.handle(cloneProtocol, (stream, connection) => clones.accept(stream, connection));
     await node.start();
     this.#ticker.start();
   }
@@ -221,6 +274,16 @@ class Libp2pTransport implements Transport {
 
   refusedBy(): PeerId[] {
     return [...this.#links].filter(([, link]) => link.refused).map(([id]) => id);
+  }
+
+  takeStrangers(): Stranger[] {
+    const strangers = [...this.#strangers.values()].filter(({ id }) => !this.#members.has(id));
+    this.#strangers.clear();
+    return strangers;
+  }
+
+  cloneSighting(): CloneSighting | undefined {
+    return this.#clones?.sighting;
   }
 
   publish(topic: string, data: Uint8Array): void {
@@ -306,6 +369,7 @@ class Libp2pTransport implements Transport {
     this.#closed = true;
     const reason = new TransportError('Closed', 'the transport is closed');
     await this.#ticker.stop();
+    this.#discovery.stop();
     for (const link of this.#links.values()) link.stop(reason);
     for (const peer of this.#links.keys()) this.#paths.remove(peer, reason);
     this.#links.clear();
@@ -331,6 +395,13 @@ class Libp2pTransport implements Transport {
     const isThere = ({ addresses, findsOwnRelay }: TransportMember) =>
       !findsOwnRelay && addresses.some((own) => own.startsWith(host));
     return this.#members.values().some(isThere);
+  }
+
+  /** The members of a cluster usually have the same port. */
+  #noteStranger({ peer: id, ip, port }: Handshake): undefined {
+    if (ip === undefined || id === this.id || (port === undefined && this.#strangers.has(id))) return;
+    this.#strangers.set(id, { id, address: peerAddress(ip, port ?? this.#endpoint.port) });
+    if (this.#strangers.size > strangersMax) this.#strangers.delete(this.#strangers.keys().next().value!);
   }
 
   async #dial(peer: PeerId, signal: AbortSignal): Promise<Connection> {
@@ -382,6 +453,7 @@ class Libp2pTransport implements Transport {
     this.#paths.remove(id, reason);
     this.#connected.delete(id);
     this.#connections.abortMember(id, reason);
+    this.#clones?.forget(id);
     this.dismiss(id);
   }
 
@@ -437,7 +509,7 @@ class Libp2pTransport implements Transport {
     }
   }
 
-  #tick(): void {
+  #tick(): Promise<void> {
     for (const [peer, link] of this.#links) {
       link.tick(this.#allowsLongSilence(peer));
       const connection = link.connected ? this.#connections.preferred(peer) : undefined;
@@ -445,5 +517,6 @@ class Libp2pTransport implements Transport {
     }
     for (const peer of this.#keepalives.keys()) this.#sendKeepalive(this.#allowsLongSilence(peer) ? 'long' : 'alone', peer);
     this.#connections.tick();
+    return this.#discovery.tick();
   }
 }

@@ -4,6 +4,7 @@
  * would cost a record, a write, and work on the other side; yamux sends a header of twelve bytes and the data separately. Here
  * Node's TLS reads and writes the socket, and the pieces of one send become one write.
  */
+import { once } from 'node:events';
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import {
@@ -51,21 +52,46 @@ interface TlsComponents {
   upgrader: Upgrader;
 }
 
-export function nativeTls(): (components: TlsComponents) => ConnectionEncrypter {
+/** The other side of a completed TLS handshake. */
+export interface Handshake {
+  peer: string;
+  /** Of its certificate. */
+  fingerprint: string;
+  /** Undefined on a relayed connection. */
+  ip: string | undefined;
+  /** The port at which it was dialed. Undefined on an inbound connection. */
+  port: number | undefined;
+}
+
+export interface HandshakeGate {
+  /** This peer's certificate and its key. */
+  certificate: { cert: string; key: string };
+  /** Resolves with a reason to refuse the connection, which the other side gets in `onRefused`. libp2p never sees it then. */
+  check(handshake: Handshake): Promise<Uint8Array | undefined>;
+  onRefused(reason: Uint8Array): void;
+}
+
+/** Precedes the reason, in the first TLS record. Neither yamux nor multistream-select begins like this. */
+const refusalPrefix = Buffer.from('refused:');
+/** How long the other side has to read a refusal. A reset could discard it. */
+const refusalTimeoutMs = 5_000;
+
+export function nativeTls(gate?: HandshakeGate): (components: TlsComponents) => ConnectionEncrypter {
   return (components) => {
     let context: Promise<SecureContext> | undefined;
     // Shared by all connections, and created for the first.
-    const own = () => (context ??= ownContext(components.privateKey));
+    const own = () => (context ??= ownContext(components.privateKey, gate));
     return {
       protocol: '/tls/1.0.0',
-      secureInbound: async (connection, options) => secure(components, await own(), connection, true, options),
-      secureOutbound: async (connection, options) => secure(components, await own(), connection, false, options),
+      secureInbound: async (connection, options) => secure(components, await own(), connection, true, gate, options),
+      secureOutbound: async (connection, options) => secure(components, await own(), connection, false, gate, options),
     };
   };
 }
 
-async function ownContext(identity: PrivateKey): Promise<SecureContext> {
-  return createSecureContext({ ...(await identityCertificate(identity)), minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3' });
+async function ownContext(identity: PrivateKey, gate: HandshakeGate | undefined): Promise<SecureContext> {
+  const certificate = gate?.certificate ?? (await identityCertificate(identity));
+  return createSecureContext({ ...certificate, minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3' });
 }
 
 /** Rejects and ends the connection when the other side is not the expected peer, or when the signal aborts. */
@@ -74,6 +100,7 @@ async function secure(
   secureContext: SecureContext,
   connection: MessageStream,
   isServer: boolean,
+  gate: HandshakeGate | undefined,
   options: SecureConnectionOptions = {},
 ): Promise<SecuredConnection> {
   const { signal, remotePeer: expected, skipStreamMuxerNegotiation } = options;
@@ -94,7 +121,18 @@ async function secure(
   (connection as SocketConnection).sendReset = () => reset(socket, encrypted);
   try {
     await abortable(secured(encrypted), signal);
-    const remotePeer = await peerOfCertificate(encrypted.getPeerCertificate().raw);
+    const { raw, fingerprint256: fingerprint } = encrypted.getPeerCertificate();
+    const remotePeer = await peerOfCertificate(raw);
+
+    const port = isServer ? undefined : encrypted.remotePort;
+    const handshake = { peer: remotePeer.toString(), fingerprint, ip: encrypted.remoteAddress, port };
+    const refusal = gate && (await abortable(gate.check(handshake), signal));
+    if (refusal) await refuse(encrypted, refusal);
+    if (encrypted.destroyed) throw new TransportError('StreamReset', 'the connection closed after the TLS handshake');
+    encrypted.once('data', (data: Buffer) => {
+      if (refusalPrefix.equals(data.subarray(0, refusalPrefix.length))) gate?.onRefused(data.subarray(refusalPrefix.length));
+    });
+
     if (expected && !expected.equals(remotePeer))
       throw new UnexpectedPeerError(`reached peer ${remotePeer}, expected ${expected}`);
     const streamMuxer = muxers.get(encrypted.alpnProtocol || noMuxer);
@@ -108,6 +146,13 @@ async function secure(
     connection.abort(error instanceof Error ? error : new Error(String(error)));
     throw error;
   }
+}
+
+async function refuse(socket: TLSSocket, reason: Uint8Array): Promise<never> {
+  // Only the other side closes: a socket that is being shut down cannot be reset.
+  socket.write(Buffer.concat([refusalPrefix, reason]));
+  await once(socket.resume(), 'close', { signal: AbortSignal.timeout(refusalTimeoutMs) });
+  throw new TransportError('NotMember', 'the peer was refused');
 }
 
 /** Takes the socket away from a connection. Data that the connection has already read is put back and comes first. */

@@ -29,6 +29,8 @@ export interface PathsOptions {
   /** The connection of a member's link, while that is up. */
   linkTo: (peer: PeerId) => Connection | undefined;
   isGuest: (peer: PeerId) => boolean;
+  /** Unverified addresses of a member, which are dialed after its known ones. */
+  hints: (peer: PeerId) => readonly string[];
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -77,7 +79,9 @@ export class Paths {
   }
 
   dialMember(id: PeerId, signal: AbortSignal): Promise<Connection> {
-    return this.#dialDirect({ id, addresses: this.#options.members.get(id)?.addresses ?? [] }, signal);
+    const { members, hints } = this.#options;
+    const addresses = new Set([...(members.get(id)?.addresses ?? []), ...hints(id)]);
+    return this.#dialDirect({ id, addresses: [...addresses] }, signal);
   }
 
   /** A guest has no link that could move later, so a relay is asked as if it were one more address. */

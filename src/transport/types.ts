@@ -30,6 +30,18 @@ export interface Answer {
   answer: Uint8Array;
 }
 
+/** A peer that is not a member, and the multiaddr at which it probably listens. */
+export interface Stranger {
+  id: PeerId;
+  address: string;
+}
+
+/** The IP addresses of a peer and of its refused clone. The latter is unknown if the clone came through a relay. */
+export interface CloneSighting {
+  ip: string;
+  cloneIp?: string;
+}
+
 /** Peers are authenticated by their keys: an address is only a hint. Errors are TransportErrors. */
 export interface Transport {
   readonly id: PeerId;
@@ -48,6 +60,10 @@ export interface Transport {
   relaysTo(peer: PeerId): PeerId[] | undefined;
   /** Members that are reachable, but do not accept this peer as a member. */
   refusedBy(): PeerId[];
+  /** The last few non-members that have completed a handshake since the previous call. */
+  takeStrangers(): Stranger[];
+  /** Set for some minutes after a member has refused a clone of this peer. */
+  cloneSighting(): CloneSighting | undefined;
   /** Resets all connections to a member, and dials it again at once. */
   reconnect(peer: PeerId): void;
   /** Selects the members whose links get a longer idle timeout. By default none. */

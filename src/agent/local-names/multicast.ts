@@ -1,17 +1,15 @@
 /** Announces names directly where no avahi runs: one responder per network, with one socket per IP family. */
-import { createSocket, type Socket } from 'node:dgram';
-import { once } from 'node:events';
+
+import type { Socket } from 'node:dgram';
 import { decode, encode, type Packet } from 'dns-packet';
 import { bitsOf, type Family, familyOf, firstOf, parseAddress } from '../../lib/addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { mdnsGroup, mdnsPort, openMdnsSocket } from '../../lib/mdns-socket.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Link } from '../network/ip-tool.ts';
-import { type Endpoint, mdnsPort, Responder } from './responder.ts';
+import { type Endpoint, Responder } from './responder.ts';
 import type { NameState, NameWithAddresses, Publication, Publisher } from './types.ts';
-
-const groups: Record<Family, string> = { IPv4: '224.0.0.251', IPv6: 'ff02::fb' };
-const hopsMax = 255;
 
 interface Network {
   responder: Responder;
@@ -58,7 +56,7 @@ export class MulticastPublisher implements Publisher {
       const onError = (error: Error | null) =>
         error && logger.debug({ error, device: link.ifname }, 'failed to send an mDNS message');
       if (to) return sockets.get(familyOf(to.address.split('%')[0]!))?.send(message, to.port, to.address, onError);
-      for (const [family, socket] of sockets) socket.send(message, mdnsPort, groupAddressOf(family, link), onError);
+      for (const [family, socket] of sockets) socket.send(message, mdnsPort, mdnsGroup(family, link.ifname), onError);
     };
     const responder = new Responder({ send, clock, random });
     for (const family of ['IPv4', 'IPv6'] as const) {
@@ -66,7 +64,7 @@ export class MulticastPublisher implements Publisher {
         ({ local, scope }) => familyOf(local) === family && (family === 'IPv6' || scope === 'global'),
       );
       if (!own) continue;
-      const socket = await openSocket(family, own.local, link);
+      const socket = await openMdnsSocket(own.local, link.ifname);
       socket.on('error', (error) => logger.warn({ error, device: link.ifname }, 'cannot answer mDNS queries on this interface'));
       socket.on('message', (message, from) => {
         if (!isFrom(link, from.address)) return;
@@ -79,26 +77,6 @@ export class MulticastPublisher implements Publisher {
       sockets.set(family, socket);
     }
     return { responder, sockets };
-  }
-}
-
-const groupAddressOf = (family: Family, { ifname }: Link) => (family === 'IPv4' ? groups.IPv4 : `${groups.IPv6}%${ifname}`);
-
-/** Receives only multicast, so other programs on the same port miss nothing. */
-async function openSocket(family: Family, own: string, link: Link): Promise<Socket> {
-  const socket = createSocket({ type: family === 'IPv4' ? 'udp4' : 'udp6', reuseAddr: true, ipv6Only: family === 'IPv6' });
-  try {
-    socket.bind({ port: mdnsPort, address: groupAddressOf(family, link), exclusive: true });
-    await once(socket, 'listening');
-    const device = family === 'IPv4' ? own : `::%${link.ifname}`;
-    socket.setMulticastInterface(device);
-    socket.addMembership(groups[family], device);
-    socket.setMulticastTTL(hopsMax);
-    socket.setMulticastLoopback(true);
-    return socket;
-  } catch (error) {
-    socket.close();
-    throw error;
   }
 }
 

@@ -1,11 +1,12 @@
 /** An mDNS responder (RFC 6762) for one network: probes for a name, announces it, answers, defends it and sends goodbyes. */
+
 import type { Answer, Packet, Question, StringAnswer } from 'dns-packet';
 import { bytesOf, canonical, familyOf, parseAddress } from '../../lib/addresses.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
+import { mdnsPort } from '../../lib/mdns-socket.ts';
 import type { Random } from '../../lib/random.ts';
 import type { NameState, NameWithAddresses } from './types.ts';
 
-export const mdnsPort = 5_353;
 /** RFC 6762: 8.1 (probes), 8.2 (tiebreaking), 8.3 (announcements), 6 (delays), 6.7 (legacy unicast), 10 (TTLs). */
 const probes = 3;
 const probePauseMs = 250;

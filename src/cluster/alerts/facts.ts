@@ -1,4 +1,5 @@
 /** Gathers the cluster facts for the alert rules: on the leader, from its local store where possible. */
+
 import { X509Certificate } from 'node:crypto';
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { Api } from '../../api/types.ts';
@@ -14,6 +15,7 @@ import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { backupReport } from '../backup/index.ts';
+import { clonedNodes } from './clone-rules.ts';
 import { fillingUp } from './filling-up.ts';
 import { ioFaults } from './io-fault-rules.ts';
 import { failingManifests } from './manifest-rules.ts';
@@ -84,6 +86,7 @@ export class Facts {
     return {
       ...this.#slow.check,
       machines: lostNodes(known),
+      clones: clonedNodes(health.list()),
       quorum: quorumAtRisk(known),
       network: slowNetwork(nodes, new Set(known.filter(votes).map(({ name }) => name))),
       'pod-network': [...brokenPodNetworks(this.#nodesWithLosses()), ...unencryptedPodTraffic(this.#unencryptedNodes())],

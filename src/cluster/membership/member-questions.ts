@@ -1,12 +1,15 @@
 /** Serves the requests of other peers, and of non-members, on a control-plane node. */
+
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { holdsState, type MemberRecord, memberKey, memberRecords } from '../../records/cluster-records.ts';
+import { type CaRecord, holdsState, type MemberRecord, memberKey, memberRecords } from '../../records/cluster-records.ts';
+import { isWorker, knownAmong } from '../../records/links.ts';
 import type { AnswerTo } from '../../rpc/questions.ts';
 import { type AnswersQuestions, readQuestion } from '../../rpc/questions.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { isMember, type JoinService } from './join/join.ts';
 import { membersOf } from './member-list.ts';
+import { caPublicKeyOf, signMembers } from './rejoin/signed-members.ts';
 import { replaceMember } from './replace/replace-member.ts';
 
 export interface MemberQuestionsOptions {
@@ -16,6 +19,8 @@ export interface MemberQuestionsOptions {
   joinService: JoinService;
   status: () => Promise<ConsensusStatus>;
   loggedBy: (peer: string) => Promise<number | undefined>;
+  /** Waits until the state can be decrypted. */
+  ca: () => Promise<CaRecord>;
   /** The active key first; empty while this peer has none. */
   clusterKeys: () => readonly Buffer[];
 }
@@ -45,6 +50,10 @@ export class MemberQuestions implements AnswersQuestions {
         return Buffer.from(JSON.stringify(await this.#logMembers(from)));
       case 'cluster-key':
         return Buffer.from(JSON.stringify(await this.#clusterKey(from)));
+      case 'ca':
+        return Buffer.from(JSON.stringify(await this.#ca()));
+      case 'members':
+        return Buffer.from(JSON.stringify(await this.#members(from, String(question.nonce))));
       case 'holds':
         return Buffer.from(JSON.stringify(await this.#holds(String(question.peer))));
       case 'replace':
@@ -71,6 +80,23 @@ export class MemberQuestions implements AnswersQuestions {
     const [key, ...others] = clusterKeys().map((each) => each.toString('base64'));
     if (!key || !record || record.wanted === 'gone' || !holdsState(record)) return { type: 'cluster-key' };
     return { type: 'cluster-key', key, others };
+  }
+
+  async #ca(): Promise<AnswerTo<'ca'>> {
+    const { store, ca } = this.#options;
+    // A replica that is catching up may still have a CA that was rotated out.
+    await store.barrier();
+    return { type: 'ca', publicKey: caPublicKeyOf(await ca()) };
+  }
+
+  async #members(from: string, nonce: string): Promise<AnswerTo<'members'>> {
+    const { store, ca } = this.#options;
+    await store.barrier();
+    if (!store.get(memberKey(from))) return { type: 'members' };
+
+    // The workers of a large cluster would not fit into a response.
+    const members = knownAmong(membersOf(store))(from).filter((member) => member.id === from || !isWorker(member));
+    return { type: 'members', signed: signMembers(await ca(), { from, nonce }, members) };
   }
 
   async #holds(peer: string): Promise<AnswerTo<'holds'>> {

@@ -10,6 +10,7 @@ import { deferred } from '../../lib/deferred.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { type MemberRecord, memberPrefix } from '../../records/cluster-records.ts';
+import { caOf } from '../../records/pki.ts';
 import type { AskPeer } from '../../rpc/questions.ts';
 import type { DaemonContext } from '../context.ts';
 import { records } from '../part.ts';
@@ -22,6 +23,8 @@ import { watchForRemoval } from './leave/removal-watch.ts';
 import { memberListPublisher, membersOf } from './member-list.ts';
 import { MemberQuestions } from './member-questions.ts';
 import { multiaddrOf } from './multiaddr.ts';
+import { greetIfMoved } from './rejoin/clone-check.ts';
+import { memberSearch } from './rejoin/member-search.ts';
 import { askConfirmed } from './replace/confirmed-index.ts';
 import { logDamage } from './replace/log-damage.ts';
 import { askForReplacement } from './replace/replacement.ts';
@@ -56,6 +59,10 @@ export class OwnMembership {
   readonly #encryption = deferred<Encryption>();
   /** The members at this node's start, used until its replica has caught up. */
   #earlier: readonly Member[] = [];
+  /** The members that a search has found. They take precedence over the replica's until that has caught up. */
+  #found: readonly Member[] = [];
+  /** Undefined until the cluster is bootstrapped. */
+  #publish: ((members: Member[]) => void) | undefined;
   readonly #closing = new AbortController();
   readonly #watches: { stop(): Promise<void> }[] = [];
 
@@ -76,6 +83,7 @@ export class OwnMembership {
       joinService: this.joinService,
       status: () => state.status(),
       loggedBy: (peer) => state.peer.call('loggedBy', peer),
+      ca: async () => caOf(await decrypted),
       clusterKeys: () => readClusterKeys(host.files, paths.clusterKey),
     });
     state.onQuestion((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
@@ -92,9 +100,10 @@ export class OwnMembership {
     if (hint && !self.addresses.includes(hint)) state.peer.hintAddress(hint);
     const members = await this.#becomeMember(self, join);
     this.#earlier = members;
-    const damage = identity.replacement?.reason ?? (await this.#startConsensus(members));
+    const damage = identity.replacement?.reason ?? (await this.#startConsensus(self, members));
     if (damage !== undefined) {
-      await askForReplacement({ paths, identity, self, members, reason: damage, ask: this.ask, host, logger });
+      const strangers = async () => (await state.peer.call('neighbors', null)).strangers;
+      await askForReplacement({ paths, identity, self, members, reason: damage, ask: this.ask, strangers, host, logger });
       return 'replaced';
     }
     this.#watch(members);
@@ -107,19 +116,39 @@ export class OwnMembership {
    */
   watchMembers(): void {
     const { state } = this.#options;
-    const publish = memberListPublisher({ ...this.#options, signal: this.#closing.signal }, (members) =>
+    this.#publish = memberListPublisher({ ...this.#options, signal: this.#closing.signal }, (members) =>
       state.peer.setMembers(members),
     );
-    const update = () => {
-      const recorded = membersOf(state.local);
-      publish([...recorded, ...this.#earlier.filter(({ id }) => !recorded.some((member) => member.id === id))]);
-    };
+    const update = () => this.#publish?.(this.#known());
     // The watch ends with the store: the transport needs the members until consensus has stopped.
     records(state.local, memberPrefix)(update);
     update();
     void this.#caughtUp().then(() => {
       this.#earlier = [];
       update();
+    });
+  }
+
+  #known(): Member[] {
+    const known = new Map<string, Member>();
+    for (const member of [...this.#found, ...membersOf(this.#options.state.local), ...this.#earlier]) {
+      if (!known.has(member.id)) known.set(member.id, member);
+    }
+    return [...known.values()];
+  }
+
+  #adopt(found: Member[]): void {
+    const isCatchingUp = this.#found.length > 0;
+    this.#found = found;
+    if (this.#publish) this.#publish(this.#known());
+    else this.#options.state.peer.setMembers(this.#known());
+    if (isCatchingUp) return;
+
+    void this.#caughtUp().then(() => {
+      // A node that restarts as a worker needs them in `members.json`.
+      if (this.#closing.signal.aborted) return;
+      this.#found = [];
+      this.#publish?.(this.#known());
     });
   }
 
@@ -177,11 +206,14 @@ export class OwnMembership {
   }
 
   /** Resolves when this peer takes part in consensus, or with the reason why its log is unusable under this identity. */
-  async #startConsensus(members: Member[]): Promise<string | undefined> {
+  async #startConsensus(self: MemberRecord, members: Member[]): Promise<string | undefined> {
     const { identity, paths, state, host, clock } = this.#options;
     try {
       const expectsLog = identity.logged === true;
-      const confirmed = expectsLog ? await askConfirmed(identity.id, members, this.ask, clock) : undefined;
+      const [confirmed] = await Promise.all([
+        expectsLog ? askConfirmed(identity.id, members, this.ask, clock) : undefined,
+        greetIfMoved(self, members, this.ask, clock),
+      ]);
       await state.peer.call('start', { members, bootstrap: identity.founder, expectsLog, confirmed });
     } catch (error) {
       const damage = logDamage(error);
@@ -218,6 +250,15 @@ export class OwnMembership {
       logger: logger.child({ part: 'place' }),
     });
     dismissal.start();
-    this.#watches.push(removal, dismissal);
+    const search = memberSearch({
+      ...this.#options,
+      ask: this.ask,
+      members: () => this.#known(),
+      neighbors: () => state.peer.call('neighbors', null),
+      onFound: (found) => this.#adopt(found),
+      signal: this.#closing.signal,
+    });
+    search.start();
+    this.#watches.push(removal, dismissal, search);
   }
 }

@@ -3,10 +3,11 @@
 import { timeoutSignal } from '../../lib/clock.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { commonPeerOptions } from '../../peer/peer-options.ts';
-import type { PeerRunner } from '../../peer/peer-protocol.ts';
+import type { Member, PeerRunner } from '../../peer/peer-protocol.ts';
 import { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
+import type { AskPeer } from '../../rpc/questions.ts';
 import type { PartContext } from '../part.ts';
 import { allNodesSynced } from './api-service.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';
@@ -15,6 +16,8 @@ import { multiaddrOf } from './multiaddr.ts';
 import type { Joining } from './node.ts';
 import { announceTimeoutMs, ownRecord } from './part.ts';
 import { announceStop } from './planned-restart.ts';
+import { greetIfMoved } from './rejoin/clone-check.ts';
+import { memberSearch } from './rejoin/member-search.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
 import { memberFeed } from './workers/feed.ts';
 import { KnownMembers } from './workers/known-members.ts';
@@ -62,16 +65,21 @@ export async function workerPeerPart(
   const self = await ownRecord(node, peer, 'none');
   const hint = join && multiaddrOf(join.address);
   if (hint && !self.addresses.includes(hint)) peer.hintAddress(hint);
+  const ask: AskPeer = (address, request, member) => peer.call('ask', { address, request, peer: member });
+  await greetIfMoved(self, known.list, ask, clock);
   await peer.call('start', { members: known.list, bootstrap: false, expectsLog: false });
 
   const updateListeners: Parameters<Updates>[0][] = [];
   const updates: Updates = (listener) => void updateListeners.push(listener);
-  updates(({ members }) =>
+  const setMembers = (members: Member[]) =>
     known.take(members, (changed) => {
       peer.setMembers(changed);
       writeNote(changed);
-    }),
-  );
+    });
+  updates(({ members }) => setMembers(members));
+  const neighbors = () => peer.call('neighbors', null);
+  node.run(memberSearch({ ...node, ask, members: () => known.list, neighbors, onFound: setMembers }));
+
   async function announceShutdown(): Promise<void> {
     const announce = () => relay.announceAway(config.nodeName, incarnation, timeoutSignal(clock, announceTimeoutMs));
     const left = await announceStop(paths.awayFile, host, announce);

@@ -2,6 +2,7 @@
 
 import { RemovalWatch } from '../../cluster/membership/leave/removal-watch.ts';
 import { membershipFileWriter } from '../../cluster/membership/membership-file.ts';
+import { memberSearch } from '../../cluster/membership/rejoin/member-search.ts';
 import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
 import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
 import { Reconciler } from '../../cluster/part.ts';
@@ -203,6 +204,11 @@ export function removalPart({ paths, identity, transport, peer, ask, host, logge
     void exit('removed');
   }
   run(new RemovalWatch({ clock: host.alignedClock, logger, refusers, ask, onRemoved }));
+}
+
+export function memberSearchPart(node: Node): void {
+  const { members, neighbors, setMembers } = node.peer;
+  node.run(memberSearch({ ...node, config: node.options, members, neighbors, onFound: setMembers }));
 }
 
 export function addressPart({ options, host, logger, run, restart }: Node): void {

@@ -4,6 +4,7 @@ import {
   addressPart,
   controlPart,
   memberListPart,
+  memberSearchPart,
   memoryPart,
   peerPart,
   questionsPart,
@@ -18,6 +19,7 @@ export const witness = new Role<WitnessContext, WitnessLater>()
   .add(memberListPart)
   .add(questionsPart)
   .add(removalPart)
+  .add(memberSearchPart)
   .add(addressPart)
   .add(controlPart)
   .add(upgradePart)

@@ -2,9 +2,11 @@
  * The peer thread, which keeps Raft and heartbeats running while the main thread is busy. It starts before its options are known,
  * and gets them over the port in workerData.
  */
+
 import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { FileLogStorage } from '../../consensus/index.ts';
+import { cloneRefusalHandler } from '../../data-dir/clone-file.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { peerAddress } from '../../lib/addresses.ts';
 import { assert } from '../../lib/assert.ts';
@@ -17,7 +19,7 @@ import { createTransport } from '../../transport/index.ts';
 import { summaryReader } from '../ask-summary.ts';
 import { watchMainThread } from '../main-watch.ts';
 import { runNodePeer } from '../node-peer.ts';
-import type { PeerThreadData } from '../peer-protocol.ts';
+import type { MainNotices, PeerThreadData } from '../peer-protocol.ts';
 import { tcpStats } from './tcp-stats.ts';
 
 // Each connection keeps a few small buffers for life, and each pins its whole Buffer pool: 64 KiB by default.
@@ -31,10 +33,13 @@ given.close();
 const logger = createLogger('peer', options.logLevel);
 const stopping = new AbortController();
 
+const handleRefusal = cloneRefusalHandler(host.files, options, logger);
+const cloned = Promise.withResolvers<MainNotices['fatal']>();
 const transport = await createTransport({
   privateKey: Buffer.from(options.privateKey, 'base64'),
   listen: [peerAddress(options.nodeIp, options.peerPort)],
   announce: options.externalIp ? [peerAddress(options.externalIp, options.peerPort)] : [],
+  onCloned: (otherIp) => cloned.resolve(handleRefusal(otherIp)),
   logger: logger.child({ part: 'transport' }),
   clock,
 });
@@ -54,6 +59,8 @@ const { peer, port } = await runNodePeer(host, options, {
   onStopping: () => stopping.abort(),
   logger,
 });
+
+void cloned.promise.then(({ message, code }) => port.notify('fatal', { message, code }));
 
 const mainWatch = watchMainThread({
   ask: () => port.call('alive', null),

@@ -1,4 +1,4 @@
-/** Stands in for libp2p, with its timeouts and redial backoff. It has no relays and no guests. */
+/** Stands in for libp2p, with its timeouts and redial backoff. It has no relays, guests, LAN discovery or clone detection. */
 import type { Duplex } from 'node:stream';
 import { delay } from '../../../src/lib/clock.ts';
 import { abortable } from '../../../src/lib/deferred.ts';
@@ -39,6 +39,7 @@ export class SimTransport implements t.Transport {
   readonly #links = new Map<string, End>();
   readonly #dialing = new Set<string>();
   readonly #refusedBy = new Set<string>();
+  readonly #strangers = new Map<string, t.Stranger>();
   readonly #frames = new Map<string, t.FrameHandler>();
   readonly #topics = new Map<string, t.GossipHandler>();
   readonly #services = new Map<string, t.ServiceHandler>();
@@ -74,6 +75,17 @@ export class SimTransport implements t.Transport {
   readonly isGuest = () => false;
   readonly connectedGuests = () => [];
   readonly callGuest = () => undefined;
+  readonly cloneSighting = () => undefined;
+
+  takeStrangers(): t.Stranger[] {
+    const strangers = [...this.#strangers.values()].filter(({ id }) => !this.#members.has(id));
+    this.#strangers.clear();
+    return strangers;
+  }
+
+  #meet(other: SimTransport): void {
+    if (!this.#members.has(other.id)) this.#strangers.set(other.id, { id: other.id, address: other.#address });
+  }
 
   /** Resets all connections, as a restart of a NAT gateway does. */
   dropLinks(): void {
@@ -195,7 +207,12 @@ export class SimTransport implements t.Transport {
     if (!responds()) await delay(host.clock, tickMs);
     if (!responds()) return void (await delay(host.clock, dialTimeoutMs - tickMs));
     await delay(host.clock, handshakeTrips * 2 * network.latencyMs(network.path(computer, target!)));
-    return responds() ? network.listeners.get(address) : undefined;
+    const other = responds() ? network.listeners.get(address) : undefined;
+    if (other) {
+      this.#meet(other);
+      other.#meet(this);
+    }
+    return other;
   }
 
   /** Undefined if the member is at none of its addresses. */

@@ -66,6 +66,8 @@ export class MemoryNetwork {
       connections: () => new Map([...own.links].map((peer) => [peer, '/ip4/127.0.0.1/tcp/1'])),
       relaysTo: (peer) => (own.links.has(peer) ? [] : undefined),
       refusedBy: () => [],
+      takeStrangers: () => [],
+      cloneSighting: () => undefined,
       reconnect: unsupported,
       allowLongSilence: () => undefined,
       send,

@@ -19,6 +19,8 @@ import type { MemberRecord } from '../../../records/cluster-records.ts';
 import type { AskPeer } from '../../../rpc/questions.ts';
 import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 import { Store, type StoreOptions } from '../../../store/index.ts';
+import type { Stranger } from '../../../transport/types.ts';
+import { askStrangers } from '../rejoin/member-search.ts';
 import { type IdentityHost, newReplacement, stampOf } from './log-damage.ts';
 
 /** The node cannot be readmitted without a quorum. After this time the daemon exits and says what to do. */
@@ -57,16 +59,19 @@ export interface ReplacementOptions {
   reason: string;
   /** Uses the old identity, which proves that this node may hand over its membership. */
   ask: AskPeer;
+  /** The peers met since the last call. They are asked for the current members. */
+  strangers: () => Promise<Stranger[]>;
+  signal?: AbortSignal;
   host: IdentityHost;
   logger: Logger;
   timeoutMs?: number;
 }
 
 /**
- * Resolves when the cluster has replaced the old identity; then call `finishReplacement`. Throws NodeError 'LogDamaged' when no
- * member can do that, and 'Removed' when the old identity is no longer a member.
+ * Resolves with the members when the cluster has replaced the old identity; then call `finishReplacement`. Throws NodeError
+ * 'LogDamaged' when no member can do that, and 'Removed' when the old identity is no longer a member.
  */
-export async function askForReplacement(options: ReplacementOptions): Promise<void> {
+export async function askForReplacement(options: ReplacementOptions): Promise<Member[]> {
   const { paths, identity, members, reason, host, logger } = options;
   const { clock, files } = host;
   const others = members.filter(({ id }) => id !== identity.id);
@@ -83,41 +88,74 @@ export async function askForReplacement(options: ReplacementOptions): Promise<vo
     "this node's Raft log is corrupt: rejoining with a new identity",
   );
   const endMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);
+  let current = [...members];
   for (;;) {
-    const refusals: string[] = [];
-    for (const member of others) {
-      const answer = await askMember(options, member, next.id);
-      if (answer === 'replaced') return;
-      if (answer === 'unknown') {
-        identity.removed = true;
-        saveIdentity(files, paths, identity);
-        throw new NodeError('Removed', removedMessage(identity.nodeName));
-      }
-      refusals.push(`${member.nodeName}: ${answer}`);
+    const refusals = await askMembers(options, current, next.id);
+    if (refusals === 'replaced') return current;
+
+    const found = await askStrangers(options, await options.strangers());
+    if (found) {
+      // The new identity starts with this list.
+      files.write(paths.members, JSON.stringify(found));
+      current = found;
     }
+
     if (clock.monotonicMs() >= endMs) throw new NodeError('LogDamaged', hopeless(reason, refusals));
-    await delay(clock, roundMs);
+    await delay(clock, roundMs, options.signal);
   }
 }
 
-const hopeless = (reason: string, refusals: readonly string[]) =>
-  `${reason}; no member could readmit this node (${refusals.join('; ')}). It retries at its next start. If a majority of the ` +
-  'voters is lost or corrupt, recover from a node whose Raft log is intact: kontiki quorum recover, see docs/user/recovery.md';
+interface Reply {
+  nodeName: string;
+  outcome: string;
+  /** Whether the member has tried the replacement. */
+  hasTried: boolean;
+}
 
-async function askMember(options: ReplacementOptions, member: Member, id: string): Promise<string> {
+/** Only a member that has failed to write is evidence of a lost quorum. Unreachable ones may be healthy. */
+function hopeless(reason: string, refusals: readonly Reply[]): string {
+  const causes = refusals.map(({ nodeName, outcome }) => `${nodeName}: ${outcome}`).join('; ');
+  const fix = refusals.some(({ hasTried }) => hasTried)
+    ? 'If a majority of the voters is lost or corrupt, recover from a node whose Raft log is intact: kontiki quorum recover'
+    : 'Run kontiki status on another node. If the cluster is healthy, check the network, or remove this node and add it again';
+  return `${reason}; no member could readmit this node (${causes}). It retries at its next start. ${fix}, see docs/user/recovery.md`;
+}
+
+/** Returns the refusals, unless a member has made the replacement. */
+async function askMembers(options: ReplacementOptions, members: readonly Member[], id: string): Promise<'replaced' | Reply[]> {
+  const { paths, identity, host } = options;
+  const refusals: Reply[] = [];
+  for (const member of members.filter((other) => other.id !== identity.id)) {
+    const reply = await askMember(options, member, id);
+    if (reply.outcome === 'replaced') return 'replaced';
+    if (reply.outcome === 'unknown') {
+      identity.removed = true;
+      saveIdentity(host.files, paths, identity);
+      throw new NodeError('Removed', removedMessage(identity.nodeName));
+    }
+    refusals.push(reply);
+  }
+  return refusals;
+}
+
+async function askMember(options: ReplacementOptions, member: Member, id: string): Promise<Reply> {
   const { self, ask } = options;
+  const { nodeName } = member;
   const question = encodeQuestion({ type: 'replace', member: { ...self, id } });
   let refusal = 'no known address';
   for (const address of member.addresses.slice(0, addressesMax)) {
     try {
       const { from, answer } = await ask(address, question, member.id);
-      if (from === member.id) return (decodeAnswer('replace', answer) ?? { outcome: 'malformed response' }).outcome;
-      refusal = 'another node has its address';
+      if (from === member.id) {
+        const outcome = decodeAnswer('replace', answer)?.outcome;
+        return { nodeName, outcome: outcome ?? 'malformed response', hasTried: outcome !== undefined };
+      }
+      refusal = 'a peer with another identity has its address';
     } catch (error) {
       refusal = errorMessage(error);
     }
   }
-  return refusal;
+  return { nodeName, outcome: refusal, hasTried: false };
 }
 
 /**
@@ -129,9 +167,9 @@ export function finishReplacement(files: Files, dataDir: string, paths: NodePath
   if (!next) throw new TypeError('no member replacement is in progress');
   quarantine(files, dataDir, next.folder, [paths.raft, paths.store]);
   files.write(join(dataDir, next.folder, 'damage.json'), `${JSON.stringify({ peer: identity.id, reason: next.reason })}\n`);
-  const { incarnation, nodeName, witness } = identity;
+  const { incarnation, nodeName, witness, caPublicKey } = identity;
   const { id, privateKey } = next;
-  saveIdentity(files, paths, { id, privateKey, incarnation, nodeName, member: true, founder: false, witness });
+  saveIdentity(files, paths, { id, privateKey, incarnation, nodeName, member: true, founder: false, witness, caPublicKey });
   dropOldest(files, dataDir, next.folder, logger);
 }
 

@@ -5,6 +5,7 @@ import { readGivenToken } from '../../../cluster/membership/linux/token-file.ts'
 import type { Joining } from '../../../cluster/membership/node.ts';
 import { askForReplacement, finishReplacement } from '../../../cluster/membership/replace/replacement.ts';
 import type { NodeConfig, NodePaths } from '../../../config/config.ts';
+import { cloneRefusalHandler } from '../../../data-dir/clone-file.ts';
 import { type Identity, saveIdentity } from '../../../data-dir/identity.ts';
 import type { Host } from '../../../host/host.ts';
 import { peerAddress } from '../../../lib/addresses.ts';
@@ -36,10 +37,13 @@ export interface Entering {
 /** Returns the members that hold the log. Throws NodeError when they reject this node. */
 export async function becomeMember(entering: Entering): Promise<Member[]> {
   const { config, paths, identity, members, reason, join, host, logger, openTransport = createTransport } = entering;
+  const handleRefusal = cloneRefusalHandler(host.files, { ...config, id: identity.id }, logger);
+  const cloned = new AbortController();
   const transport = await openTransport({
     privateKey: Buffer.from(identity.privateKey, 'base64'),
     listen: [peerAddress(config.nodeIp, config.peer.port)],
     announce: config.nodeExternalIp ? [peerAddress(config.nodeExternalIp, config.peer.port)] : [],
+    onCloned: (otherIp) => cloned.abort(handleRefusal(otherIp)),
     logger: logger.child({ part: 'transport' }),
   });
   try {
@@ -57,9 +61,10 @@ export async function becomeMember(entering: Entering): Promise<Member[]> {
       knowsWitness: true,
     };
     if (reason !== undefined) {
-      await askForReplacement({ paths, identity, self, members, reason, ask, host, logger });
+      const strangers = async () => transport.takeStrangers();
+      const current = await askForReplacement({ ...entering, self, reason, ask, strangers, signal: cloned.signal });
       finishReplacement(host.files, config.dataDir, paths, identity, logger);
-      return members;
+      return current;
     }
     if (!join) return members;
     const { address, tokenFile } = join;

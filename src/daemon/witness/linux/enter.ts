@@ -2,6 +2,7 @@
  * Execs a witness (main.ts) in place of this process. Before that, a new node joins its cluster, and one with a lost log gets a
  * new identity (become-member.ts). That code does not stay in memory, and other starts do not load it.
  */
+
 import { requireDataDisk } from '../../../cluster/membership/join/bootstrap-check.ts';
 import { checkStart } from '../../../cluster/membership/linux/start-checks.ts';
 import {
@@ -14,6 +15,7 @@ import { multiaddrOf } from '../../../cluster/membership/multiaddr.ts';
 import type { Joining } from '../../../cluster/membership/node.ts';
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 import { chooseNodeIp } from '../../../config/linux/node-ip.ts';
+import { recordedCloneRefusal } from '../../../data-dir/clone-file.ts';
 import { type Identity, openIdentity, readIdentity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { makePrivate } from '../../../data-dir/linux/private-directory.ts';
@@ -64,6 +66,9 @@ export async function prepareWitness(config: NodeConfig, join: Joining | undefin
   const { host, logger } = system;
   const { files } = host;
   const paths = pathsOf(dataDir);
+  const refusal = recordedCloneRefusal(files, paths);
+  if (refusal) throw refusal;
+
   const note = readMembershipFile(files, config);
   const before = readIdentity(files, paths);
   requireDataDisk(files, config, note, before);

@@ -1,8 +1,10 @@
 /** The witness process: one thread that runs the parts of role.ts. enter.ts execs it in place of `kontiki up`, through start.ts. */
+
 import { execFile } from 'node:child_process';
 import { InstalledBinary, replacedCode } from '../../../cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../config/paths.ts';
 import { FileLogStorage } from '../../../consensus/index.ts';
+import { cloneRefusalHandler } from '../../../data-dir/clone-file.ts';
 import { readIdentity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { linuxHost } from '../../../host/linux/index.ts';
@@ -43,10 +45,16 @@ async function restart(reason: string): Promise<void> {
   process.execve?.(command[0]!, command, process.env as Record<string, string>);
 }
 
+const handleRefusal = cloneRefusalHandler(host.files, { ...options, id: identity.id }, logger);
 const transport = await createTransport({
   privateKey: Buffer.from(identity.privateKey, 'base64'),
   listen: [peerAddress(options.nodeIp, options.peerPort)],
   announce: options.externalIp ? [peerAddress(options.externalIp, options.peerPort)] : [],
+  onCloned(otherIp) {
+    const { code, message } = handleRefusal(otherIp);
+    logger.error({ code }, message);
+    void exit('failed');
+  },
   logger: logger.child({ part: 'transport' }),
   clock: host.alignedClock,
 });

@@ -82,6 +82,7 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
       joinService: {} as JoinService,
       status: () => Promise.reject(new Error('not asked here')),
       loggedBy: async () => undefined,
+      ca: async () => assert.unreachable() as never,
       clusterKeys: () => readClusterKeys(linuxFiles, files(id)),
     });
   const start = async (id: string) => {

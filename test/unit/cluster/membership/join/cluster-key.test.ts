@@ -49,6 +49,7 @@ async function cluster() {
     joinService: new JoinService(store, linuxHost()),
     status: async () => Promise.reject(new Error('not asked here')),
     loggedBy: async () => undefined,
+    ca: async () => assert.unreachable() as never,
     clusterKeys: () => readClusterKeys(linuxFiles, files.one),
   });
   const open = (ownId: 'one' | 'two', claims: string = ownId) =>

@@ -59,6 +59,7 @@ async function node(more: Partial<Identity> = {}) {
     joinService: undefined as unknown as JoinService,
     status: () => undefined as never,
     loggedBy: async () => undefined,
+    ca: async () => assert.unreachable() as never,
   });
   const replace = (timeoutMs?: number, answered = (bytes: Uint8Array) => asks.answer('old', bytes)) =>
     askForReplacement({
@@ -67,6 +68,7 @@ async function node(more: Partial<Identity> = {}) {
       self: record('old', 'one', { incarnation: 4 }),
       members: [record('old', 'one'), record('other', 'two')],
       reason: 'rot',
+      strangers: async () => [],
       ask: async (_address, request) => ({ from: 'other', answer: await answered(request) }),
       host: linuxHost(),
       logger,
@@ -135,11 +137,18 @@ test('without a quorum it gives up, leaves everything in place, and prints what 
   assert.ok(existsSync(join(paths.raft, 'content')));
 });
 
+test('members that cannot be reached are no reason to suggest a quorum recovery', async () => {
+  const { replace } = await node();
+  const { code, message } = await refusal(replace(0, () => Promise.reject(new Error('no route'))));
+  assert.is(code, 'LogDamaged');
+  assert.not.match(message, 'quorum recover');
+});
+
 test('a single node reports that only a snapshot helps', async () => {
   const { paths, identity } = await node();
   const alone = { paths, identity, self: record('old', 'one'), members: [record('old', 'one')], reason: 'rot' };
   const ask = async () => assert.unreachable() as never;
-  const { code, message } = await refusal(askForReplacement({ ...alone, ask, host: linuxHost(), logger }));
+  const { code, message } = await refusal(askForReplacement({ ...alone, ask, strangers: ask, host: linuxHost(), logger }));
   assert.is(code, 'LogDamaged');
   assert.match(message, 'kontiki backup restore');
   assert.is(readIdentity(linuxFiles, paths)?.replacement, undefined);
@@ -162,6 +171,7 @@ test('no peer can replace another, nor use an invalid record', async () => {
     joinService: undefined as unknown as JoinService,
     status: () => undefined as never,
     loggedBy: async () => undefined,
+    ca: async () => assert.unreachable() as never,
   });
   const outcome = async (from: string, member: unknown) => {
     const answer = await asks.answer(from, Buffer.from(JSON.stringify({ type: 'replace', member })));

@@ -1,0 +1,20 @@
+/** The alert for a second host with a member's identity. Pure. */
+import type { NodeHealthView } from '../../machinery/node-health.ts';
+import type { Problem } from '../../rpc/messages/alerts.ts';
+
+export function clonedNodes(members: readonly Pick<NodeHealthView, 'nodeName' | 'verdict' | 'clone'>[]): Problem[] {
+  return members.flatMap(({ nodeName, verdict, clone }) => {
+    // A dead node's last heartbeat never changes.
+    if (!clone || verdict === 'dead') return [];
+
+    const where = clone.cloneIp === undefined ? 'behind a relay' : `at ${clone.cloneIp}`;
+    return {
+      id: `clones/${nodeName}`,
+      name: 'NodeCloned',
+      about: `node ${nodeName}`,
+      cause: `two hosts have the identity of ${nodeName}: the one at ${clone.ip} is in the cluster, and the one ${where} was refused`,
+      cure: 'shut down the clone; or run on it: kontiki reset --yes, and join it under another name',
+      afterMs: 0,
+    };
+  });
+}

@@ -1,0 +1,26 @@
+/** A node at a new IP address may be a clone. A handshake with a member reveals that before any pod starts: see transport/clones.ts. */
+import { hasMoved } from '../../../data-dir/clone-file.ts';
+import { type Clock, timeoutSignal } from '../../../lib/clock.ts';
+import { abortable } from '../../../lib/deferred.ts';
+import type { Member } from '../../../peer/peer-protocol.ts';
+import type { MemberRecord } from '../../../records/cluster-records.ts';
+import { isWorker } from '../../../records/links.ts';
+import { type AskPeer, encodeQuestion } from '../../../rpc/questions.ts';
+
+/** After this the node starts. If it is a clone, it is refused at its first contact. */
+const timeoutMs = 2_000;
+const addressesMax = 6;
+
+/** A refusal ends the daemon before this resolves. */
+export async function greetIfMoved(self: MemberRecord, members: readonly Member[], ask: AskPeer, clock: Clock): Promise<void> {
+  if (!hasMoved(members, self.id, self.apiAddress)) return;
+
+  const greetings = members
+    .filter(({ id }) => id !== self.id)
+    .sort((a, b) => Number(isWorker(a)) - Number(isWorker(b)))
+    .flatMap(({ addresses }) => addresses)
+    .slice(0, addressesMax)
+    .map((address) => ask(address, encodeQuestion({ type: 'hello' })));
+  // Unreachable members must not keep a node from starting.
+  await abortable(Promise.any(greetings), timeoutSignal(clock, timeoutMs)).catch(() => undefined);
+}
