@@ -11,7 +11,7 @@ import { errorMessage } from '../lib/errors.ts';
 import type { LogLevel } from '../lib/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { readYaml, type YamlText } from '../machinery/bodies/yaml-text.ts';
-import type { ReceiverConfig } from '../machinery/settings/alert-receivers.ts';
+import type { HeartbeatConfig, ReceiverConfig } from '../machinery/settings/alert-receivers.ts';
 import { ruleProblems } from '../machinery/settings/cluster-settings.ts';
 import { encryptionWarnings } from '../machinery/settings/encrypted-resources.ts';
 import type { ManifestsConfig } from '../machinery/settings/repositories.ts';
@@ -102,7 +102,7 @@ export interface NodeConfig {
   loadBalancer: { addresses: string[] };
   encryption: { resources: string[] };
   backup: Omit<TargetSettings, 'to'> & { to?: string; every: string; keep: number };
-  alerts: { receivers: ReceiverConfig[] };
+  alerts: { receivers: ReceiverConfig[]; heartbeat: HeartbeatConfig };
   manifestsPath: string;
   manifests: ManifestsConfig;
   history: { keep: string; maxSizeMiB: number };

@@ -21,6 +21,8 @@ export function pathsOf(dataDir: string) {
     awayFile: `${dataDir}/run/away`,
     aloneFile: `${dataDir}/run/alone`,
     cloneFile: `${dataDir}/run/clone`,
+    quorumFile: `${dataDir}/run/quorum.json`,
+    quorumAlertFile: `${dataDir}/run/quorum-alert.json`,
     controlSocket: `${dataDir}/run/control.sock`,
     rpcSocket: `${dataDir}/run/door.sock`,
     kubeconfig: `${dataDir}/admin.kubeconfig`,

@@ -19,6 +19,7 @@ import {
 import type { Joining } from '../cluster/membership/node.ts';
 import { issuerPart, keyRotationPart, pkiCallsPart, workerKeysPart } from '../cluster/pki/index.ts';
 import type { UserAdministration } from '../cluster/pki/users/users.ts';
+import { quorumPart } from '../cluster/quorum/index.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import { startUpgradePart, upgradePart, workerUpgradePart } from '../cluster/upgrade/index.ts';
@@ -64,6 +65,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(replicaPart)
   .add(closeHistoryPart)
   .add(joinPart)
+  .add(quorumPart)
   .add(diskPressurePart)
   .add(heapPart)
   .add(stateCheckPart)
@@ -102,6 +104,7 @@ export const worker = new Role<
   Partial<ReturnType<typeof apiProxyPart> & ReturnType<typeof leadershipPart>>
 >()
   .add(workerPeerPart)
+  .add(quorumPart)
   .add(agentApiPart)
   .add(loadAgentPart)
   .add(agentPart)

@@ -6,6 +6,7 @@ import type { Api } from '../api/types.ts';
 import { alertsIn, nodeProblems } from '../cluster/alerts/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
 import type { PartContext } from '../cluster/part.ts';
+import type { QuorumMonitor } from '../cluster/quorum/node.ts';
 import type { SettingsWatcher } from '../cluster/settings/node.ts';
 import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
@@ -23,6 +24,7 @@ import { listed } from './leader/run-controllers.ts';
 interface Needs {
   local: Store;
   encryption: Pick<Encryption, 'store'>;
+  quorum: QuorumMonitor;
   shared: SettingsWatcher;
   journal: DecisionJournal;
   later: { api: Api; administration: MemberAdministration };
@@ -30,7 +32,7 @@ interface Needs {
 
 const agentTimeoutMs = 5_000;
 
-export function whyPart({ local, encryption, shared, journal, later, host, clock, logger }: PartContext & Needs) {
+export function whyPart({ local, encryption, quorum, shared, journal, later, host, clock, logger }: PartContext & Needs) {
   const options = {
     client: () => later.api.client(),
     voters: async () =>
@@ -55,6 +57,7 @@ export function whyPart({ local, encryption, shared, journal, later, host, clock
   return {
     explain: explainer({
       decisions: () => journal.read(),
+      quorumLoss: () => quorum.check(),
       probePort: host.network.probe,
       askAgent: (asked) => later.api.askAgent(asked),
       usage: (query, signal) => later.api.usage(query, signal),

@@ -11,6 +11,7 @@ import { startServices } from './node-services.ts';
 import { askMemberTimeoutMs, createPeer, type Peer, type RaftOptions } from './peer.ts';
 import type { Handlers, MainCaller, MainNotices, PeerCalls, PeerNotices, PeerThreadData, Port } from './peer-protocol.ts';
 import { RaftMetrics } from './raft-metrics.ts';
+import { quorumContact } from './quorum-contact.ts';
 import { RemoteStateMachine } from './remote-state-machine.ts';
 import { SoleLeader } from './sole-leader.ts';
 
@@ -110,6 +111,7 @@ for (const ms of returned?.writesMs ?? []) metrics.observeSync(ms);
       status: async () => consensus().status(),
       metrics: async () => metrics.text(consensus().status(), peer.members()),
       served: async () => ({ by: peer.relay.present, ...gossip.leader() }),
+      contact: async () => quorumContact(gossip, transport.connected(), raftDir ? consensus().status() : undefined),
       ask: ({ address, request, peer }) => transport.ask(address, request, timeoutSignal(host.clock, askTimeoutMs), peer),
       askMember: ({ peer, request }) => transport.askMember(peer, request, timeoutSignal(host.clock, askMemberTimeoutMs)),
       loggedBy: async (member) => gossip.loggedBy(member),

@@ -11,6 +11,7 @@ import type { StateHash } from '../store/types.ts';
 import type { Answer, Stranger } from '../transport/types.ts';
 import type { EntryBatch } from './log/entry-batch.ts';
 import type { OpenLoan, ReturnedLog } from './log/log-loan.ts';
+import type { QuorumContact } from './quorum-contact.ts';
 
 export type { Member };
 
@@ -90,6 +91,7 @@ export interface PeerCalls {
   metrics(argument: null): Promise<string>;
   /** The node that serves this worker, and what it knows of the leader. */
   served(argument: null): Promise<Served>;
+  contact(argument: null): Promise<QuorumContact>;
   /** See AskPeer. */
   ask(argument: { address: string; request: Uint8Array; peer?: string | undefined }): Promise<Answer>;
   askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;

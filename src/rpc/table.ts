@@ -13,7 +13,7 @@ import type { LogRole, MemberRecord, ProgramFacts } from '../records/cluster-rec
 import type { CertificateQuestion } from '../records/node-certificate.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
 import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';
-import type { AlertRecord } from './messages/alerts.ts';
+import type { Alert, AlertReport } from './messages/alerts.ts';
 import type { BackupRecordRequest, BackupState, BackupStatus, LastBackup } from './messages/backup.ts';
 import type { PruneReport, PruneResult } from './messages/gitops.ts';
 import type {
@@ -175,7 +175,9 @@ export const calls = {
   'POST /past/file': call<{ name: string }, ByteStream>(controlPlane),
 
   // Alerts
-  'GET /alerts': call<undefined, AlertRecord>(everyone),
+  'GET /alerts': call<undefined, AlertReport>(everyone),
+  /** This node's latest QuorumLost alert, with the receivers that were notified. */
+  'GET /cluster/quorum-alert': call<undefined, { alert?: Alert }>(controlPlane),
 
   // GitOps
   'GET /manifests/prune': call<undefined, PruneReport>(admins),

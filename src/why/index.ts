@@ -2,8 +2,9 @@
 import type { Clock } from '../lib/clock.ts';
 import type { DecisionRecord } from '../machinery/decisions.ts';
 import { fixText } from '../machinery/hints.ts';
+import { type QuorumLoss, quorumCause, stateAgeText } from '../machinery/quorum-loss.ts';
 import * as r from '../machinery/resources.ts';
-import { badRequest, failure, isReason } from '../machinery/status.ts';
+import { badRequest, failure, isReason, serviceUnavailable } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import { counted, sinceText } from '../machinery/words.ts';
 import { explainCluster, type Problem } from './cluster.ts';
@@ -14,18 +15,23 @@ import { type EntryPoint, entryPoints } from './network/access-paths.ts';
 import { explainConnection } from './network/connection.ts';
 import { objectAsked } from './question.ts';
 import { type Labelled, withReleasedState } from './released-states.ts';
+import { may } from './rights.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
+import { noQuorumState, withQuorumFirst } from './without-quorum.ts';
 
 export interface ExplainerOptions
   extends Pick<SourcesOptions, 'probePort' | 'askAgent' | 'usage' | 'failures' | 'nodeProblems' | 'hostUses'> {
   /** Reads the journal, and returns a lookup by object key. */
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
   namespacedResources?: () => readonly r.Resource[];
+  quorumLoss?: () => Promise<QuorumLoss | undefined>;
   clock: Clock;
 }
 
 export interface Answer extends Labelled<Explanation> {
+  /** Set if the answer is from a state that may be outdated. */
+  noQuorum?: QuorumLoss;
   about: string;
   /** The oldest first. */
   decisions: (DecisionRecord & { text: string })[];
@@ -55,27 +61,60 @@ export interface AccessPathsAnswer {
 
 /** The query has `of` and `namespace`; or `from`, `to` and `namespace` for a connection. */
 export function explainer(options: ExplainerOptions): (asked: Question) => Promise<Answer> {
-  const { decisions, namespacedResources = () => [], clock, ...known } = options;
+  const { decisions, quorumLoss, namespacedResources = () => [], clock, ...known } = options;
   return limitConcurrency(async ({ query, client, signal }) => {
     const records = await decisions();
-    const namespaced = namespacedResources();
-    const sources = new Sources({ ...known, client, records, namespacedResources: namespaced, nowMs: clock.wallMs(), signal });
-    if (query.has('to')) return connection(query, sources);
-    const of = query.get('of');
-    if (of === 'failures') return nodeFailures(sources);
-    if (of === 'ways') return accessPaths(query.get('namespace') || undefined, sources);
-    return of === 'cluster' ? cluster(query, sources) : object(query, sources);
+    const given = { ...known, client, records, namespacedResources: namespacedResources(), nowMs: clock.wallMs(), signal };
+
+    const loss = await quorumLoss?.();
+    if (loss) return fromLocalState(query, given, loss);
+
+    try {
+      return await dispatch(query, new Sources(given));
+    } catch (error) {
+      // The quorum may have been lost just before the question.
+      const newLoss = await quorumLoss?.();
+      if (!newLoss) throw error;
+      return fromLocalState(query, { ...given, nowMs: clock.wallMs() }, newLoss);
+    }
   });
 }
 
+function dispatch(query: URLSearchParams, sources: Sources): Promise<Answer> {
+  if (query.has('to')) return connection(query, sources);
+  const of = query.get('of');
+  if (of === 'failures') return nodeFailures(sources);
+  if (of === 'ways') return accessPaths(query.get('namespace') || undefined, sources);
+  return of === 'cluster' ? cluster(query, sources) : object(query, sources);
+}
+
+/** The impact of node failures is left out: it assumes a working control plane. */
+async function fromLocalState(query: URLSearchParams, given: SourcesOptions, loss: QuorumLoss): Promise<Answer> {
+  const { client, nowMs, signal } = given;
+  const seesNodes = await may(client, { verb: 'list', resource: 'nodes' }, signal);
+  const shown = seesNodes ? loss : { ...loss, nodeName: 'this node', unreachable: [] };
+  const prefix = `${quorumCause(shown)}; ${stateAgeText(shown, nowMs)}`;
+  if (query.get('of') === 'failures') throw serviceUnavailable(prefix);
+
+  const sources = new Sources({ ...given, resourceVersion: '0', failures: undefined });
+  try {
+    const found = query.get('of') === 'cluster' ? cluster(query, sources, noQuorumState) : dispatch(query, sources);
+    return withQuorumFirst(await found, shown, nowMs);
+  } catch (error) {
+    // The object may be newer than the local state.
+    if (isReason(error, 'NotFound')) throw failure(404, 'NotFound', `${prefix}: ${error.message}`, error.status.details);
+    throw error;
+  }
+}
+
 /** Failures are omitted for callers who may not read the objects that they name. */
-async function cluster(query: URLSearchParams, sources: Sources): Promise<ClusterAnswer> {
+async function cluster(query: URLSearchParams, sources: Sources, state?: string): Promise<ClusterAnswer> {
   const [explanation, failures] = await Promise.all([
     explainCluster(sources),
     query.get('failures') === 'false' ? undefined : sources.failures(),
   ]);
   const [problems, more] = [explanation.troubles.map(withReleasedState), explanation.more];
-  const found = answer('Cluster', explanation, [], sources.nowMs);
+  const found = answer('Cluster', { ...explanation, state: state ?? explanation.state }, [], sources.nowMs);
   if (!failures) return { ...found, troubles: problems, more };
   return { ...found, text: found.text + failuresText(failures), troubles: problems, more, failures };
 }

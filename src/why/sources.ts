@@ -32,6 +32,8 @@ export interface SourcesOptions {
   nodeProblems?: (() => NodeProblem[]) | undefined;
   /** The hosts of all namespaces. If omitted, shared hosts are not reported. */
   hostUses?: (() => HostUse[]) | undefined;
+  /** '0' reads this node's state, which needs no quorum. Default: the latest. */
+  resourceVersion?: '0';
   nowMs: number;
   signal: AbortSignal;
 }
@@ -57,14 +59,14 @@ export class Sources {
 
   /** StatusError when it does not exist, or the caller may not read it. */
   get<T extends KubeObject>(resource: r.Resource<T>, namespace: string | undefined, name: string): Promise<T> {
-    const { client, signal } = this.#options;
-    return client.get(resource, name, { ...(namespace ? { namespace } : {}), signal });
+    const { client, resourceVersion, signal } = this.#options;
+    return client.get(resource, name, { ...(namespace ? { namespace } : {}), resourceVersion, signal });
   }
 
   /** Lists cluster-wide. Rejects with StatusError if the caller may not. */
   async need<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]> {
-    const { client, signal } = this.#options;
-    return (await client.list(resource, { signal })).items;
+    const { client, resourceVersion, signal } = this.#options;
+    return (await client.list(resource, { resourceVersion, signal })).items;
   }
 
   /** Undefined: it does not exist, or the caller may not read it. */
@@ -74,8 +76,15 @@ export class Sources {
 
   /** Undefined: the caller may not read them. */
   async list<T extends KubeObject>(resource: r.Resource<T>, options: ListOptions = {}): Promise<T[] | undefined> {
-    const { client, signal } = this.#options;
-    return (await unless(['Forbidden', 'NotFound'], client.list(resource, { ...options, signal })))?.items;
+    const { client, resourceVersion, signal } = this.#options;
+    if (this.#lacksLocally(resource)) return undefined;
+    return (await unless(['Forbidden', 'NotFound'], client.list(resource, { resourceVersion, ...options, signal })))?.items;
+  }
+
+  /** The API needs a quorum to confirm that a CRD, such as that of Gateways, is not installed. */
+  #lacksLocally({ group, resource, namespaced }: r.Resource): boolean {
+    if (this.#options.resourceVersion !== '0' || !namespaced || !group.includes('.')) return false;
+    return !this.namespacedResources.some((known) => known.group === group && known.resource === resource);
   }
 
   /** Whether a process listens on the pod's TCP port. Undefined if unknown, or if the caller may not connect to it. */

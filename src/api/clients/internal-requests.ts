@@ -49,7 +49,7 @@ export class InternalRequests {
   }
 
   async get(resource: Resource, name: string, options: GetOptions): Promise<{ readonly object: KubeObject; entry?: Entry }> {
-    return this.registry.get(await this.#named(resource, 'get', name, options));
+    return this.registry.get(await this.#named(resource, 'get', name, options), options.resourceVersion);
   }
 
   async list(

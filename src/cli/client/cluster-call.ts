@@ -79,7 +79,7 @@ async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, o
   }
 }
 
-function withFix(error: CliError): CliError {
+export function withFix(error: CliError): CliError {
   if (error.code !== 'NeedsControlPlane') return error;
   const { machines = [] } = error.fields as { machines?: string[] };
   const where = machines.length > 0 ? `run it on ${machines.join(' or ')}` : 'run it on a control-plane node';

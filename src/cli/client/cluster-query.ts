@@ -9,8 +9,13 @@ import { kubeconfigOf } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, selectsIdentity, sourceOfUser, withApi } from './api-access.ts';
+import { withFix } from './cluster-call.ts';
 import { requestJson } from './control-client.ts';
 import { nearbyCluster } from './local-cluster.ts';
+import { localStateFor } from './local-state.ts';
+
+export const queriesAsUser = (options: AccessOptions): boolean =>
+  options.config === undefined && Boolean(process.env.KUBECONFIG || selectsIdentity(options));
 
 /** `question` is the last path segment, below /kontiki in the API. The namespace defaults to that of the user's context. */
 export async function queryCluster<Question extends 'why' | 'what-if' | 'usage'>(
@@ -20,14 +25,15 @@ export async function queryCluster<Question extends 'why' | 'what-if' | 'usage'>
 ): Promise<ResponseOf<`POST /${Question}`>> {
   type Answer = ResponseOf<`POST /${Question}`>;
   const { config, namespace } = options;
-  const asPerson = config === undefined && (process.env.KUBECONFIG || selectsIdentity(options));
-  const socket = asPerson ? undefined : socketOf(config);
-  if (socket && (config !== undefined || existsSync(socket))) {
+  let refusal: CliError | undefined;
+  const socket = queriesAsUser(options) ? undefined : socketOf(config);
+  if (socket && (config !== undefined || existsSync(socket) || localStateFor(options))) {
     try {
       return await requestJson<Answer>(socket, `POST /${question}`, { ...query, namespace: namespace ?? 'default' });
     } catch (error) {
       // A worker does not act as an administrator.
-      if (errorCode(error) !== 'NeedsControlPlane') throw error;
+      if (!(error instanceof CliError) || error.code !== 'NeedsControlPlane') throw error;
+      refusal = error;
     }
   }
   try {
@@ -35,6 +41,7 @@ export async function queryCluster<Question extends 'why' | 'what-if' | 'usage'>
     return await withApi(options, (api) => api.ask<Answer>('GET', pathIn(api.namespace)), sourceOfUser(options));
   } catch (error) {
     if (errorCode(error) !== 'NoKubeconfig') throw error;
+    if (refusal) throw withFix(refusal);
     const nearby = nearbyCluster();
     const example = nearby ? `, such as the local cluster's: --kubeconfig ${kubeconfigOf(nearby)}` : ' with --kubeconfig';
     const fix = `start it with: kontiki up, or pass a kubeconfig${example}`;

@@ -1,9 +1,12 @@
 /** Calls the control socket of this node's daemon, and the socket of its agent. */
 
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
+import { dirname } from 'node:path';
 import { Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
-import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { pathsOf } from '../../config/config.ts';
+import { runningDaemon } from '../../data-dir/cli.ts';
+import { errorCode, errorMessage, tolerating } from '../../lib/errors.ts';
 import { type Status, StatusError } from '../../machinery/status.ts';
 import type { ByteStream, CallName, JsonCall, RequestOf, ResponseOf } from '../../rpc/table.ts';
 import { CliError, commandFailed } from '../terminal/errors.ts';
@@ -32,7 +35,7 @@ export type CallArguments<Name extends CallName> =
     ? [request?: RequestOf<Name>, timeoutMs?: number]
     : [request: RequestOf<Name>, timeoutMs?: number];
 
-/** Throws CliError 'DaemonNotRunning' when nothing listens, otherwise 'CommandFailed' with the daemon's message. */
+/** Throws CliError 'DaemonNotRunning' or 'DaemonStarting' when nothing listens, otherwise 'CommandFailed' with the daemon's message. */
 export function callDaemon<Name extends JsonCall>(
   socketPath: string,
   name: Name,
@@ -68,11 +71,22 @@ async function* unbroken(response: IncomingMessage): AsyncGenerator<Uint8Array> 
   }
 }
 
+/** All sockets are in `run` of the data directory. */
+function notListening(socketPath: string): CliError {
+  const pid = tolerating(['EACCES'], () => runningDaemon(pathsOf(dirname(dirname(socketPath)))));
+  if (pid === undefined)
+    return new CliError('DaemonNotRunning', `no daemon is listening on ${socketPath}; ${insteadOf(socketPath)}`);
+  return new CliError(
+    'DaemonStarting',
+    `the daemon (PID ${pid}) is still starting, and may be waiting for other nodes; see kontiki logs`,
+  );
+}
+
 function onFailure(call: ClientRequest, socketPath: string, timeoutMs: number, reject: (error: CliError) => void): void {
   call.on('timeout', () => call.destroy(commandFailed(`the daemon did not respond within ${timeoutMs} ms`)));
   call.on('error', (error) => {
     const absent = ['ENOENT', 'ECONNREFUSED'].includes(errorCode(error) ?? '');
-    if (absent) reject(new CliError('DaemonNotRunning', `no daemon is listening on ${socketPath}; ${insteadOf(socketPath)}`));
+    if (absent) reject(notListening(socketPath));
     else if (errorCode(error) === 'EACCES')
       reject(new CliError('NotRoot', `only root can connect to the daemon${rootFix()}`, {}, error));
     else reject(error instanceof CliError ? error : commandFailed(errorMessage(error), error));

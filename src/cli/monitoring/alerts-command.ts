@@ -1,8 +1,10 @@
 /** `kontiki alerts`: active alerts and their notification status. */
 import type { Command } from 'commander';
-import type { Alert, AlertRecord } from '../../rpc/messages/alerts.ts';
+import { quorumAlertId } from '../../cluster/alerts/cli.ts';
+import { quorumLossText } from '../../machinery/quorum-loss.ts';
+import type { Alert, AlertRecord, AlertReport } from '../../rpc/messages/alerts.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
-import { callCluster } from '../client/cluster-call.ts';
+import { readAlerts } from '../client/local-state.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 
 export function addAlertsCommand(program: Command): void {
@@ -10,7 +12,7 @@ export function addAlertsCommand(program: Command): void {
   const command = alert.command('list').description('list active alerts, their fixes and their notification status');
   withOutput(withAccess(command)).action(async (options: AccessOptions & { output?: string }) => {
     const isJson = wantsJson(options);
-    const record = await callCluster(options, 'GET /alerts');
+    const record = await readAlerts(options);
     if (isJson) print(record);
     else process.stdout.write(alertsText(record));
   });
@@ -19,19 +21,27 @@ export function addAlertsCommand(program: Command): void {
 const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 const isOver = ({ endedMs }: Alert) => endedMs !== undefined;
 
-export function alertsText(record: AlertRecord): string {
-  const present = record.alerts.filter((alert) => !isOver(alert)).sort((a, b) => a.sinceMs - b.sinceMs);
+export function alertsText(record: AlertReport, nowMs = Date.now()): string {
+  const { noQuorum, heartbeat } = record;
+  const present = record.alerts
+    .filter((alert) => !isOver(alert) && alert.id !== quorumAlertId)
+    .sort((a, b) => a.sinceMs - b.sinceMs);
   const over = record.alerts.filter(isOver).sort((a, b) => a.sinceMs - b.sinceMs);
   const lines = [
-    ...(present.length === 0 ? ['no active alerts'] : []),
+    ...(present.length === 0 && !noQuorum ? ['no active alerts'] : []),
     ...present.flatMap(({ sinceMs, cause, cure }) => [`since ${timeOf(sinceMs)}: ${cause}`, `  → ${cure}`]),
     ...over.map(({ sinceMs, endedMs = 0, cause }) => `resolved, ${timeOf(sinceMs)} to ${timeOf(endedMs)}: ${cause}`),
     ...receiverLines(record),
   ];
-  return `${lines.join('\n')}\n`;
+  if (heartbeat)
+    lines.push(
+      heartbeat.problem ? `heartbeat NOT SENT: ${heartbeat.problem}` : `heartbeat: ${noQuorum ? 'needs a quorum' : 'sent'}`,
+    );
+  return `${noQuorum ? quorumLossText(noQuorum, nowMs) : ''}${lines.join('\n')}\n`;
 }
 
-function receiverLines({ receivers, by }: AlertRecord): string[] {
+function receiverLines({ receivers, by, noQuorum }: AlertReport): string[] {
+  if (by === '' && noQuorum) return ['other alerts are unknown on this node'];
   if (by === '') return ['the leader has not evaluated the alert rules yet'];
   if (receivers.length === 0) return ['no receivers are configured: add alerts.receivers with kubectl edit clustersettings'];
   const problems = receivers.flatMap(({ problem }) => (problem === undefined ? [] : [`NOT SENT: ${problem}`]));
@@ -42,6 +52,7 @@ function receiverLines({ receivers, by }: AlertRecord): string[] {
 export function alertLines(record: AlertRecord): string[] {
   const present = record.alerts.filter((alert) => !isOver(alert));
   const problems = record.receivers.filter(({ problem }) => problem !== undefined).map(({ name }) => name);
+  if (record.heartbeat?.problem) problems.push('the heartbeat URL');
   const unsent = problems.length > 0 ? `; NOT SENT to ${problems.join(', ')}` : '';
   const notificationNote = record.receivers.length === 0 ? '; no receivers are configured (alerts.receivers)' : unsent;
   if (present.length === 0) return [`alerts: none${notificationNote}`];

@@ -1,8 +1,12 @@
 /** `kontiki why`. */
 
 import type { Command } from 'commander';
+import { errorMessage } from '../../lib/errors.ts';
+import type { Answer } from '../../why/index.ts';
+import { unanswered, withQuorumFirst } from '../../why/without-quorum.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
-import { queryCluster } from '../client/cluster-query.ts';
+import { queriesAsUser, queryCluster } from '../client/cluster-query.ts';
+import { isStarting, localStateFor } from '../client/local-state.ts';
 import { usageError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson } from '../terminal/output.ts';
@@ -51,10 +55,23 @@ export function whyQuestion(object: string, args: readonly string[]): Record<str
   return { from, to };
 }
 
+async function ask(question: Record<string, string>, options: WhyOptions): Promise<Answer> {
+  const local = queriesAsUser(options) ? undefined : localStateFor(options);
+  const loss = local?.noQuorum;
+  if (!loss) return queryCluster('why', question, options);
+
+  const onlyQuorum = (reason: string) => withQuorumFirst(unanswered(question.of ?? 'Connection', reason), loss, Date.now());
+  if (!local.holdsState) return onlyQuorum('this node stores no objects: for more, run this on a control-plane node');
+  return queryCluster('why', question, options).catch((error: unknown) => {
+    if (!isStarting(error)) throw error;
+    return onlyQuorum(errorMessage(error));
+  });
+}
+
 async function why(object: string, args: string[], options: WhyOptions): Promise<void> {
   const isJson = wantsJson(options);
   const question = whyQuestion(object, args);
-  const asked = queryCluster('why', question, options);
+  const asked = ask(question, options);
   const { text, ...answer } = await withProgress(`examining ${question.of ?? 'the connection'}`, asked);
   if (isJson) print(answer);
   else process.stdout.write(text);

@@ -5,6 +5,7 @@ import { readIfExists } from '../../host/linux/durable-file.ts';
 import { delay, systemClock } from '../../lib/clock.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { callDaemon } from '../client/control-client.ts';
+import { isStarting } from '../client/local-state.ts';
 import { failureText } from '../terminal/failure-text.ts';
 
 /** It is not in dataDir, which may be the cause of the failure. */
@@ -37,7 +38,7 @@ export async function untilDaemonAnswers(paths: NodePaths, timeoutMs: number, ha
     // An error is also a response, and the caller's own request reports it.
     const answers = await callDaemon(paths.controlSocket, 'GET /status').then(
       () => true,
-      (error: unknown) => errorCode(error) !== 'DaemonNotRunning',
+      (error: unknown) => errorCode(error) !== 'DaemonNotRunning' && !isStarting(error),
     );
     if (answers) return true;
     await delay(systemClock, pollMs);

@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { loadConfig, loadSettings } from '../../config/linux/load.ts';
+import { remembered } from '../../config/remembered.ts';
 import { runningDaemon } from '../../data-dir/cli.ts';
 import { examineBackups } from '../../doctor/backups.ts';
 import { type DnsState, examineDns, examineSearches } from '../../doctor/dns.ts';
@@ -11,16 +12,22 @@ import { examineLeftVolumes, type StoredVolume } from '../../doctor/left-volumes
 import { examinePeer } from '../../doctor/peers.ts';
 import { examinePodTraffic } from '../../doctor/pod-network.ts';
 import { examineAccess, examineKubeconfigs, readAccess } from '../../doctor/protection.ts';
+import { examineAddressChange, examineQuorum } from '../../doctor/quorum.ts';
 import { examineReplication } from '../../doctor/replication.ts';
 import { examineNamedFiles, examineRepositories, examineSettings } from '../../doctor/settings.ts';
 import { examineTrash } from '../../doctor/volume-trash.ts';
+import { linuxFiles } from '../../host/linux/index.ts';
+import { ownAddresses } from '../../host/linux/network.ts';
+import { errorMessage } from '../../lib/errors.ts';
 import { connectionTestPath } from '../../machinery/network-probe.ts';
 import type { TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
+import type { DaemonStatus } from '../../rpc/messages/status.ts';
 import { sourceOfNode, withApi } from '../client/api-access.ts';
 import { callDaemon, requestJson } from '../client/control-client.ts';
 import { nearbyCluster, peerWith, ranInNetwork } from '../client/local-cluster.ts';
+import { isStarting, type LocalState, readLocalState } from '../client/local-state.ts';
 import { LabNetwork } from '../lab/network.ts';
 import { isAlive, type LabPeer, type LabState } from '../lab-state/state.ts';
 import { writeSupportBundle } from '../support/support-bundle.ts';
@@ -73,10 +80,9 @@ async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<voi
       isJson,
     });
   }
-  const findings = [
-    ...(await withProgress('checking this host', checkHost())),
-    ...(await withProgress('checking the connections to the other nodes', examineCluster(settings))),
-  ];
+  const ofHost = await withProgress('checking this host', checkHost());
+  const ofCluster = await withProgress('checking the connections to the other nodes', examineCluster(settings));
+  const findings = ofCluster[0]?.about === 'quorum' ? [...ofCluster, ...ofHost] : [...ofHost, ...ofCluster];
   const nearby = local ? undefined : nearbyCluster();
   if (nearby) findings.push(localCluster(nearby));
   if (isJson) print(findings);
@@ -105,9 +111,35 @@ const otherRange =
   "move that network to another subnet (Docker: default-address-pools); a cluster's pod and Service CIDRs cannot be changed";
 
 async function examineCluster(config: NodeConfig): Promise<Finding[]> {
+  const local = readLocalState(config);
+  if (!local) return [];
+
+  try {
+    const status = await callDaemon(pathsOf(config.dataDir).controlSocket, 'GET /status');
+    const { noQuorum } = status;
+    return await (noQuorum ? examineOutage(config, { ...local, noQuorum }) : examineServing(config, status));
+  } catch (error) {
+    if (!isStarting(error)) throw error;
+    return [...(await examineOutage(config, local)), problem('startup', errorMessage(error), 'kontiki logs')];
+  }
+}
+
+/** The checks that need neither the API nor the agent. */
+async function examineOutage(config: NodeConfig, { noQuorum, members }: LocalState): Promise<Finding[]> {
+  const others = members.filter(({ name }) => name !== config.nodeName);
+  const recorded = remembered(linuxFiles, config.dataDir)?.own ?? [];
+  const missing = others.filter(({ role, verdict }) => role !== 'client' && verdict !== 'alive');
+  const connections = await Promise.all(missing.map((member) => examinePeer(member)));
+  return [
+    ...(noQuorum ? [examineQuorum(noQuorum, Date.now())] : []),
+    ...examineAddressChange({ recorded, current: ownAddresses(), peerPort: config.peer.port }, others),
+    ...connections.flat(),
+  ];
+}
+
+async function examineServing(config: NodeConfig, status: DaemonStatus): Promise<Finding[]> {
   const { controlSocket, agentSocket, apiSocket } = pathsOf(config.dataDir);
-  if (runningDaemon(pathsOf(config.dataDir)) === undefined) return [];
-  const { overlaps = [], backups, consensus, witness } = await callDaemon(controlSocket, 'GET /status');
+  const { overlaps = [], backups, consensus, witness } = status;
   const members = await callDaemon(controlSocket, 'GET /members');
   const others = members.filter(({ name }) => name !== config.nodeName);
   const paths = members.find(({ name }) => name === config.nodeName)?.paths ?? [];

@@ -3,11 +3,13 @@
 import type { Command } from 'commander';
 import type { NodeKeys } from '../../config/config.ts';
 import { version } from '../../lib/version.ts';
+import { quorumLossText } from '../../machinery/quorum-loss.ts';
 import { parseToken } from '../../records/cli.ts';
 import type { JoinOffer, MemberView, TokenRequest, TokenView } from '../../rpc/messages/membership.ts';
 import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
+import { isStarting, readMembers } from '../client/local-state.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -135,7 +137,11 @@ export function addMemberCommands(program: Command): void {
 }
 
 async function listMembers(options: ShowOptions): Promise<void> {
-  const members = await callCluster(options, 'GET /members');
+  const members = await readMembers(options);
+  const loss = members.find(({ noQuorum }) => noQuorum)?.noQuorum;
+  // Scripts read the table from standard output.
+  if (loss && !wantsJson(options)) process.stderr.write(quorumLossText(loss, Date.now()));
+
   const header = ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID', ...pathColumns];
   show(options, members, header, (member) => {
     const { name, verdict, lag, incarnation, wanted, addresses, id } = member;
@@ -206,7 +212,7 @@ async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
   try {
     return await callDaemon(socketOf(options.config), 'GET /members');
   } catch (error) {
-    if (error instanceof CliError && error.code === 'DaemonNotRunning') return [];
+    if (isStarting(error) || (error instanceof CliError && error.code === 'DaemonNotRunning')) return [];
     throw error;
   }
 }

@@ -4,10 +4,11 @@ import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { replacedCode } from '../../cluster/upgrade/cli.ts';
-import { type NodePaths, pathsOf } from '../../config/config.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { configHelp, isContainer, loadConfig, loadDaemonConfig } from '../../config/linux/load.ts';
 import { readIdentity, removedMessage } from '../../data-dir/cli.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { formatVariable } from '../../lib/log-format.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { loadAhead } from '../../peer/cli.ts';
@@ -18,6 +19,7 @@ import { callCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { textAtRevision } from '../client/kubeconfig/point-in-time.ts';
 import { peerWith } from '../client/local-cluster.ts';
+import { isStarting, readLocalState } from '../client/local-state.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { print, serverOption, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -62,9 +64,11 @@ export function addNodeCommands(program: Command): void {
     .option('-o, --output <format>', 'text or json; default: text on a terminal, else json')
     .action(async ({ config, output = process.stdout.isTTY ? 'text' : 'json' }) => {
       if (output !== 'text' && output !== 'json') throw usageError('-o must be text or json');
-      const answer = await status(pathsOf(loadConfig(config).dataDir));
+      const answer = await status(loadConfig(config));
       if (output === 'json') print(answer);
       else process.stdout.write(statusText(answer));
+      // Scripts repeat this command until the daemon serves.
+      if (answer.starting) process.exitCode = 1;
     });
   withOutput(withConfig(program.command('kubeconfig').description('print a new administrator kubeconfig')))
     .addOption(serverOption('user'))
@@ -211,18 +215,25 @@ export function neededOfTwo(members: readonly Pick<MemberView, 'name' | 'role' |
   return staying.filter(({ role }) => role === 'leader' || role === 'voter').map(({ name }) => name);
 }
 
-/** The daemon's status. For a removed node, whose daemon has exited, it is read from the data directory. */
-async function status(paths: NodePaths): Promise<NodeStatus> {
+/** The daemon's status. For a removed node, and while the daemon is starting, it is read from the data directory. */
+async function status(config: NodeConfig): Promise<NodeStatus> {
+  const paths = pathsOf(config.dataDir);
   try {
-    const [known, losses, members] = await Promise.all([
-      callDaemon(paths.controlSocket, 'GET /status'),
+    const known = await callDaemon(paths.controlSocket, 'GET /status');
+    if (known.noQuorum) return { ...known, needed: [] };
+
+    const [losses, members] = await Promise.all([
       lossesOf(paths.controlSocket),
       callDaemon(paths.controlSocket, 'GET /members').catch(() => []),
     ]);
     return { ...known, ...(losses && { losses }), needed: neededOfTwo(members) };
   } catch (error) {
-    const identity = error instanceof CliError && error.code === 'DaemonNotRunning' ? readIdentity(linuxFiles, paths) : undefined;
-    if (!identity?.removed) throw error;
-    return { nodeName: identity.nodeName, removed: true, message: removedMessage(identity.nodeName) };
+    if (errorCode(error) !== 'DaemonNotRunning' && !isStarting(error)) throw error;
+    const identity = readIdentity(linuxFiles, paths);
+    if (identity?.removed) return { nodeName: identity.nodeName, removed: true, message: removedMessage(identity.nodeName) };
+
+    const local = readLocalState(config);
+    if (!local) throw error;
+    return { noQuorum: local.noQuorum, nodeName: config.nodeName, pid: local.pid, starting: true, message: errorMessage(error) };
   }
 }

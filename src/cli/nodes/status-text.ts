@@ -1,6 +1,7 @@
 /** The output of `kontiki status`. */
 
 import type { WatchedPart } from '../../lib/watchdog.ts';
+import { quorumLossText } from '../../machinery/quorum-loss.ts';
 import { addressProblemText } from '../../machinery/settings/address-problem.ts';
 import { upgradeLines } from '../../machinery/upgrade-report.ts';
 import { counted } from '../../machinery/words.ts';
@@ -18,6 +19,8 @@ export interface NodeStatus extends Partial<Omit<DaemonStatus, 'consensus' | 'di
   disk?: { state: string };
   /** For a removed node, which has no daemon. */
   removed?: boolean;
+  /** The daemon runs, but does not serve yet. */
+  starting?: boolean;
   message?: string;
   /** The impact of losing each critical node, worst first. Undefined if unknown. */
   losses?: NodeFailure[];
@@ -33,10 +36,14 @@ export const roleText = (role: string) => (role === 'client' ? 'worker' : role);
 
 const seconds = (ms: number) => `${Math.floor(ms / 1000)} s`;
 
-export function statusText(status: NodeStatus): string {
+export function statusText(status: NodeStatus, nowMs = Date.now()): string {
+  return (status.noQuorum ? quorumLossText(status.noQuorum, nowMs) : '') + nodeText(status);
+}
+
+function nodeText(status: NodeStatus): string {
   const { nodeName, pid, message, removed, disk, notServing, servedBy, consensus } = status;
   const { overlaps = [], parts = [], setAside = [], fillingUp = [] } = status;
-  if (removed) return `${message}\n`;
+  if (removed || status.starting) return `${message}\n`;
   const isStill = ({ ageMs, ageMsMax }: WatchedPart) => ageMs >= ageMsMax;
   const loops = parts.filter(({ name }) => name.startsWith('control-loops/'));
   const others = parts.filter((part) => !loops.includes(part));

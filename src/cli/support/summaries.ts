@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import type { ShownSetting } from '../../cluster/settings/cli.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import type { ReceiverConfig } from '../../machinery/settings/alert-receivers.ts';
 import type { Event, Pod } from '../../machinery/types.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { AlertRecord } from '../../rpc/messages/alerts.ts';
@@ -44,7 +45,11 @@ export function configSummary(settings: readonly ShownSetting[]): unknown[] {
 
 /** The credentials in the settings, for the scrubber. */
 export function configSecrets({ alerts, openId, backup }: Partial<ClusterPart>): string[] {
-  const ofReceivers = (alerts?.receivers ?? []).map(({ url = '', token, chat }) => {
+  const receivers: Partial<ReceiverConfig>[] = [
+    ...(alerts?.receivers ?? []),
+    ...(alerts?.heartbeat?.url ? [alerts.heartbeat] : []),
+  ];
+  const ofReceivers = receivers.map(({ url = '', token, chat }) => {
     const { hostname = '', pathname, search, password } = URL.parse(url) ?? {};
     // Some services put the credential into the host name. An IP address may be that of a node.
     return [token, chat, pathname, search, password, isIP(hostname) ? '' : hostname];
@@ -57,7 +62,7 @@ export const statusSummary = (status: unknown): unknown =>
   pick(
     status,
     `{nodeName,witness,pid,agentPid,apiPort,revision,removed,message,notServing,servedBy,overlaps,fillingUp,idleManifests}
-    stateHash.index disk.* parts.{name,ageMs,ageMsMax} setAside.{loop,key,untilMs} sharedAddress.*
+    noQuorum.* stateHash.index disk.* parts.{name,ageMs,ageMsMax} setAside.{loop,key,untilMs} sharedAddress.*
     consensus.{id,role,term,leader,committed,applied,firstIndex,lastIndex} consensus.membership.* consensus.progress.*.{match,active}
     backups.{nextMs,isOverdue} backups.last.{name,nodeName,savedMs,bytes} backups.makers.{nodeName,everyMs,sinceMs}
     backups.makers.problem.{message,atMs} backups.overdueVolumes.{claim,nodeName,savedMs,isUnconfigured}

@@ -5,6 +5,8 @@ export type CliErrorCode =
   | 'Usage'
   | 'NotRoot'
   | 'DaemonNotRunning'
+  /** Its process runs, but does not listen yet. */
+  | 'DaemonStarting'
   /** This node is a worker, and there is no kubeconfig. */
   | 'NeedsControlPlane'
   /** No kubeconfig points to a cluster. */

@@ -1,18 +1,24 @@
 /** Alerts: the leader evaluates rules (rules.ts), records problems that persist, and notifies the configured receivers. */
 import type { Api, Explain } from '../../api/types.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import { cutText } from '../../lib/cut-text.ts';
+import { holdsState } from '../../records/cluster-records.ts';
+import { membersIn } from '../../records/recorded-members.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
-import type { Handlers } from '../../rpc/table.ts';
+import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { manifestStatus } from '../gitops/index.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import type { HealthTable } from '../membership/health-table.ts';
 import type { PartContext } from '../part.ts';
+import { readStateFile, writeStateFile } from '../quorum/index.ts';
+import type { QuorumMonitor } from '../quorum/node.ts';
 import type { SettingsWatcher } from '../settings/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { Facts } from './facts.ts';
 import { AlertReconciler } from './leader.ts';
-import { type ReceiverIo, receiversOf } from './receivers.ts';
+import { QuorumNotifier } from './quorum-notifier.ts';
+import { heartbeatOf, type ReceiverIo, receiversOf } from './receivers.ts';
 import { alertsIn } from './record.ts';
 
 export { fillingText, fillingUp } from './filling-up.ts';
@@ -31,9 +37,11 @@ interface Needs extends PartContext, AlertsPlatform {
   health: HealthTable;
   explain: Explain;
   shared: SettingsWatcher;
+  quorum: QuorumMonitor;
+  remote: (peer: string) => RpcClient;
 }
 
-export function alertsPart(node: Needs): { handlers: Handlers<'GET /alerts'> } {
+export function alertsPart(node: Needs) {
   const { config, state, encryption, api, administration, health, explain, shared, clock, logger } = node;
   const manifests = () => manifestStatus(encryption.store.local);
   const facts = new Facts({ store: state.local, api, members: () => administration.list(), health, manifests, clock });
@@ -45,11 +53,50 @@ export function alertsPart(node: Needs): { handlers: Handlers<'GET /alerts'> } {
       check: () => facts.check(),
       explain: (alert, signal) => explained(alert, explain, api, signal),
       receivers: () => receiversOf(shared.now.alerts.receivers, node.receiverIo),
+      heartbeat: () => heartbeatOf(shared.now.alerts.heartbeat, node.receiverIo),
       clock,
       logger: logger.child({ part: 'alerts' }),
     }),
   );
-  return { handlers: { 'GET /alerts': async () => alertsIn(state.local) } };
+
+  const notifier = node.run(quorumNotifier(node));
+  const alerts = async () => {
+    await node.quorum.check();
+    return notifier.report(alertsIn(state.local));
+  };
+  const handlers: Handlers<'GET /alerts' | 'GET /cluster/quorum-alert'> = {
+    'GET /alerts': alerts,
+    'GET /cluster/quorum-alert': async () => ({ alert: notifier.alert }),
+  };
+  return { alerts, handlers };
+}
+
+/** A survivor that takes longer counts as having sent nothing. */
+const survivorTimeoutMs = 3_000;
+
+function quorumNotifier(node: Needs): QuorumNotifier {
+  const { config, identity, paths, state, health, shared, quorum, remote, host, clock, logger } = node;
+  const survivors = () =>
+    membersIn(state.local)
+      .filter((member) => member.id !== identity.id && holdsState(member) && health.get(member.nodeName)?.verdict === 'alive')
+      .map(({ id, nodeName }) => ({
+        nodeName,
+        async alert(signal: AbortSignal) {
+          const limited = timeoutSignal(clock, survivorTimeoutMs, signal);
+          return (await remote(id).call('GET /cluster/quorum-alert', undefined, limited)).alert;
+        },
+      }));
+
+  return new QuorumNotifier({
+    nodeName: config.nodeName,
+    loss: () => quorum.loss,
+    survivors,
+    receivers: () => receiversOf(shared.now.alerts.receivers, node.receiverIo),
+    saved: readStateFile(host.files, paths.quorumAlertFile),
+    save: (alert) => writeStateFile(host.files, paths.quorumAlertFile, alert, logger),
+    clock: host.alignedClock,
+    logger: logger.child({ part: 'alerts' }),
+  });
 }
 
 const textMax = 400;

@@ -3,12 +3,12 @@ import type { Clock } from '../../lib/clock.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { watchRecords } from '../../records/watch-records.ts';
-import type { Alert, Waiting } from '../../rpc/messages/alerts.ts';
+import type { Alert, AlertRecord, Waiting } from '../../rpc/messages/alerts.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
 import { AlertTracker, type Findings, unsentAlerts, withDelivered } from './plan.ts';
 import { isNewlyCutOff, nodePrefix } from './pod-network-rules.ts';
-import type { NamedReceiver } from './receivers.ts';
+import type { NamedReceiver, Ping } from './receivers.ts';
 import { alertsIn, writeAlerts } from './record.ts';
 
 export interface AlertReconcilerOptions {
@@ -20,6 +20,7 @@ export interface AlertReconcilerOptions {
   explain: (alert: Alert, signal: AbortSignal) => Promise<Alert>;
   /** Called each round. */
   receivers: () => readonly NamedReceiver[];
+  heartbeat?: () => Ping | undefined;
   clock: Clock;
   logger: Logger;
 }
@@ -38,6 +39,7 @@ export class AlertReconciler extends Reconciler {
   readonly #options: AlertReconcilerOptions;
   #ledger: AlertTracker | undefined;
   readonly #problems = new Map<string, string>();
+  #heartbeat: AlertRecord['heartbeat'];
 
   constructor(options: AlertReconcilerOptions) {
     const { store, clock, logger } = options;
@@ -73,6 +75,27 @@ export class AlertReconciler extends Reconciler {
     if (!(await this.#write(alerts, ledger.waiting, signal))) return;
     this.#ledger = ledger;
     for (const receiver of this.#options.receivers()) await this.#notify(receiver, signal);
+    await this.#ping(signal);
+  }
+
+  /** It ends a round, so a heartbeat proves that there is a quorum and that the rules are evaluated. */
+  async #ping(signal: AbortSignal): Promise<void> {
+    const { store, heartbeat, logger } = this.#options;
+    const ping = heartbeat?.();
+    if (!ping && !this.#heartbeat) return;
+
+    try {
+      await ping?.(signal);
+      this.#heartbeat = ping && {};
+    } catch (error) {
+      if (signal.aborted) return;
+      const problem = errorMessage(error);
+      if (this.#heartbeat?.problem !== problem) logger.warn({ problem }, 'failed to ping the heartbeat URL; retrying');
+      this.#heartbeat = { problem };
+    }
+
+    const { alerts, waiting } = alertsIn(store);
+    await this.#write(alerts, waiting, signal);
   }
 
   async #notify({ name, oneByOne, check, send }: NamedReceiver, signal: AbortSignal): Promise<void> {
@@ -100,6 +123,13 @@ export class AlertReconciler extends Reconciler {
   #write(alerts: readonly Alert[], waiting: readonly Waiting[] = [], signal: AbortSignal): Promise<boolean> {
     const { store, nodeName, receivers } = this.#options;
     const deliveries = receivers().map(({ name }) => ({ name, problem: this.#problems.get(name) }));
-    return writeAlerts(store, { alerts: [...alerts], waiting: [...waiting], receivers: deliveries, by: nodeName }, signal);
+    const record = {
+      alerts: [...alerts],
+      waiting: [...waiting],
+      receivers: deliveries,
+      heartbeat: this.#heartbeat,
+      by: nodeName,
+    };
+    return writeAlerts(store, record, signal);
   }
 }

@@ -13,6 +13,8 @@ export interface Receiver {
 }
 
 export interface Message {
+  /** Default: POST. */
+  method?: 'GET';
   url: string;
   headers: Record<string, string>;
   body: string;

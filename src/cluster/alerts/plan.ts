@@ -10,9 +10,9 @@ interface Now {
 }
 
 /** A problem that recurs within this time is not resolved. */
-const quietMs = 2 * 60_000;
+export const quietMs = 2 * 60_000;
 /** How long resolved alerts are shown. */
-const shownMs = 24 * 3_600_000;
+export const shownMs = 24 * 3_600_000;
 /** The limit on alerts per area. Further problems fire when others resolve; the oldest resolved alerts are dropped. */
 const alertsMax = 100;
 /** The limit on stored pending alerts. A new leader does not know how long the others have been pending. */

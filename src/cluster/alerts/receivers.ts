@@ -2,7 +2,7 @@
 import { unescape as decoded } from 'node:querystring';
 import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
-import type { ReceiverConfig } from '../../machinery/settings/alert-receivers.ts';
+import type { HeartbeatConfig, ReceiverConfig } from '../../machinery/settings/alert-receivers.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
 import { isSentOneByOne, type Message, messageOf, type Receiver } from './messages.ts';
 
@@ -41,6 +41,20 @@ export function receiversOf(configured: readonly ReceiverConfig[], io: ReceiverI
       },
     };
   });
+}
+
+/** Rejects with NodeError 'AlertNotSent', whose message has no secret. */
+export type Ping = (signal: AbortSignal) => Promise<void>;
+
+/** Undefined unless a URL is configured. */
+export function heartbeatOf(config: HeartbeatConfig, io: ReceiverIo): Ping | undefined {
+  if (config.url === undefined && config.urlFile === undefined) return undefined;
+  return async (signal) => {
+    const receiver = await withSecrets({ type: 'webhook', ...config }, io);
+    await io.post({ method: 'GET', url: receiver.url, headers: {}, body: '' }, signal).catch((error: unknown) => {
+      throw new NodeError('AlertNotSent', withoutSecrets(errorMessage(error), receiver));
+    });
+  };
 }
 
 export async function withSecrets(config: ReceiverConfig, io: ReceiverIo): Promise<Receiver> {

@@ -3,7 +3,7 @@
 import { ClusterKeyFile } from '../../data-dir/cluster-key-file.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { delay } from '../../lib/clock.ts';
+import { delay, timeoutSignal } from '../../lib/clock.ts';
 import { randomUuid } from '../../lib/random.ts';
 import {
   type CaRecord,
@@ -27,6 +27,8 @@ import { openClusterKey } from './join/cluster-key.ts';
 import type { OwnMembership } from './node.ts';
 
 const retryMs = 100;
+/** How long the first node waits for the latest state when it restarts. */
+const quorumWaitMs = 5_000;
 
 /** What a node must know of its cluster before it may serve. */
 export interface OpenedCluster {
@@ -68,7 +70,12 @@ async function bootstrapCluster(
   self: MemberRecord,
   signal: AbortSignal,
 ): Promise<Encryption | undefined> {
-  await barrierUntilReady(store, clock, signal);
+  await untilSuccess(clock, signal, () =>
+    store.barrier(timeoutSignal(clock, quorumWaitMs, signal)).catch((error: unknown) => {
+      // Once the cluster exists, this node starts without a quorum like any other.
+      if (signal.aborted || !store.get(settingsKey)) throw error;
+    }),
+  );
   if (store.get(settingsKey)) return undefined;
   const ca = await createCa(host, 'kontiki-ca');
   const settings: SettingsRecord = { clusterId: randomUuid(host.random), ...config.cluster };

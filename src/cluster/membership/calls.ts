@@ -3,12 +3,14 @@
 import type { Api } from '../../api/types.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { hostPort } from '../../lib/addresses.ts';
+import type { QuorumLoss } from '../../machinery/quorum-loss.ts';
 import { required } from '../../rpc/authorize.ts';
-import type { JoinOffer, TokenRequest } from '../../rpc/messages/membership.ts';
+import type { JoinOffer, MemberView, TokenRequest } from '../../rpc/messages/membership.ts';
 import type { StolenNodeReport } from '../../rpc/messages/pki.ts';
 import type { SettingsUpdate } from '../../rpc/messages/settings.ts';
 import type { Handlers } from '../../rpc/table.ts';
 import type { PartContext } from '../part.ts';
+import type { QuorumMonitor } from '../quorum/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import type { MemberAdministration } from './administration.ts';
 import type { OpenedCluster } from './bootstrap.ts';
@@ -23,6 +25,7 @@ const tokenTtlMs = 3_600_000;
 interface Needs {
   api: Api;
   state: StateReplica;
+  quorum: QuorumMonitor;
   opened: OpenedCluster;
   membership: OwnMembership;
   administration: MemberAdministration;
@@ -39,6 +42,16 @@ export async function joinOffer(
   return { address: hostPort(config.nodeExternalIp ?? config.nodeIp, config.peer.port), token };
 }
 
+function withQuorumLoss(members: MemberView[], noQuorum: QuorumLoss | undefined): MemberView[] {
+  if (!noQuorum) return members;
+  return members.map((member) => ({
+    ...member,
+    // A learner remembers its last leader.
+    ...(member.role === 'leader' && { role: 'voter' }),
+    ...(member.name === noQuorum.nodeName && { noQuorum }),
+  }));
+}
+
 export function membershipCallsPart(node: PartContext & Needs) {
   const { config, api, state, administration, shared, removeStolen, host, clock } = node;
   const { joinService, inviter, questions: asks } = node.membership;
@@ -47,7 +60,7 @@ export function membershipCallsPart(node: PartContext & Needs) {
   const applied = () => state.local.applied.index;
   const handlers = {
     ...clusterRoutes({ store, applied, asks, ca, settings: () => shared.news(), client: api.client, host, clock }),
-    'GET /members': () => administration.list(),
+    'GET /members': async () => withQuorumLoss(await administration.list(), await node.quorum.check()),
     'POST /members/remove': async ({ name, force, stolen, sinceMs, abandonReplicas }, signal) => {
       if (stolen === true) return removeStolen(required(name, 'name'), sinceMs, signal);
       const options = { abandonReplicas: abandonReplicas === true };

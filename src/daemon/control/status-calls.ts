@@ -1,13 +1,14 @@
 /** The RPCs that report on a control-plane node and explain its cluster. */
 
 import type { Api, Explain } from '../../api/types.ts';
-import { alertsIn, fillingText, fillingUp } from '../../cluster/alerts/index.ts';
+import { fillingText, fillingUp } from '../../cluster/alerts/index.ts';
 import { backupReport } from '../../cluster/backup/index.ts';
 import { manifestStatus } from '../../cluster/gitops/index.ts';
 import type { OpenedCluster } from '../../cluster/membership/bootstrap.ts';
 import { rangeProblems } from '../../cluster/membership/index.ts';
 import type { PartContext } from '../../cluster/part.ts';
 import { rotationProgress } from '../../cluster/pki/index.ts';
+import type { QuorumMonitor } from '../../cluster/quorum/node.ts';
 import type { SettingsWatcher } from '../../cluster/settings/node.ts';
 import type { StateReplica } from '../../cluster/state/state-replica.ts';
 import { upgradeReport } from '../../cluster/upgrade/index.ts';
@@ -23,6 +24,8 @@ interface Needs {
   pid: number;
   opened: OpenedCluster;
   state: StateReplica;
+  quorum: QuorumMonitor;
+  alerts: () => Promise<ResponseOf<'GET /alerts'>>;
   disk: DiskSpace;
   api: Api;
   parts: () => WatchedPart[];
@@ -39,6 +42,7 @@ export function statusCallsPart(node: PartContext & Needs) {
   const { local } = state;
   const handlers = {
     'GET /status': async () => ({
+      noQuorum: await node.quorum.check(),
       nodeName: config.nodeName,
       pid: node.pid,
       agentPid: agent.pid,
@@ -54,7 +58,7 @@ export function statusCallsPart(node: PartContext & Needs) {
       setAside: quarantinedKeys(local, clock).map(({ loop, key, untilMs }) => ({ loop, key, untilMs })),
       backups: await backupReport(local, api.client(), clock),
       fillingUp: (await fillingUp(api.client(), clock)).map(fillingText),
-      alerts: alertsIn(local),
+      alerts: await node.alerts(),
       manifests: manifestStatus(encryption.store.local),
       upgrade: upgradeReport(local),
       sharedAddress: vipStatus(state, shared, node.addressProblem()),

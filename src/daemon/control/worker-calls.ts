@@ -4,6 +4,7 @@ import { type BackupScheduler, backupSettings } from '../../cluster/backup/index
 import { type GitopsPlatform, scanDirectory } from '../../cluster/gitops/index.ts';
 import { rangeProblems } from '../../cluster/membership/index.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
+import type { QuorumMonitor } from '../../cluster/quorum/node.ts';
 import { workerReport } from '../../cluster/settings/index.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { Host } from '../../host/host.ts';
@@ -28,6 +29,7 @@ export interface WorkerRoutesOptions {
   pid: number;
   relay: ClusterRelay;
   peer: PeerThread;
+  quorum: QuorumMonitor;
   agent: AgentHandle;
   parts: () => WatchedPart[];
   members: () => Member[];
@@ -45,6 +47,7 @@ export function workerRoutes({
   pid,
   relay,
   peer,
+  quorum,
   agent,
   parts,
   members,
@@ -82,6 +85,7 @@ export function workerRoutes({
       const upgrade = ordered?.upgrade;
       const idleManifests = manifests?.files.size ?? 0;
       return {
+        noQuorum: await quorum.check(),
         nodeName: config.nodeName,
         pid,
         agentPid: agent.pid,

@@ -6,6 +6,7 @@ import { memberSearch } from '../../cluster/membership/rejoin/member-search.ts';
 import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
 import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
 import { Reconciler } from '../../cluster/part.ts';
+import { QuorumMonitor } from '../../cluster/quorum/node.ts';
 import { pollingChannel } from '../../cluster/upgrade/channels.ts';
 import type { Program } from '../../cluster/upgrade/linux/own-program.ts';
 import { NodeUpgrade } from '../../cluster/upgrade/node.ts';
@@ -21,6 +22,7 @@ import { version } from '../../lib/version.ts';
 import { readOffered } from '../../peer/log/snapshot-head.ts';
 import { createPeer, type Peer, type RaftOptions } from '../../peer/peer.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
+import { quorumContact } from '../../peer/quorum-contact.ts';
 import { readAck } from '../../peer/voter-relay.ts';
 import { type AskPeer, decodeAnswer, encodeQuestion, readQuestion } from '../../rpc/questions.ts';
 import type { RpcClient } from '../../rpc/table.ts';
@@ -218,7 +220,14 @@ export function addressPart({ options, host, logger, run, restart }: Node): void
   run(new AddressWatch({ network: host.network, address, device, onMoved, clock: host.alignedClock, logger }));
 }
 
-export async function controlPart({ paths, identity, transport, peer, remote, pid, host, logger, defer }: Node): Promise<void> {
+export function quorumPart(node: Node) {
+  const { peer, transport } = node;
+  const contact = async () => quorumContact(peer.gossip, transport.connected(), peer.consensus().status());
+  return { quorum: node.run(new QuorumMonitor(node, contact)) };
+}
+
+export async function controlPart(node: Node & { quorum: QuorumMonitor }): Promise<void> {
+  const { paths, identity, transport, peer, remote, quorum, pid, host, logger, defer } = node;
   const control = await serveControl({
     host,
     path: paths.controlSocket,
@@ -229,6 +238,7 @@ export async function controlPart({ paths, identity, transport, peer, remote, pi
         : undefined;
       const upgrade = (await report?.catch(() => undefined))?.upgrade;
       return {
+        noQuorum: await quorum.check(),
         nodeName: identity.nodeName,
         pid,
         witness: true,

@@ -8,6 +8,7 @@ import {
   memoryPart,
   peerPart,
   questionsPart,
+  quorumPart,
   removalPart,
   upgradePart,
   type WitnessContext,
@@ -21,6 +22,7 @@ export const witness = new Role<WitnessContext, WitnessLater>()
   .add(removalPart)
   .add(memberSearchPart)
   .add(addressPart)
+  .add(quorumPart)
   .add(controlPart)
   .add(upgradePart)
   .add(memoryPart);

@@ -46,6 +46,8 @@ export interface WatchOptions extends ListOptions {
 }
 
 export interface GetOptions {
+  /** As in ListOptions. */
+  resourceVersion?: string;
   namespace?: string;
   /** 'scale', for example. */
   subresource?: string;

@@ -107,8 +107,8 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
   const ask = <T>(what: HttpRequest) => connection.askJson({ ...what, signal: what.signal ?? options.signal }) as Promise<T>;
 
   return {
-    get: (resource, name, { namespace, subresource, signal } = {}) =>
-      ask({ method: 'GET', path: pathOf(resource, namespace, name, subresource), signal }),
+    get: (resource, name, { namespace, subresource, resourceVersion, signal } = {}) =>
+      ask({ method: 'GET', path: pathOf(resource, namespace, name, subresource), query: { resourceVersion }, signal }),
 
     async list<T extends KubeObject>(resource: Resource<T>, options: ListOptions = {}): Promise<List<T>> {
       const answer = await ask<{ metadata?: { resourceVersion?: string }; items?: T[] | null }>({

@@ -1,4 +1,4 @@
-/** Checks `alerts.receivers`. Pure. */
+/** Checks `alerts.receivers` and `alerts.heartbeat`. Pure. */
 import type { Problem } from './schema-check.ts';
 
 export type ReceiverType = 'webhook' | 'ntfy' | 'slack' | 'discord' | 'telegram';
@@ -11,6 +11,14 @@ export interface ReceiverConfig {
   token?: string;
   tokenFile?: string;
   chat?: string;
+}
+
+export type HeartbeatConfig = Pick<ReceiverConfig, 'url' | 'urlFile'>;
+
+export function heartbeatProblems({ url, urlFile }: HeartbeatConfig): Problem[] {
+  if (url === undefined) return [];
+  if (urlFile !== undefined) return [{ path: 'alerts.heartbeat', text: 'sets both url and urlFile: set only one' }];
+  return URL.canParse(url) ? [] : [{ path: 'alerts.heartbeat.url', text: 'is not a valid URL' }];
 }
 
 export function receiverProblems(receivers: readonly ReceiverConfig[]): Problem[] {

@@ -6,7 +6,7 @@
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import { AddressPool, isPoolRange } from '../network/address-pool.ts';
 import type { ClusterSettings } from '../types.ts';
-import { type ReceiverConfig, receiverProblems } from './alert-receivers.ts';
+import { type HeartbeatConfig, heartbeatProblems, type ReceiverConfig, receiverProblems } from './alert-receivers.ts';
 import { type RepositoryConfig, repositoryProblems } from './repositories.ts';
 import { checkSchema, type JsonSchema, type Problem } from './schema-check.ts';
 
@@ -49,7 +49,7 @@ export const settingsSchema: JsonSchema & { properties: Record<string, JsonSchem
 
 /** The fields that the rules below read from schema-valid sections. */
 export interface RuledSettings {
-  alerts: { receivers: readonly ReceiverConfig[] };
+  alerts: { receivers: readonly ReceiverConfig[]; heartbeat: HeartbeatConfig };
   api: { sharedAddress?: string };
   backup: { s3: { accessKeyId?: string; secretAccessKey?: string } };
   loadBalancer: { addresses: readonly string[] };
@@ -68,6 +68,7 @@ export function checkSettings(spec: unknown): { value: unknown; problems: Proble
 export function ruleProblems({ alerts, api, backup, loadBalancer, manifests, openId, scheduler }: RuledSettings): Problem[] {
   const problems = [
     ...receiverProblems(alerts.receivers),
+    ...heartbeatProblems(alerts.heartbeat),
     ...accountProblems(backup.s3),
     ...repositoryProblems(manifests.repositories),
   ];

@@ -1,4 +1,5 @@
 /** Messages about alerts. */
+import type { QuorumLoss } from '../../machinery/quorum-loss.ts';
 
 /** A current problem. */
 export interface Problem {
@@ -39,6 +40,13 @@ export interface AlertRecord {
   waiting?: Waiting[];
   /** The leader's receivers, without their secrets, and their delivery errors. */
   receivers: { name: string; problem?: string }[];
+  /** Set if a heartbeat URL is configured. */
+  heartbeat?: { problem?: string };
   /** The leader. */
   by: string;
+}
+
+/** The record as one node has it, with that node's QuorumLost alert. */
+export interface AlertReport extends AlertRecord {
+  noQuorum?: QuorumLoss;
 }

@@ -1,6 +1,7 @@
 /** Messages about members, join tokens, and what a worker learns of its cluster. */
 
 import type { PodPath } from '../../machinery/network/pod-paths.ts';
+import type { QuorumLoss } from '../../machinery/quorum-loss.ts';
 import type { CaRecord, MemberRecord, SettingsRecord, Wanted } from '../../records/cluster-records.ts';
 import type { SettingsUpdate } from './settings.ts';
 import type { UpgradeSpec } from './upgrade.ts';
@@ -75,6 +76,8 @@ export interface MemberView extends MemberPaths {
   incarnation: number | null;
   /** From its Node or its heartbeats; null while unknown. */
   version: string | null;
+  /** Only in the entry of the node that responds. */
+  noQuorum?: QuorumLoss;
 }
 
 export interface TokenView {

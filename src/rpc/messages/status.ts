@@ -2,6 +2,7 @@
 import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { DiskState } from '../../data-dir/disk-space.ts';
 import type { WatchedPart } from '../../lib/watchdog.ts';
+import type { QuorumLoss } from '../../machinery/quorum-loss.ts';
 import type { AddressProblem } from '../../machinery/settings/address-problem.ts';
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { AlertRecord } from './alerts.ts';
@@ -11,6 +12,7 @@ import type { RotationProgress } from './pki.ts';
 
 /** Which fields are set depends on the node's role and release. */
 export interface DaemonStatus {
+  noQuorum?: QuorumLoss;
   nodeName: string;
   pid: number;
   agentPid?: number;

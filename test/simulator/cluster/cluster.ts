@@ -1,4 +1,6 @@
 /** The nodes of one run, and the workstation from which users and operators reach them. */
+
+import type { Message } from '../../../src/cluster/alerts/messages.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { witnessClient } from '../../../src/daemon/witness/calls.ts';
 import { delay, timeoutSignal } from '../../../src/lib/clock.ts';
@@ -35,6 +37,8 @@ export class SimCluster {
   readonly nodes: SimNode[] = [];
   /** Runs all actions and checks. No fault reaches it. */
   readonly user: SimProcess;
+  /** What the nodes have sent to alert receivers and the heartbeat URL. No fault reaches these. */
+  readonly notifications: Message[] = [];
   readonly #clients = new Map<SimNode, HttpClient>();
 
   constructor(world: World) {

@@ -50,6 +50,7 @@ export function simulatedPlatform(cluster: SimCluster, daemon: SimProcess, progr
     openBinaries: (directory) => new BinaryStore(directory, host.clock),
     createBackupRunner: () => ({ run: (task, content) => runTask(task, content ?? Readable.from([])) as never }),
     createVipAssigner: () => cluster.vip.assigner(daemon),
+    receiverIo: { ...real.receiverIo, post: async (message) => void cluster.notifications.push(message) },
     limitHeapGrowth: () => undefined,
   };
 }

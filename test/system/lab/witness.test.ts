@@ -118,6 +118,32 @@ test('entries that only the witness and a lost node have are not lost', async ()
   await lab.startPeer(String(leader));
 });
 
+test('without a quorum, the commands name it on the witness, and on a node that starts alone', async () => {
+  async function namesLostQuorum(peer: number, unreachable: string[]): Promise<void> {
+    const run = async (...words: string[]) =>
+      JSON.parse((await execute('./kontiki', [...words, '-o', 'json', '--config', configOf(peer)])).stdout);
+    await lab.eventually('the lost quorum', async () => {
+      assert.equal((await run('status')).noQuorum?.unreachable, unreachable);
+      return true;
+    });
+
+    assert.is((await run('alert', 'list')).alerts[0].name, 'QuorumLost');
+    assert.is((await run('why', 'cluster')).state, 'no quorum');
+    assert.equal((await run('member', 'list'))[peer - 1].noQuorum.unreachable, unreachable);
+    assert.is((await run('doctor'))[0].about, 'quorum');
+  }
+
+  for (const peer of ['1', '2']) await lab.dev('kill', peer);
+  await namesLostQuorum(witness, ['peer-1', 'peer-2']);
+
+  await lab.dev('kill', String(witness));
+  await lab.startPeer('1');
+  await namesLostQuorum(1, ['peer-2', 'peer-3']);
+
+  for (const peer of ['2', String(witness)]) await lab.startPeer(peer);
+  await lab.createConfigMap('quorum-is-back', 1);
+});
+
 test(`it takes less than ${memoryMbMax} MB of memory`, async () => {
   const pid = pidOf(peerOf(lab.state, String(witness)));
   // A short-lived helper may end between the list and the reading.

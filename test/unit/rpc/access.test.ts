@@ -32,6 +32,7 @@ GET /cluster/backups            yes  -       -    yes  yes  yes  yes
 GET /cluster/facts              -    -       -    yes  yes  yes  -
 GET /cluster/members            yes  -       -    own  own  yes  yes
 GET /manifests/prune            yes  refuse  yes  yes  -    yes  -
+GET /cluster/quorum-alert       yes  -       -    yes  -    yes  -
 GET /members                    yes  relay   yes  yes  yes  yes  yes
 GET /past/files                 yes  -       -    yes  -    yes  -
 GET /rotation                   yes  refuse  yes  yes  -    yes  -

@@ -17,7 +17,7 @@ const answerBytesMax = 16 << 10;
 const reasonMax = 200;
 
 /** Rejects with NodeError 'AlertNotSent' or the connection error. */
-export async function postMessage({ url, headers, body }: Message, signal: AbortSignal): Promise<void> {
+export async function postMessage({ method, url, headers, body }: Message, signal: AbortSignal): Promise<void> {
   // Loaded only when there is something to send.
   const { openDispatcher } = await import('../../../agent/images/registry/dispatcher.ts');
   trustSystemCas();
@@ -29,7 +29,14 @@ export async function postMessage({ url, headers, body }: Message, signal: Abort
     let sent = withCredentials(headers, at);
     for (let redirects = 0; ; redirects++) {
       const path = `${at.pathname}${at.search}`;
-      const answer = await dispatcher.request({ origin: at.origin, path, method: 'POST', headers: sent, body, signal: limited });
+      const answer = await dispatcher.request({
+        origin: at.origin,
+        path,
+        method: method ?? 'POST',
+        headers: sent,
+        body,
+        signal: limited,
+      });
       const text = (await readUpTo(answer.body, answerBytesMax)).toString();
       if (answer.statusCode < 300) return;
       const next = redirectTarget(answer, at);

@@ -67,6 +67,7 @@ test('a worker reports its status while the nodes that it queries fail one after
     peer: { call: async () => ({ by: undefined, term: 1, leader: undefined }) },
     host: linuxHost(),
     gitops: linuxGitops(linuxHost().clock),
+    quorum: { check: async () => undefined },
     agent: {},
     parts: () => [],
     members: () => [],

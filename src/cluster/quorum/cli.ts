@@ -1,0 +1,2 @@
+/** What the CLI may import from here. */
+export { localMembers, readQuorumRecord } from './record.ts';

@@ -1,0 +1,21 @@
+/** Answers of a node that has no contact with a quorum. Pure. */
+import { type QuorumLoss, quorumCause, quorumFix, quorumLossText, stateAgeText } from '../machinery/quorum-loss.ts';
+import type { Explanation } from './explanation.ts';
+
+export const noQuorumState = 'no quorum';
+
+/** Puts the lost quorum before an answer from the local state. */
+export function withQuorumFirst<T extends Explanation & { text: string }>(answer: T, loss: QuorumLoss, nowMs: number) {
+  return {
+    noQuorum: loss,
+    ...answer,
+    why: [quorumCause(loss), stateAgeText(loss, nowMs), ...answer.why],
+    cures: [quorumFix, ...answer.cures],
+    text: quorumLossText(loss, nowMs) + answer.text,
+  };
+}
+
+/** For a question that the local state cannot answer. */
+export function unanswered(about: string, reason: string) {
+  return { about, state: noQuorumState, label: noQuorumState, why: [reason], cures: [], decisions: [], text: `${reason}\n` };
+}

@@ -1,0 +1,43 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { configSecrets } from '../../../../src/cli/support/summaries.ts';
+import { receiverIo } from '../../../../src/cluster/alerts/linux/index.ts';
+import { heartbeatOf } from '../../../../src/cluster/alerts/receivers.ts';
+import { errorMessage } from '../../../../src/lib/errors.ts';
+import { checkSettings } from '../../../../src/machinery/settings/cluster-settings.ts';
+import { withoutSecrets } from '../../../../src/machinery/settings/redaction.ts';
+
+test('a heartbeat is a GET, and its error does not reveal the URL', async () => {
+  const requests: string[] = [];
+  await using server = createServer(({ method, url }, response) => {
+    requests.push(`${method} ${url}`);
+    response.writeHead(requests.length === 1 ? 200 : 404).end(url);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const ping = heartbeatOf({ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/SECRET` }, receiverIo)!;
+  const { signal } = new AbortController();
+
+  await ping(signal);
+  assert.equal(requests, ['GET /SECRET']);
+
+  const problem = String(await ping(signal).catch(errorMessage));
+  assert.match(problem, '404');
+  assert.not.match(problem, 'SECRET');
+});
+
+test('the URL is redacted in settings and support bundles', () => {
+  const alerts = { receivers: [], heartbeat: { url: 'https://monitor.example/SECRET' } };
+  assert.not.match(JSON.stringify(withoutSecrets(alerts, 'alerts')), 'SECRET');
+  assert.ok(configSecrets({ alerts }).includes('/SECRET'));
+});
+
+test('invalid settings are refused', () => {
+  const refused = (heartbeat: object) => checkSettings({ alerts: { heartbeat } }).problems.map(({ path }) => path);
+  assert.equal(refused({ url: 'https://a.example/', urlFile: '/url' }), ['alerts.heartbeat']);
+  assert.equal(refused({ url: 'https://[' }), ['alerts.heartbeat.url']);
+});
+
+test.run();
