@@ -177,6 +177,7 @@ export function agentOf(basis: AgentContext, stopping: AbortController, composed
       await server.close();
       await imageListener?.close();
       await leaseWatch?.stop();
+      networking.contact.stop();
       await imageCollector?.stop();
       leaseGate.stop();
       await ports.stop();

@@ -12,6 +12,7 @@ import { sameJson } from '../machinery/same-json.ts';
 import type { Pod, Service } from '../machinery/types.ts';
 import type { ControllerContext } from './context.ts';
 import { isFinished } from './pod-state.ts';
+import { onReachabilityChange } from './unreachable-pods.ts';
 
 export interface Backend {
   pod: Pod;
@@ -97,15 +98,17 @@ export function watchServiceBackends(context: ControllerContext, queue: WorkQueu
   const { services, pods } = context;
   const servicesOf = selectorsIn(services, selectorOf);
   services.onChange(({ object }) => queue.add(keyOf(object)));
+  const enqueueServicesOf = (pod: Pod) => {
+    for (const service of servicesOf(pod)) {
+      const selector = selectorOf(service);
+      if (selector && matches(selector, pod.metadata.labels)) queue.add(keyOf(service));
+    }
+  };
   pods.onChange(({ type, object, previous }) => {
     if (type === 'updated' && previous && sameJson(relevant(object), relevant(previous))) return;
-    for (const pod of previous ? [object, previous] : [object]) {
-      for (const service of servicesOf(pod)) {
-        const selector = selectorOf(service);
-        if (selector && matches(selector, pod.metadata.labels)) queue.add(keyOf(service));
-      }
-    }
+    for (const pod of previous ? [object, previous] : [object]) enqueueServicesOf(pod);
   });
+  onReachabilityChange(context, enqueueServicesOf);
 }
 
 function relevant(pod: Pod) {

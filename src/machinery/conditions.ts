@@ -51,3 +51,8 @@ export function isConditionTrue(object: WithConditions<Pick<Condition, 'type' | 
 export function isReady(object: WithConditions<Pick<Condition, 'type' | 'status'>>): boolean {
   return isConditionTrue(object, 'Ready');
 }
+
+/** The node's agent no longer reports. One that reports its node as not ready still reports the state of its pods. */
+export function isUnreachable(node: WithConditions<Pick<Condition, 'type' | 'status'>>): boolean {
+  return conditionOf(node, 'Ready')?.status === 'Unknown';
+}

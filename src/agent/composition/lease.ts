@@ -1,4 +1,4 @@
-/** Stops pods and releases addresses when this node loses contact with the quorum. */
+/** Fences pods and notifies the data path when this node loses contact with the quorum. */
 import { existsSync } from 'node:fs';
 import type { Sockets } from '../../host/host.ts';
 import { linuxSockets } from '../../host/linux/sockets.ts';
@@ -28,12 +28,7 @@ export const linuxLease = ({ clock }: AgentContext): LeaseSystem => ({
   newGuard: (options) => new LeaseGuard(options),
 });
 
-export function composeLease(
-  basis: AgentContext,
-  { node }: NodeParts,
-  { announcements, localNames }: NetworkingParts,
-  system: LeaseSystem,
-) {
+export function composeLease(basis: AgentContext, { node }: NodeParts, { contact }: NetworkingParts, system: LeaseSystem) {
   const { options, events, executor, clock, aligned, logger, signal } = basis;
   const { leaseSocket, awayFile, aloneFile, dataDir, stopAfterLeaseLossMs: stopAfterMs = 0 } = options;
   const isAlone = () => aloneFile !== undefined && existsSync(aloneFile);
@@ -51,8 +46,7 @@ export function composeLease(
     aligned.setTimer(guardCheckIntervalMs, () => signal.aborted || keepLeaseGuard());
   };
   const regained = () => {
-    announcements.setLeased(true);
-    localNames.setLeased(true);
+    contact.regained();
     leaseGate.regained();
   };
   const leaseWatch =
@@ -67,8 +61,7 @@ export function composeLease(
           aligned,
           logger,
           onLeaseLost: () => {
-            announcements.setLeased(false);
-            localNames.setLeased(false);
+            contact.lost();
             leaseGate.lost();
           },
           onLeaseResumed: () => leaseGate.resumed(),

@@ -12,7 +12,6 @@ import { AddressAnnouncer } from '../network/address-announcer.ts';
 import { KernelWatch } from '../network/kernel-watch.ts';
 import { PortOwners } from '../ports/port-owners.ts';
 import { PoolAnnouncements } from '../services/pool-announcements.ts';
-import { zoneLabel } from '../services/service-proxy.ts';
 import type { AgentContext } from './agent-parts.ts';
 import type { NodeParts } from './node.ts';
 import { composeServices } from './services.ts';
@@ -23,12 +22,12 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
   const { options, client, events, executor, network, clock, aligned, random, logger, signal } = basis;
   const { nodeName, dataDir, leaseSocket } = options;
   const serviceParts = composeServices(basis, node);
-  const { services, slices, objects, hostPorts, proxy, policies, retry } = serviceParts;
-  const shared = { nodeName, services, nodes: statusUpdater.nodes, leased: leaseSocket === undefined, logger, retry };
+  const { services, slices, objects, hostPorts, proxy, policies, contact, retry } = serviceParts;
+  const shared = { nodeName, services, nodes: statusUpdater.nodes, contact, clock, logger, retry };
   const pool = new AddressPool(options.balancerAddresses);
   const announcer = new AddressAnnouncer({ executor, pool, nodeIp: options.nodeIp });
   const announcements = new PoolAnnouncements({ ...shared, pool, slices, announcer });
-  const localNames = new LocalNames({ ...shared, nodeIp: options.nodeIp, executor, events, clock, random });
+  const localNames = new LocalNames({ ...shared, nodeIp: options.nodeIp, executor, events, random });
   const dns = new ClusterDns({
     configured: options.clusterDns ?? [],
     process: {
@@ -71,7 +70,7 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
     resolvConf: options.resolvConf,
     dataDir,
     socket: join(dirname(options.agentSocket), 'ingress.sock'),
-    topology: () => ({ nodeName, zone: node().metadata.labels?.[zoneLabel] }),
+    topology: () => proxy.topology(),
     labels: () => node().metadata.labels,
     setDatagrams: (frontends) => proxy.setExtraFrontends(frontends),
     setNames: (names) => localNames.setRouted(names),
@@ -107,6 +106,7 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
   });
 
   for (const part of [proxy, ingress]) statusUpdater.onLabels(() => part.labelsChanged());
+  contact.onChange(() => contact.state === 'steady' && ingress.topologyChanged());
 
   /** Resolves once this node routes Service traffic by the EndpointSlices as of this revision. */
   const endpointsSynced = async (revision: number, signal: AbortSignal) => {
@@ -134,7 +134,6 @@ export function composeNetworking(basis: AgentContext, { statusUpdater, node, wa
   return {
     ...serviceParts,
     announcements,
-    localNames,
     dns,
     ports,
     ingress,

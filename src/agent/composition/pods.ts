@@ -35,7 +35,7 @@ export type PodParts = Awaited<ReturnType<typeof composePods>>;
 export async function composePods(
   basis: AgentContext,
   { containers, statusUpdater, node, ledger, warnNode }: NodeParts,
-  { services, slices, objects, hostPorts, policies, dns, ports, awaitEndpointSync }: NetworkingParts,
+  { services, slices, objects, hostPorts, policies, contact, dns, ports, awaitEndpointSync }: NetworkingParts,
   { kubeletDir, devices, claims }: DeviceParts,
   { localDisk, mirrors, replicaLeases, driverVolumes }: VolumeParts,
   { leaseGate, leaseGuard }: LeaseParts,
@@ -94,6 +94,7 @@ export async function composePods(
       pressure: () => pressure.conditions,
       meter,
       gate: leaseGate,
+      contact,
       leaseGuard,
       switchedOff: () => switchOff.begun,
       ...(await system.nodeFacts({ ...basis, dataDir })),

@@ -1,10 +1,12 @@
 /** Composes what decides the pod network's rules: Services, host ports and NetworkPolicies. */
+
 import { Informer } from '../../machinery/client/informer.ts';
 import { endpointSlices, services as serviceResource } from '../../machinery/resources.ts';
 import { dnsPods, dnsService, isDnsService } from '../dns/dns-service.ts';
 import { Objects } from '../pod-facts/objects.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
+import { QuorumContact } from '../quorum-contact.ts';
 import { ServiceProxy, serviceRanges } from '../services/service-proxy.ts';
 import type { AgentContext } from './agent-parts.ts';
 import type { NodeParts } from './node.ts';
@@ -23,6 +25,8 @@ export function composeServices(basis: AgentContext, node: NodeParts['node']) {
 
   const ranges = (signal: AbortSignal) => serviceRanges(client, signal);
   const proxy = new ServiceProxy({ services, slices, network, nodeName, node, logger, ranges, retry });
+  const contact = new QuorumContact(clock);
+  contact.onChange(() => proxy.contactChanged(contact.state));
   const policies = new PolicyEnforcer({
     ...basis,
     nodeName,
@@ -34,5 +38,5 @@ export function composeServices(basis: AgentContext, node: NodeParts['node']) {
     },
   });
   services.onChange(({ object }) => isDnsService(object) && policies.refresh());
-  return { services, slices, objects, hostPorts, proxy, policies, retry };
+  return { services, slices, objects, hostPorts, proxy, policies, contact, retry };
 }

@@ -157,6 +157,11 @@ export class IngressServer {
     this.#touch('routes');
   }
 
+  /** Must be called when `topology` selects other pods. */
+  topologyChanged(): void {
+    this.#touch('pods');
+  }
+
   /** Resolves once haproxy has applied or rejected everything known before this call. */
   async settled(clock: Clock, signal: AbortSignal): Promise<void> {
     const wanted = this.#touches;

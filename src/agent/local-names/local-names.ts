@@ -1,24 +1,32 @@
 /**
  * Announces this node's mDNS names, through avahi if it runs, otherwise directly. A name conflict is reported and retried later.
- * Without the lease nothing is announced, since another node takes over.
+ * Without the quorum nobody knows which nodes are alive. Several then try each name, and mDNS probing lets one of them win.
  */
+
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { CoalescingWriter } from '../../lib/coalescing-writer.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
+import { isUnreachable } from '../../machinery/conditions.ts';
+import { addressesOfNode } from '../../machinery/network/balanced-nodes.ts';
 import type { Node, Service } from '../../machinery/types.ts';
 import { localNameAnnotation } from '../../routing/local-name.ts';
 import type { Executor } from '../host/types.ts';
 import { IpTool } from '../network/ip-tool.ts';
 import { linkTo } from '../network/neighbours.ts';
 import type { PodEvents } from '../pod-facts/pod-events.ts';
+import { type QuorumContact, recoveryMs } from '../quorum-contact.ts';
 import type { NameState, Publication, Publisher } from './types.ts';
 import { type LocalName, namesOf, serviceNames } from './wanted.ts';
 
 /** Another node may still be releasing the name, so the first conflicts are not reported. */
 const againMs = [2_000, 5_000, 60_000, 600_000];
 const reportFromAttempt = 2;
+/** The retry interval while the other claimant may be a node that is about to fail, or to hand the name back. */
+const takeoverMs = 2_000;
+/** Nodes that try a name without the quorum, besides its announcer. If all of them are dead, the name is not announced. */
+const standbysMax = 7;
 const namedIndex = 'local-name';
 const requestsName = ({ metadata }: Service) => metadata.annotations?.[localNameAnnotation] !== undefined;
 
@@ -29,8 +37,7 @@ export interface LocalNamesOptions {
   nodes: Pick<Informer<Node>, 'list' | 'onChange' | 'synced'>;
   executor: Executor;
   events: PodEvents;
-  /** If false, nothing is announced until `setLeased`. */
-  leased: boolean;
+  contact: QuorumContact;
   /** Default: avahi, or the built-in responder. `onGone`: the publications have ended. */
   publisher?: (onGone: () => void) => Promise<Publisher>;
   clock: Clock;
@@ -54,15 +61,15 @@ export class LocalNames {
   readonly #writes: CoalescingWriter;
   readonly #entries = new Map<string, Entry>();
   #routed: readonly LocalName[] = [];
-  #leased: boolean;
+  /** Until then, other nodes may be recovering from an outage, and hold names as standbys (monotonic time). */
+  #handoverUntilMs = Number.NEGATIVE_INFINITY;
   #live = false;
   #appliedKey = '';
   #publisher: Publisher | undefined;
 
   constructor(options: LocalNamesOptions) {
     this.#options = options;
-    this.#leased = options.leased;
-    const { services, nodes, logger, retry } = options;
+    const { services, nodes, contact, clock, logger, retry } = options;
     this.#writes = new CoalescingWriter({
       write: () => this.#write(),
       onError: (error) => logger.warn({ error }, 'failed to announce .local names over mDNS; retrying'),
@@ -70,17 +77,21 @@ export class LocalNames {
     });
     services.addIndex(namedIndex, (service) => (requestsName(service) ? [''] : []));
     services.onChange(({ object, previous = object }) => [object, previous].some(requestsName) && this.#reconcile());
-    nodes.onChange(() => this.#reconcile());
+
+    const expectHandover = () => {
+      this.#handoverUntilMs = clock.monotonicMs() + recoveryMs;
+    };
+    contact.onChange(expectHandover);
+    nodes.onChange(({ previous }) => {
+      if (!previous || isUnreachable(previous)) expectHandover();
+      this.#reconcile();
+    });
+    contact.onChange(() => this.#reconcile());
   }
 
   async start(signal: AbortSignal): Promise<void> {
     await this.#options.nodes.synced(signal);
     this.#live = true;
-    this.#reconcile();
-  }
-
-  setLeased(leased: boolean): void {
-    this.#leased = leased;
     this.#reconcile();
   }
 
@@ -91,10 +102,11 @@ export class LocalNames {
   }
 
   #wanted(): LocalName[] {
-    const { nodeName, services, nodes } = this.#options;
-    if (!this.#live || !this.#leased) return [];
+    const { nodeName, services, nodes, contact } = this.#options;
+    if (!this.#live) return [];
     const requested = [...this.#routed, ...serviceNames(services.byIndex(namedIndex, ''))];
-    return requested.length > 0 ? namesOf(nodeName, requested, nodes.list()) : [];
+    const standbys = contact.state === 'steady' ? 0 : standbysMax;
+    return requested.length > 0 ? namesOf(nodeName, requested, nodes.list(), standbys) : [];
   }
 
   #reconcile(): void {
@@ -166,10 +178,14 @@ export class LocalNames {
     entry.publication?.end().catch((error: unknown) => logger.debug({ error, name }, 'failed to withdraw a rejected mDNS name'));
     entry.publication = undefined;
     entry.again?.cancel();
-    entry.again = clock.setTimer(againMs[Math.min(entry.refusals, againMs.length - 1)]!, () => {
+    const isTakeover = this.#mayBeOtherNode(state.by);
+    const waitMs = isTakeover ? takeoverMs : againMs[Math.min(entry.refusals, againMs.length - 1)]!;
+    entry.again = clock.setTimer(waitMs, () => {
       entry.again = undefined;
       this.#writes.changed();
     });
+    if (isTakeover) return;
+
     entry.refusals++;
     if (entry.refusals <= reportFromAttempt) return;
     entry.isReported = true;
@@ -178,6 +194,13 @@ export class LocalNames {
     const finding = { type: 'name-taken', name, ...(by && { by }) } as const;
     const message = `mDNS name conflict: ${name} is already used by another host on the network${by ? ` (${by})` : ''}`;
     events.record(about, 'Warning', 'NameTaken', message, undefined, finding);
+  }
+
+  /** Whether a conflict may be with a node that holds the name because of an outage. Avahi does not report the other host. */
+  #mayBeOtherNode(by: string | undefined): boolean {
+    const { contact, nodes, clock } = this.#options;
+    if (by !== undefined && !nodes.list().flatMap(addressesOfNode).includes(by)) return false;
+    return contact.state !== 'steady' || clock.monotonicMs() < this.#handoverUntilMs || nodes.list().some(isUnreachable);
   }
 
   async #end(entry: Entry): Promise<void> {

@@ -6,7 +6,7 @@ import type { Ingress } from '../../machinery/kind-types.ts';
 import type { KubeObject, Node, Service } from '../../machinery/types.ts';
 import type { RouteOutcome } from '../../routing/gateway/attachment.ts';
 import { localNameOf } from '../../routing/local-name.ts';
-import { announcerOf } from '../services/announced.ts';
+import { rankOf } from '../services/announced.ts';
 import type { NameWithAddresses } from './types.ts';
 
 export interface LocalName extends NameWithAddresses {
@@ -48,9 +48,9 @@ export function serviceNames(services: readonly Service[]): LocalName[] {
 
 /**
  * One node announces each name: with its own address if the name points to nodes, otherwise with all the name's addresses.
- * Objects with the same name share it.
+ * Objects with the same name share it. `standbys`: how many further nodes try to announce it.
  */
-export function namesOf(nodeName: string, names: readonly LocalName[], nodes: readonly Node[]): LocalName[] {
+export function namesOf(nodeName: string, names: readonly LocalName[], nodes: readonly Node[], standbys = 0): LocalName[] {
   const ready = nodes.filter(isReady);
   const ownerOf = new Map(
     ready.flatMap(({ metadata, status }) =>
@@ -61,7 +61,8 @@ export function namesOf(nodeName: string, names: readonly LocalName[], nodes: re
   return [...Map.groupBy(names, ({ name }) => name)].flatMap(([name, requests]) => {
     const addresses = [...new Set(requests.flatMap((request) => request.addresses))].sort();
     const owners = [...new Set(addresses.flatMap((ip) => ownerOf.get(ip) ?? []))];
-    if (announcerOf(name, owners.length > 0 ? owners : all) !== nodeName) return [];
+    const rank = rankOf(nodeName, name, owners.length > 0 ? owners : all);
+    if (rank === undefined || rank > standbys) return [];
     const own = owners.length > 0 ? addresses.filter((ip) => ownerOf.get(ip) === nodeName) : addresses;
     return [{ name, addresses: own, about: requests[0]!.about }];
   });

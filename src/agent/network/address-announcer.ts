@@ -9,7 +9,7 @@ import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from './bridge.ts';
 import { IpTool, type Link } from './ip-tool.ts';
-import { announceAddresses, linkTo } from './neighbours.ts';
+import { announceAddresses, linkTo, resolveMacs } from './neighbours.ts';
 
 export interface AddressAnnouncerOptions {
   executor: Executor;
@@ -34,6 +34,24 @@ export class AddressAnnouncer {
   set(addresses: readonly string[]): Promise<void> {
     this.#wanted = addresses;
     return this.#serially(() => this.#apply(false));
+  }
+
+  /** Updates the neighbors' caches again. */
+  repeat(addresses: readonly string[]): Promise<void> {
+    return this.#serially(async () => {
+      const announced = addresses.filter((ip) => this.#announced?.has(ip));
+      for (const [device, ips] of await this.#byDevice(announced)) await announceAddresses(this.#options.executor, device, ips);
+    });
+  }
+
+  /** Those of the addresses for which another host answers. */
+  async answeredElsewhere(addresses: readonly string[]): Promise<Set<string>> {
+    const answered = new Set<string>();
+    for (const [device, ips] of await this.#byDevice(addresses)) {
+      const macs = await resolveMacs(this.#options.executor, device, ips);
+      for (const ip of macs.keys()) answered.add(ip);
+    }
+    return answered;
   }
 
   /** Restores what the kernel drops with a link flap or an address flush, and what a network manager resets. */
@@ -65,14 +83,20 @@ export class AddressAnnouncer {
     for (const [device, ips] of Map.groupBy(checksKernel ? kept : [], (ip) => kernel?.proxies.get(ip) as string)) {
       await this.#configure(device, ips);
     }
-    if (added.length === 0) return;
-    const links = await this.#ip.links();
-    const byDevice = Map.groupBy(added, (ip) => linkTo(links, ip) ?? linkTo(links, this.#options.nodeIp));
-    for (const [device, ips] of byDevice) {
-      if (!device) throw new Error(`no network interface on this node has a route to ${ips.join(', ')}`);
+    for (const [device, ips] of await this.#byDevice(added)) {
       await this.#announce(device, ips);
       for (const ip of ips) this.#announced.set(ip, device.ifname);
     }
+  }
+
+  async #byDevice(addresses: readonly string[]): Promise<Map<Link, string[]>> {
+    if (addresses.length === 0) return new Map();
+    const links = await this.#ip.links();
+    return Map.groupBy(addresses, (ip) => {
+      const device = linkTo(links, ip) ?? linkTo(links, this.#options.nodeIp);
+      if (!device) throw new Error(`no network interface on this node has a route to ${ip}`);
+      return device;
+    });
   }
 
   async #configure(ifname: string, ips: readonly string[]): Promise<void> {

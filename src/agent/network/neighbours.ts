@@ -1,5 +1,5 @@
 /** Announces and probes addresses on the node's networks: ARP for IPv4, NDP for IPv6. */
-import { type Address, bitsOf, firstOf, parseAddress } from '../../lib/addresses.ts';
+import { type Address, bitsOf, familyOf, firstOf, parseAddress } from '../../lib/addresses.ts';
 import type { Executor } from '../host/types.ts';
 import { bridgeName } from './bridge.ts';
 import type { Link } from './ip-tool.ts';
@@ -31,40 +31,44 @@ for my $round (1 .. 3) {
 }`;
 
 /**
- * Probes for the address three times and prints the MAC of the first responder. The sender is this node's own address, since
- * proxies do not answer probes without one.
+ * Probes three times for addresses of one family, and prints each with the MAC of its first responder. The sender is this node's
+ * own address, since proxies do not answer probes without one.
  */
 const probeScript = `use strict; use Socket qw(:DEFAULT AF_INET6 inet_pton pack_sockaddr_in6 IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF IPV6_MULTICAST_LOOP);
-my ($index, $mac, $own, $ip) = @ARGV;
+my ($index, $mac, $own, @ips) = @ARGV;
 my $source = pack('H12', $mac =~ s/://gr);
-my ($socket, $message, $to, $answer);
-if ($ip =~ /:/) {
-  my $target = inet_pton(AF_INET6, $ip);
+my %unanswered = map { (inet_pton(/:/ ? AF_INET6 : AF_INET, $_), $_) } @ips;
+my ($socket, $ask, $answer);
+if ($ips[0] =~ /:/) {
   socket($socket, AF_INET6, SOCK_RAW, IPPROTO_ICMPV6) or die "socket: $!";
   my @options = ([IPV6_MULTICAST_HOPS, 255], [IPV6_MULTICAST_IF, $index], [IPV6_MULTICAST_LOOP, 0]);
   setsockopt($socket, IPPROTO_IPV6, $$_[0], pack('i', $$_[1])) or die "options: $!" for @options;
-  $message = pack('C2 n N', 135, 0, 0, 0) . $target . pack('C2', 1, 1) . $source;
-  $to = pack_sockaddr_in6(0, inet_pton(AF_INET6, 'ff02::1:ff00:0') | ("\\0" x 13) . substr($target, 13), $index);
-  $answer = sub { length $_[0] >= 32 && ord($_[0]) == 136 && substr($_[0], 8, 16) eq $target && unpack('x26 H12', $_[0]) };
+  $ask = sub {
+    my $to = pack_sockaddr_in6(0, inet_pton(AF_INET6, 'ff02::1:ff00:0') | ("\\0" x 13) . substr($_[0], 13), $index);
+    send($socket, pack('C2 n N', 135, 0, 0, 0) . $_[0] . pack('C2', 1, 1) . $source, 0, $to);
+  };
+  $answer = sub { length $_[0] >= 32 && ord($_[0]) == 136 ? unpack('x8 a16 x2 a6', $_[0]) : () };
 } else {
-  my $target = inet_aton($ip);
   socket($socket, 17, SOCK_RAW, unpack('S', pack('n', 0x0806))) or die "socket: $!";
-  my $address = pack('S n i S C2 a8', 17, 0x0806, $index, 1, 0, 6, "\\xff" x 6);
-  bind($socket, $address) or die "bind: $!";
-  $message = ("\\xff" x 6) . $source . pack('n n n C2 n', 0x0806, 1, 0x0800, 6, 4, 1) . $source . inet_aton($own) . ("\\0" x 6) . $target;
-  $to = $address;
-  $answer = sub { length $_[0] >= 42 && substr($_[0], 28, 4) eq $target && substr($_[0], 22, 6) ne $source && unpack('x22 H12', $_[0]) };
+  my $to = pack('S n i S C2 a8', 17, 0x0806, $index, 1, 0, 6, "\\xff" x 6);
+  bind($socket, $to) or die "bind: $!";
+  my $head = ("\\xff" x 6) . $source . pack('n n n C2 n', 0x0806, 1, 0x0800, 6, 4, 1) . $source . inet_aton($own) . ("\\0" x 6);
+  $ask = sub { send($socket, $head . $_[0], 0, $to) };
+  $answer = sub { length $_[0] >= 42 ? reverse unpack('x22 a6 a4', $_[0]) : () };
 }
 for my $round (1 .. 3) {
-  send($socket, $message, 0, $to) // die "send: $!";
-  for (1 .. 100) {
+  $ask->($_) // die "send: $!" for keys %unanswered;
+  my $seconds = 0.08;
+  for (1 .. 10_000) {
     my $ready = '';
     vec($ready, fileno($socket), 1) = 1;
-    last unless select($ready, undef, undef, 0.08);
+    (my $count, $seconds) = select($ready, undef, undef, $seconds);
+    last if $count < 1;
     recv($socket, my $packet, 1500, 0) // die "recv: $!";
-    my $found = $answer->($packet) or next;
-    print $found =~ s/(..)(?=.)/$1:/gr;
-    exit;
+    my ($target, $responder) = $answer->($packet) or next;
+    next if $responder eq $source || !$unanswered{$target};
+    print delete $unanswered{$target}, ' ', join(':', unpack('(H2)6', $responder)), "\\n";
+    exit if !%unanswered;
   }
 }`;
 
@@ -72,11 +76,15 @@ export async function announceAddresses(executor: Executor, link: Link, ips: rea
   await executor.check('perl', ['-e', announceScript, String(link.ifindex), link.address ?? '', ...ips]);
 }
 
-/** The MAC address of another host that answers for `ip`. Takes 250 ms if there is none. */
-export async function resolveMac(executor: Executor, link: Link, ip: string): Promise<string | undefined> {
-  const own = link.addr_info?.find(({ local }) => local.includes(':') === ip.includes(':'))?.local ?? '';
-  const answer = await executor.check('perl', ['-e', probeScript, String(link.ifindex), link.address ?? '', own, ip]);
-  return answer.trim() || undefined;
+/** The MAC addresses of other hosts that answer for `ips`, by IP address. Takes 250 ms for each family with an unanswered one. */
+export async function resolveMacs(executor: Executor, link: Link, ips: readonly string[]): Promise<Map<string, string>> {
+  const macs = new Map<string, string>();
+  for (const [family, ofFamily] of Map.groupBy(ips, (ip) => familyOf(ip))) {
+    const own = link.addr_info?.find(({ local }) => familyOf(local) === family)?.local ?? '';
+    const output = await executor.check('perl', ['-e', probeScript, String(link.ifindex), link.address ?? '', own, ...ofFamily]);
+    for (const [, ip, mac] of output.matchAll(/^(\S+) (\S+)$/gm)) macs.set(ip!, mac!);
+  }
+  return macs;
 }
 
 /** The device in whose subnet the address is. */

@@ -31,6 +31,7 @@ import { hasUserNamespace, mappingOf } from '../pod-facts/user-namespaces.ts';
 import type { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import type { HostPorts } from '../ports/host-ports.ts';
 import { allOrFirstError } from '../promises.ts';
+import type { QuorumContact } from '../quorum-contact.ts';
 import type { PodRuntime, Sandboxes } from '../runtime/types.ts';
 import type { DriverVolumes } from '../volumes/csi/driver-volumes.ts';
 import type { KubeletDir } from '../volumes/csi/kubelet-dir.ts';
@@ -48,6 +49,9 @@ import { kernelHostnameOf, type PodFilesRequest } from './pod-files.ts';
 
 /** The limit on processes and threads per pod. */
 export const pidsMax = 32_768;
+
+/** How often a postponed renewal checks whether the quorum is back. */
+const postponeMs = 5_000;
 
 export interface SetupParts extends HandlerParts, ReleaseParts, FenceParts {
   deleteAll(path: string): Promise<void>;
@@ -87,6 +91,7 @@ export interface SetupParts extends HandlerParts, ReleaseParts, FenceParts {
   policies: Pick<PolicyEnforcer, 'admit'>;
   userRanges: UserRanges;
   cpuManager: CpuManager;
+  contact: Pick<QuorumContact, 'state'>;
 }
 
 export class PodSetup {
@@ -99,6 +104,7 @@ export class PodSetup {
   readonly #certificates: PodCertificates;
   #cgroupParent: string | undefined;
   #ready = false;
+  #hasCredentials = false;
 
   constructor(context: PodContext, parts: SetupParts, objects: PodObjects) {
     this.#context = context;
@@ -220,8 +226,8 @@ export class PodSetup {
     const parts = this.#parts;
     await this.#objects.synced(signal);
     try {
-      await this.#tokens.ensure(pod, signal);
-      await this.#certificates.ensure(pod, signal);
+      for (const credentials of this.#renewable) await credentials.ensure(pod, signal);
+      this.#hasCredentials = true;
       await this.volumes.setUp(pod, signal);
       this.fence.sync(parts.cgroups.dirOf(this.cgroupParent));
     } catch (error) {
@@ -249,25 +255,43 @@ export class PodSetup {
     return this.#tokens.areCurrent(this.#context.pod());
   }
 
+  /** Without the quorum, a renewal would delay each restart of a container until its request has timed out. */
+  get #postponesRenewal(): boolean {
+    return this.#hasCredentials && this.#parts.contact.state === 'lost';
+  }
+
+  get #renewable(): (PodTokens | PodCertificates)[] {
+    return this.#postponesRenewal ? [] : [this.#tokens, this.#certificates];
+  }
+
   /** When files of the pod must be renewed even without changes (wall time). */
   get renewAtMs(): number {
     if (!this.#ready) return Number.POSITIVE_INFINITY;
     const pod = this.#context.pod();
-    const { driverVolumes } = this.#parts;
-    return Math.min(this.#tokens.dueAtMs(pod), this.#certificates.dueAtMs(pod), driverVolumes.dueAtMs(this.#context.uid));
+    const { driverVolumes, clock } = this.#parts;
+    const dueAtMs = Math.min(
+      this.#tokens.dueAtMs(pod),
+      this.#certificates.dueAtMs(pod),
+      driverVolumes.dueAtMs(this.#context.uid),
+    );
+    return this.#postponesRenewal ? Math.max(dueAtMs, clock.wallMs() + postponeMs) : dueAtMs;
   }
 
   /** Updates the files in volumes. If a source no longer exists, they stay as they are. */
   async refresh(signal: AbortSignal): Promise<void> {
     const pod = this.#context.pod();
-    for (const credentials of [this.#tokens, this.#certificates]) {
+    let hasAll = true;
+    for (const credentials of this.#renewable) {
       try {
         await credentials.ensure(pod, signal);
       } catch (error) {
         if (!isAgentError(error, 'Volume')) throw error;
         this.#parts.logger.warn({ error, pod: pod.metadata.name }, "a pod's token or certificate is not available yet");
+        hasAll = false;
       }
     }
+    this.#hasCredentials = hasAll;
+
     await this.volumes.refresh(pod);
     const { clock, driverVolumes, logger } = this.#parts;
     if (clock.wallMs() < driverVolumes.dueAtMs(this.#context.uid)) return;

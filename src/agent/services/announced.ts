@@ -1,5 +1,5 @@
 /**
- * Selects the load balancer addresses that this node announces, by rendezvous hashing of node name and address. All nodes reach
+ * Ranks the nodes that can announce a load balancer address, by rendezvous hashing of node name and address. All nodes reach
  * the same result, and removing a node moves no other node's addresses. Pure.
  */
 import { crc32 } from 'node:zlib';
@@ -16,19 +16,21 @@ export interface AnnouncedOptions {
   nodes: readonly Node[];
 }
 
-export function announcedHere({ nodeName, pool, services, slicesOf, nodes }: AnnouncedOptions): string[] {
+/** This node's rank for each pool address in use. 0: it is the announcer; undefined: it is not eligible. */
+export function addressRanks({ nodeName, pool, services, slicesOf, nodes }: AnnouncedOptions): Map<string, number | undefined> {
   const able = nodes.filter(takesBalancedConnections).map(({ metadata }) => metadata.name);
   // Announcing a node's own address from another node would cut the first one off.
   const ofNodes = new Set(nodes.flatMap(addressesOfNode));
-  const own = services.flatMap((service) => {
+  const ranks = services.flatMap((service) => {
     const { spec, status } = service;
     const ips = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip && pool.has(ip) ? [canonical(ip)] : []));
     if (spec?.type !== 'LoadBalancer' || ips.length === 0) return [];
     // To preserve client addresses, only nodes with the Service's pods qualify.
     const chosen = spec.externalTrafficPolicy === 'Local' ? withPods(able, slicesOf(service)) : able;
-    return ips.filter((ip) => !ofNodes.has(ip) && announcerOf(ip, chosen) === nodeName);
+    return ips.filter((ip) => !ofNodes.has(ip)).map((ip) => [ip, rankOf(nodeName, ip, chosen)] as const);
   });
-  return [...new Set(own)].sort();
+  // Of several Services with one address, the best rank counts.
+  return new Map(ranks.sort(([, a = able.length], [, b = able.length]) => b - a));
 }
 
 function withPods(able: readonly string[], slices: readonly EndpointSlice[]): readonly string[] {
@@ -37,10 +39,11 @@ function withPods(able: readonly string[], slices: readonly EndpointSlice[]): re
   return able.filter((name) => names.has(name));
 }
 
-/** The node with the greatest hash. */
-export function announcerOf(ip: string, names: readonly string[]): string | undefined {
+/** How many of the candidates have a greater hash for the address or name; undefined if the node is not among them. */
+export function rankOf(nodeName: string, key: string, candidates: readonly string[]): number | undefined {
+  if (!candidates.includes(nodeName)) return undefined;
   // CRCs of strings with the same suffix differ in the same bits; the multiplication mixes them.
-  const rank = (name: string) => Math.imul(crc32(`${ip} ${name}`), 0x9e3779b1) >>> 0;
-  const ranked = names.map((name) => [rank(name), name] as const);
-  return ranked.sort(([a, first], [b, second]) => b - a || (first < second ? -1 : 1))[0]?.[1];
+  const hash = (name: string) => Math.imul(crc32(`${key} ${name}`), 0x9e3779b1) >>> 0;
+  const own = hash(nodeName);
+  return candidates.filter((name) => (name < nodeName ? hash(name) >= own : hash(name) > own)).length;
 }

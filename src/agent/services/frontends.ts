@@ -23,12 +23,17 @@ export interface HealthCheck {
 export interface NodeTopology {
   nodeName: string;
   zone: string | undefined;
+  /**
+   * UIDs of this node's pods that were ready when it lost contact with the quorum. The leader has taken them out of their Services
+   * since, and this node learns of that when it is no longer true.
+   */
+  readyBeforeOutage?: ReadonlySet<string>;
 }
 
 interface Endpoint extends ServiceBackend {
   local: boolean;
   ready: boolean;
-  /** Terminating but still serving: used only if there is no other backend. */
+  /** Not ready but still serving: used only if there is no other backend. */
   fallback: boolean;
   nodes: readonly string[];
   zones: readonly string[];
@@ -113,7 +118,7 @@ export function healthCheckOf(
 function endpointsOf(
   { name, protocol = 'TCP' }: ServicePort,
   slices: readonly EndpointSlice[],
-  { nodeName }: NodeTopology,
+  { nodeName, readyBeforeOutage }: NodeTopology,
   family: Family,
 ): Endpoint[] {
   const found = new Map<string, Endpoint>();
@@ -121,7 +126,7 @@ function endpointsOf(
     if (addressType !== family) continue;
     const port = ports?.find((each) => (each.name ?? '') === (name ?? '') && (each.protocol ?? 'TCP') === protocol)?.port;
     if (!port) continue;
-    for (const { addresses, conditions, nodeName: node, hints } of endpoints ?? []) {
+    for (const { addresses, conditions, nodeName: node, hints, targetRef } of endpoints ?? []) {
       const ip = addresses[0];
       if (!ip) continue;
       const { ready = true, serving = ready, terminating = false } = conditions ?? {};
@@ -129,7 +134,7 @@ function endpointsOf(
         ip,
         port,
         ready: ready !== false,
-        fallback: !ready && serving === true && terminating === true,
+        fallback: terminating ? serving === true : readyBeforeOutage?.has(targetRef?.uid ?? '') === true,
         local: node === nodeName,
         nodes: (hints?.forNodes ?? []).map(({ name: hinted }) => hinted),
         zones: (hints?.forZones ?? []).map(({ name: hinted }) => hinted),
@@ -141,7 +146,7 @@ function endpointsOf(
   return [...found.values()].sort((a, b) => (a.ip < b.ip ? -1 : 1));
 }
 
-/** The ready endpoints, selected by their hints if there is a `topology`; without ready ones, terminating endpoints that still serve. */
+/** The ready endpoints, selected by their hints if there is a `topology`; without ready ones, those that still serve. */
 function choose(endpoints: readonly Endpoint[], topology?: NodeTopology): ServiceBackend[] {
   const ready = endpoints.filter((endpoint) => endpoint.ready);
   const chosen = ready.length > 0 ? nearest(ready, topology) : endpoints.filter(({ fallback }) => fallback);

@@ -12,6 +12,7 @@ import { unless } from '../../machinery/status.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/types.ts';
 import { addressesOf } from '../network/ranges.ts';
 import type { PodNetwork, ServiceFrontend } from '../network/types.ts';
+import type { ContactState } from '../quorum-contact.ts';
 import { frontendsOf, type HealthCheck, healthCheckOf, type NodeTopology } from './frontends.ts';
 import { HealthChecks } from './health-checks.ts';
 
@@ -44,6 +45,7 @@ export class ServiceProxy {
   #extraFrontends: readonly ServiceFrontend[] = [];
   readonly #changed = new Set<string>();
   #zone: string | undefined;
+  readonly #readyBeforeOutage = new Set<string>();
   #ranges: readonly string[] = [];
   /** Frontends already covered by the known Service CIDRs. */
   readonly #inRanges = new WeakSet<ServiceFrontend>();
@@ -119,17 +121,35 @@ export class ServiceProxy {
     if (this.#live) this.#writes.changed();
   }
 
+  /** Must be called with each change. See NodeTopology.readyBeforeOutage. */
+  contactChanged(state: ContactState): void {
+    const { slices, nodeName } = this.#options;
+    if (state === 'steady') {
+      this.#readyBeforeOutage.clear();
+      for (const key of this.#frontends.keys()) this.#changed.add(key);
+      if (this.#live) this.#writes.changed();
+    } else if (state === 'lost') {
+      for (const { nodeName: node, conditions, targetRef } of slices.list().flatMap(({ endpoints }) => endpoints ?? [])) {
+        if (node === nodeName && conditions?.ready !== false && targetRef?.uid) this.#readyBeforeOutage.add(targetRef.uid);
+      }
+    }
+  }
+
+  topology(): NodeTopology {
+    const { nodeName, node } = this.#options;
+    return { nodeName, zone: node().metadata.labels?.[zoneLabel], readyBeforeOutage: this.#readyBeforeOutage };
+  }
+
   #touch(key: string): void {
     this.#changed.add(key);
     if (this.#live) this.#writes.changed();
   }
 
   #compute(): void {
-    const { services, slices, nodeName, node } = this.#options;
-    const zone = node().metadata.labels?.[zoneLabel];
-    if (zone !== this.#zone) for (const service of services.list()) this.#changed.add(keyOf(service));
-    this.#zone = zone;
-    const topology: NodeTopology = { nodeName, zone };
+    const { services, slices } = this.#options;
+    const topology = this.topology();
+    if (topology.zone !== this.#zone) for (const service of services.list()) this.#changed.add(keyOf(service));
+    this.#zone = topology.zone;
     for (const key of this.#changed) {
       const [namespace, name = ''] = key.split('/');
       const service = services.get(namespace, name);

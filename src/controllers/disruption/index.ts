@@ -15,6 +15,7 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { addControllerIndex, apiGroupOf, controllerIndex, controllerOf } from '../ownership.ts';
 import { objectController } from '../queue-controller.ts';
 import { writeStatus } from '../same.ts';
+import { onReachabilityChange, unreadyIfUnreachable } from '../unreachable-pods.ts';
 import { failedStatus, needsScale, planDisruptions } from './plan.ts';
 
 const concurrency = 2;
@@ -38,6 +39,7 @@ export function disruptionController(context: ControllerContext): Controller {
     }
   };
   pods.onChange(({ object, previous }) => (previous ? [object, previous] : [object]).forEach(recount));
+  onReachabilityChange(context, recount);
   addControllerIndex(pods);
   addControllerIndex(context.replicaSets);
   const sized = [
@@ -57,7 +59,7 @@ export function disruptionController(context: ControllerContext): Controller {
   async function reconcile(budget: PodDisruptionBudget, signal: AbortSignal, key: string): Promise<void> {
     const { namespace = '' } = budget.metadata;
     const { selector } = budget.spec ?? {};
-    const candidates = candidatesByLabels(pods, namespace, selector?.matchLabels);
+    const candidates = unreadyIfUnreachable(context, candidatesByLabels(pods, namespace, selector?.matchLabels));
     const chosen = candidates.filter(({ metadata }) => labelSelectorMatches(selector, metadata.labels));
     if (chosen.length === 0) recorder.record(budget, 'Normal', 'NoPods', 'No matching pods found');
     const scale = needsScale(budget) ? await scaleOf(budget, chosen, signal) : 0;

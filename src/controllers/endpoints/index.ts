@@ -8,6 +8,7 @@ import { ifFound, unless } from '../../machinery/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
 import { selectorOf, watchServiceBackends } from '../service-backends.ts';
+import { unreadyIfUnreachable } from '../unreachable-pods.ts';
 import { planEndpoints } from './plan.ts';
 
 export function endpointsController(context: ControllerContext): Controller {
@@ -31,7 +32,8 @@ export function endpointsController(context: ControllerContext): Controller {
       return;
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
-    const { subsets, labels, annotations } = planEndpoints(service, candidatesByLabels(pods, namespace, selectorOf(service)));
+    const candidates = unreadyIfUnreachable(context, candidatesByLabels(pods, namespace, selectorOf(service)));
+    const { subsets, labels, annotations } = planEndpoints(service, candidates);
     const metadata = { name, namespace, labels, annotations };
     if (!existing) {
       const created = await unless('AlreadyExists', client.create(r.endpoints, { metadata, subsets }, { namespace, signal }));

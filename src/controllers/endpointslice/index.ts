@@ -12,6 +12,7 @@ import { Expectations } from '../expectations.ts';
 import { controllerReference } from '../ownership.ts';
 import { queueController } from '../queue-controller.ts';
 import { selectorOf, watchServiceBackends } from '../service-backends.ts';
+import { unreadyIfUnreachable } from '../unreachable-pods.ts';
 import { planSlices } from './plan.ts';
 import { wantsZoneHints, weightOf, zoneLabel, zoneShares } from './zone-hints.ts';
 
@@ -55,7 +56,8 @@ export function endpointSliceController(context: ControllerContext): Controller 
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
     if (!expectations.met(key)) return controller.queue.addAfter(key, expectations.timeoutMs);
-    const plan = planSlices(service, candidatesByLabels(pods, namespace, selectorOf(service)), existing, {
+    const candidates = unreadyIfUnreachable(context, candidatesByLabels(pods, namespace, selectorOf(service)));
+    const plan = planSlices(service, candidates, existing, {
       of: (nodeName) => zoneOf(nodes.get(undefined, nodeName)),
       shares: () => zoneShares(nodes.list()),
     });

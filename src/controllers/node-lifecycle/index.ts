@@ -1,11 +1,15 @@
 /**
- * Sets node conditions and taints from the gossip table and other kubelets' reports, and marks the pods of lost nodes not ready,
- * which removes them from Services. Verdicts take effect at once. Agents write their own conditions; this controller only writes
+ * Sets node conditions and taints from the gossip table and other kubelets' reports, and marks the pods of lost nodes not ready.
+ * Verdicts take effect on Nodes at once. Agents write their own conditions; this controller only writes
  * Unknown, and removes a stale network condition. An agent that contradicts a verdict is overruled at most every few seconds.
  */
 
+import { NodeTies } from '../fencing/node-ties.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
-import { isReady } from '../../machinery/conditions.ts';
+import { isReady, isUnreachable } from '../../machinery/conditions.ts';
+import { mayRunUnfenced, needsLease, ownPolicyOf } from '../../machinery/pods/lease-loss.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Node, NodeCondition, Pod } from '../../machinery/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
@@ -14,12 +18,15 @@ import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts
 import { graceLeftMs, type KubeletHeartbeats, observeHeartbeats, silentConditions } from './kubelet-heartbeats.ts';
 import {
   flappingLeftMs,
+  isReplacedEarly,
   judgeHealth,
   lostConditions,
   type Observations,
   planTaints,
+  podGraceMs,
   readiness,
   reportMs,
+  wasLostWithQuorum,
   withoutStaleProbe,
 } from './plan.ts';
 
@@ -47,6 +54,9 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
   };
   const seen = new Map<string, Observations>();
   const overruledMs = new Map<string, number>();
+  /** Without their Node, ready pods would return to their Services until they are deleted. */
+  const deletedUnreachable = new Set<string>();
+  const ties = new NodeTies(context);
   const leases = context.informer(r.leases, { namespace: nodeLeaseNamespace });
   const signs = new Map<string, KubeletHeartbeats>();
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
@@ -66,6 +76,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
         if (verdict !== 'dead') overruledMs.delete(nodeName);
         else if (!observations.isDead) observations.lossesMs = [...observations.lossesMs, clock.monotonicMs()].slice(-2);
         observations.isDead = verdict === 'dead';
+        observations.isAwaited &&= observations.isDead;
         controller.queue.add(nodeName);
       });
     },
@@ -79,8 +90,11 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
       seen.delete(name);
       overruledMs.delete(name);
       signs.delete(name);
+      if (isUnreachable(object)) deletedUnreachable.add(name);
+      controller.queue.add(name);
     } else {
-      observe(name);
+      const observations = observe(name);
+      if (!isUnreachable(object)) observations.unreachableSinceMs = undefined;
       observeKubelet(name);
       controller.queue.add(name);
     }
@@ -91,7 +105,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     const nodeName = object.spec?.nodeName;
     if (type === 'deleted' || !nodeName || !isReady(object)) return;
     const node = nodes.get(undefined, nodeName);
-    if (node && isLost(node)) controller.queue.add(nodeName);
+    if (node && isUnreachable(node)) controller.queue.add(nodeName);
   });
 
   function recordEvent(node: Node, reason: string, what: string): void {
@@ -104,7 +118,8 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     const health = nodeHealth.get(name);
     const nowMs = clock.monotonicMs();
     const agentSilentSinceMs = health?.agentReady === false ? nowMs : undefined;
-    const fresh = { agentSilentSinceMs, watchedSinceMs: nowMs, isDead: health?.verdict === 'dead', lossesMs: [] };
+    const isAwaited = wasLostWithQuorum(health, clock.wallMs());
+    const fresh = { agentSilentSinceMs, isAwaited, watchedSinceMs: nowMs, isDead: health?.verdict === 'dead', lossesMs: [] };
     seen.set(name, fresh);
     return fresh;
   }
@@ -133,7 +148,12 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const { name } = splitKey(key);
     let node = nodes.get(undefined, name);
-    if (!node) return;
+    if (!node) {
+      if (deletedUnreachable.has(name)) await markPodsNotReady(name, signal);
+      deletedUnreachable.delete(name);
+      return;
+    }
+    deletedUnreachable.delete(name);
     const { recheckMs, conditions, isBack } = await judge(name, node);
     if (recheckMs !== undefined) controller.queue.addAfter(key, recheckMs);
     if (conditions && mayOverrule(name)) {
@@ -154,7 +174,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
       refused = error;
     }
     // Even if the node cannot be changed, its pods can be marked.
-    if (isLost(node)) await markPodsNotReady(name, signal);
+    if (isUnreachable(node)) await markUnreachablePods(name, signal);
     if (refused) throw refused;
   }
 
@@ -170,8 +190,30 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     return true;
   }
 
-  async function markPodsNotReady(nodeName: string, signal: AbortSignal): Promise<void> {
-    const errors = await writeAll(pods.byIndex(nodeIndex, nodeName).filter(isReady), (pod) => markNotReady(pod, signal));
+  /** Marks the pods that may still be serving only after `podGraceMs`. */
+  async function markUnreachablePods(nodeName: string, signal: AbortSignal): Promise<void> {
+    const observations = observe(nodeName);
+    observations.unreachableSinceMs ??= clock.monotonicMs();
+    const leftMs = observations.unreachableSinceMs + podGraceMs - clock.monotonicMs();
+    // The Node of a third-party kubelet has had Kubernetes' grace period already.
+    if (leftMs <= 0 || !(await context.isMember(nodeName))) return markPodsNotReady(nodeName, signal);
+
+    controller.queue.addAfter(nodeName, leftMs);
+    await markPodsNotReady(nodeName, signal, failsOverEarly);
+  }
+
+  /** Whether the pod is fenced, or is about to be replaced. */
+  function failsOverEarly(pod: Pod): boolean {
+    if (mayRunUnfenced(pod)) return false;
+    if (ownPolicyOf(pod) === 'Stop') return true;
+    // It keeps running while its node reaches the other replicas.
+    if (ties.volumesOf(pod, claimNamesOf(pod)).some((volume) => replicaRecordOf(volume))) return false;
+    return needsLease(pod) || (isReplacedEarly(pod) && !ties.isTied(pod));
+  }
+
+  async function markPodsNotReady(nodeName: string, signal: AbortSignal, isDue = (_: Pod) => true): Promise<void> {
+    const due = pods.byIndex(nodeIndex, nodeName).filter((pod) => isReady(pod) && isDue(pod));
+    const errors = await writeAll(due, (pod) => markNotReady(pod, signal));
     throwIfFailed(errors, `failed to mark the pods of ${nodeName} as not ready`, { nodeName });
   }
 
@@ -183,9 +225,4 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
   }
 
   return controller;
-}
-
-/** The node's agent no longer reports. If a node itself reports that it is not ready, its agent still reports the pods' state. */
-function isLost(node: Node): boolean {
-  return readiness(node) === 'Unknown';
 }

@@ -7,9 +7,11 @@ import { isInFuture } from '../../lib/stored-time.ts';
 import { conditionOf } from '../../machinery/conditions.ts';
 import { staleProbeCondition } from '../../machinery/network-probe.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
+import { toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerations.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
-import type { Node, NodeCondition, Taint } from '../../machinery/types.ts';
+import type { Node, NodeCondition, Pod, Taint } from '../../machinery/types.ts';
+import { controllerOf } from '../ownership.ts';
 
 export const taints = {
   notReady: 'node.kubernetes.io/not-ready',
@@ -50,6 +52,10 @@ export interface Observations {
   /** When this leader started to observe the node. */
   watchedSinceMs: number;
   isDead: boolean;
+  /** See wasLostWithQuorum. Reset by its next heartbeat. */
+  isAwaited: boolean;
+  /** Since when this leader has seen its Ready condition as Unknown. */
+  unreachableSinceMs?: number | undefined;
   /** The last two times the node was declared dead. */
   lossesMs: readonly number[];
 }
@@ -66,6 +72,30 @@ export function flappingLeftMs(node: Node, { lossesMs, watchedSinceMs }: Observa
 
 export const isFlappingNode = ({ spec }: Node): boolean => spec?.taints?.some(({ key }) => key === taints.unsteady) ?? false;
 
+/** The controllers of a dead leader's successor run well within this time. */
+const electionMsMax = 8_000;
+
+/**
+ * Whether a new leader finds the node silent for longer than an election explains. After a network outage nodes reconnect one by
+ * one, and the first to form a quorum must not evict the pods of the rest.
+ */
+export function wasLostWithQuorum(health: NodeHealthView | undefined, wallMs: number): boolean {
+  return health?.verdict === 'dead' && wallMs - health.lastHeartbeatMs > electionMsMax;
+}
+
+/**
+ * How long a pod that may still be serving stays Ready on an unreachable node. Kubernetes reports it 40 to 50 s after a partition,
+ * and operators rely on an isolated primary having stopped itself by then.
+ */
+export const podGraceMs = 45_000;
+
+/** Whether the pod is an interchangeable replica that is evicted within `podGraceMs` anyway. */
+export function isReplacedEarly(pod: Pod): boolean {
+  const kind = controllerOf(pod)?.kind;
+  if (kind !== 'ReplicaSet' && kind !== 'ReplicationController') return false;
+  return (toleratedSeconds(pod.spec?.tolerations, unreachableTaint) ?? 0) * 1_000 < podGraceMs;
+}
+
 /** Why the node counts as lost, or the milliseconds until it does without further heartbeats. */
 export function judgeHealth(
   health: NodeHealthView | undefined,
@@ -73,8 +103,11 @@ export function judgeHealth(
   timeout: SilenceTimeouts,
   nowMs: number,
 ): { lost?: Lost; recheckMs?: number } {
-  if (!health) return after('neverHeard', seen.watchedSinceMs + timeout.unheardNodeMs - nowMs);
-  if (health.verdict === 'dead') return { lost: 'nodeSilent' };
+  const unheardLeftMs = seen.watchedSinceMs + timeout.unheardNodeMs - nowMs;
+  if (!health) return after('neverHeard', unheardLeftMs);
+  // A leader that has just booted has not heard the node at all.
+  const mayBeReconnecting = seen.isAwaited || health.agentReady === undefined;
+  if (health.verdict === 'dead') return after('nodeSilent', mayBeReconnecting ? unheardLeftMs : 0);
   if (health.agentReady || seen.agentSilentSinceMs === undefined) return {};
   return after('agentSilent', seen.agentSilentSinceMs + timeout.agentSilenceMs - nowMs);
 }

@@ -1,4 +1,5 @@
 /** Starts the peer thread before its options are known: loading it is the slowest step of a start. This file loads nothing else of the daemon. */
+import { setFlagsFromString } from 'node:v8';
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import { startThread } from '../../lib/entry-points.ts';
 
@@ -9,6 +10,10 @@ export interface LoadingThread {
 }
 
 export function loadPeerThread(): LoadingThread {
+  // After a full collection, V8's C++ heap sweeper spins until a helper thread has run, and a real-time thread keeps that helper
+  // from its core. A new thread with this flag sweeps by itself. Set this late, the flag turns off no other helper.
+  setFlagsFromString('--single-threaded-gc');
+
   const { port1, port2 } = new MessageChannel();
   const worker = startThread('peer-thread', {
     // A small heap is enough, because queues and windows bound what the thread holds.

@@ -1,7 +1,7 @@
 /** Why workloads lack pods: those that cannot be created, and those that are not ready. */
 
 import { isFinished } from '../../controllers/pod-state.ts';
-import { isReady } from '../../machinery/conditions.ts';
+import { isReady, isUnreachable } from '../../machinery/conditions.ts';
 import { findingOn } from '../../machinery/findings.ts';
 import * as r from '../../machinery/resources.ts';
 import { formatLabelSelector } from '../../machinery/selectors.ts';
@@ -43,9 +43,12 @@ export async function unreadyPods(
   sources: Sources,
   areAwaited = false,
 ): Promise<{ why: string[]; cures: string[] }> {
-  const unready = (pods ?? []).filter(({ status, metadata }) => {
+  // Pods on these nodes may still have the Ready condition, but get no traffic.
+  const nodes = pods?.some(isReady) ? await sources.list(r.nodes) : [];
+  const unreachable = new Set(nodes?.filter(isUnreachable).map(({ metadata }) => metadata.name));
+  const unready = (pods ?? []).filter(({ spec, status, metadata }) => {
     if (metadata.deletionTimestamp) return areAwaited;
-    return !isReady({ status }) && status?.phase !== 'Succeeded';
+    return isReady({ status }) ? unreachable.has(spec?.nodeName ?? '') : status?.phase !== 'Succeeded';
   });
   const explained = await Promise.all(
     unready.slice(0, explainedMax).map(async (pod) => ({ name: pod.metadata.name, ...(await explainPod(pod, sources)) })),

@@ -99,8 +99,7 @@ function composeNetworking({ host }: SimProcess, basis: AgentContext, { node }: 
   const { proxy, policies, hostPorts } = shared;
   return {
     ...shared,
-    announcements: idle('announcements', ['setLeased', 'setPool']),
-    localNames: idle('localNames', ['setLeased']),
+    announcements: idle('announcements', ['setPool']),
     dns: idle('dns', [], { servers: [] }),
     ports: idle('ports', ['start', 'stop'], { holderOf: () => undefined }),
     ingress: idle('ingress', ['start']),

@@ -16,6 +16,7 @@ import { addHistoryTests } from './history.ts';
 import { addKubectlTests } from './kubectl.ts';
 import { addLanes } from './lanes.ts';
 import { addLocalNameTests } from './local-names.ts';
+import { addLostQuorumTests } from './lost-quorum.ts';
 import { addManifestTests } from './manifests.ts';
 import { addNodeLabelTests } from './node-labels.ts';
 import { addLaterPageTests, addPageTests } from './page.ts';
@@ -196,6 +197,7 @@ addSharedAddressTests(test, lab);
 addNodeLabelTests(test, lab);
 addLocalNameTests(test, lab);
 addSupportBundleTests(test, lab);
+addLostQuorumTests(test, lab);
 
 test('dev down leaves nothing behind', () => lab.vanish());
 

@@ -172,8 +172,15 @@ test('one node answers for a pool address; when another takes it over, the neigh
   for (let tries = 0; tries < 30 && !holder(ips[1]!); tries++) await askBriefly(outside!.netnsFile, ips[1]!, 80);
   for (const ip of ips) assert.is(holder(ip), macOf(one!));
 
+  const probed = [...ips, '10.99.0.201', 'fd99::201'];
+  assert.equal([...(await second.answeredElsewhere(probed))], ips);
+  assert.equal([...(await first.answeredElsewhere(probed))], [], 'its own answers do not count');
+
   await second.set(ips);
   for (const ip of ips) assert.is(holder(ip), macOf(two!), 'nobody has asked');
+  assert.equal([...(await first.answeredElsewhere(probed))], ips, 'it finds the conflict');
+  await first.repeat(ips);
+  for (const ip of ips) assert.is(holder(ip), macOf(one!));
   // A restarted agent knows what its predecessor announced.
   await announcerOf(one!).set([]);
   assert.is(one!.run('ip', 'neighbour', 'show', 'proxy').trim(), '');

@@ -69,6 +69,91 @@ test('the pods of a dead node leave their service at once, and are replaced else
     );
   }));
 
+/** Node two dies under a pod without an owner. `views`: whether it is ready by its condition, Endpoints, EndpointSlice and budget. */
+function withLostPod(annotations: Record<string, string>, run: (cluster: Cluster, views: () => unknown[]) => Promise<void>) {
+  return withCluster(async (cluster) => {
+    const { client, clock, health } = cluster;
+    const metadata = { name: 'web', namespace: 'default', labels: { app: 'web' }, annotations };
+    await client.create(r.services, serviceNamed('web'));
+    await client.create(r.podDisruptionBudgets, {
+      metadata,
+      spec: { minAvailable: 1, selector: { matchLabels: metadata.labels } },
+    } as never);
+    await client.create(r.pods, { metadata, spec: { ...withTolerations(300).spec!.template.spec!, nodeName: 'two' } });
+    await clock.advance(1_000);
+
+    cluster.silent.add('two');
+    health.set('two', 'dead');
+    await clock.advance(200);
+    await run(cluster, () => [
+      isReady(client.find(r.pods, 'web', 'default')!),
+      client.find(r.endpoints, 'web', 'default')?.subsets?.[0]?.addresses !== undefined,
+      client.all(r.endpointSlices).some(({ endpoints }) => endpoints?.some(({ conditions }) => conditions?.serving)),
+      client.find(r.podDisruptionBudgets, 'web', 'default')?.status?.currentHealthy === 1,
+    ]);
+  });
+}
+
+test('a pod that is not fenced stays Ready as long as in Kubernetes, but leaves its Service and its budget at once', () =>
+  withLostPod({}, async ({ clock }, views) => {
+    assert.equal(views(), [true, false, false, false]);
+    await clock.advance(40_000);
+    assert.equal(views(), [true, false, false, false]);
+    await clock.advance(7_000);
+    assert.equal(views(), [false, false, false, false]);
+  }));
+
+test('such a pod returns to its Service with its node, and has the whole time again at the next failure', () =>
+  withLostPod({}, async (cluster, views) => {
+    await cluster.clock.advance(30_000);
+    cluster.health.set('two', 'alive');
+    await postReady(cluster, 'two');
+    await cluster.clock.advance(200);
+    assert.equal(views(), [true, true, true, true]);
+    cluster.health.set('two', 'dead');
+    await cluster.clock.advance(40_000);
+    assert.equal(views(), [true, false, false, false]);
+  }));
+
+test('such a pod does not return to its Service when its Node is deleted', () =>
+  withLostPod({}, async ({ client, clock }, views) => {
+    await client.delete(r.nodes, 'two');
+    await clock.advance(200);
+    assert.equal(views(), [false, false, false, false]);
+  }));
+
+test('a fenced pod is not Ready as soon as its node is dead', () =>
+  withLostPod({ 'kontiki.io/on-lease-loss': 'Stop' }, async (_, views) => assert.equal(views(), [false, false, false, false])));
+
+test('pods that are tied to a dead node stay Ready, whatever their controller', () =>
+  withCluster(async (cluster) => {
+    const { client, clock, health } = cluster;
+    const deployment = withTolerations(2);
+    deployment.spec!.template.spec!.nodeName = 'two';
+    const labels = { app: 'db' };
+    const template = { ...deployment.spec!.template, metadata: { labels } };
+    const spec = { replicas: 1, serviceName: 'db', selector: { matchLabels: labels }, template };
+    await client.create(r.deployments, deployment);
+    await client.create(r.statefulSets, { metadata: { name: 'db', namespace: 'default' }, spec });
+    await clock.until(() => cluster.readyPods().length === 4, 'ready pods');
+
+    cluster.silent.add('two');
+    health.set('two', 'dead');
+    await clock.advance(40_000);
+    assert.is(cluster.readyPods().length, 4);
+    await clock.advance(7_000);
+    assert.is(cluster.readyPods().length, 0);
+  }));
+
+test('a leader that has just booted waits for a node that it has never heard', () =>
+  withCluster(async ({ client, clock, health }) => {
+    health.put({ nodeName: 'two', verdict: 'dead', agentReady: undefined, lastHeartbeatMs: 0 });
+    await clock.advance(12_000);
+    assert.is(ready(client.find(r.nodes, 'two')), 'True');
+    await clock.advance(4_000);
+    assert.is(ready(client.find(r.nodes, 'two')), 'Unknown');
+  }));
+
 test('each node that comes and goes is reported once', () =>
   withCluster(async (cluster) => {
     await cluster.clock.advance(60_000);

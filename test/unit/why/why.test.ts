@@ -764,6 +764,15 @@ test('lost nodes: a StatefulSet waits for its pod there, and a DaemonSet lists t
   ]);
 });
 
+test('a Service whose only pod is still Ready, but on an unreachable node', async () => {
+  const { ask, add } = world();
+  const conditions = [{ type: 'Ready', status: 'Unknown', lastTransitionTime: ago(10) }];
+  await add(r.nodes, { ...nodeNamed('a'), status: { conditions } } as Node);
+  await add(r.pods, pod('db-1', { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }));
+  await add(r.services, serviceNamed('web'));
+  assert.match((await ask({ of: 'service/web' })).why.join('\n'), 'db-1 is unknown: its node a has been unreachable');
+});
+
 const needsTwo = { minAvailable: 2, selector };
 const failedSync = {
   type: 'DisruptionAllowed',

@@ -5,7 +5,7 @@
 import { createExecutor } from '../../../agent/host/executor.ts';
 import type { Executor } from '../../../agent/host/types.ts';
 import { IpTool, type Link } from '../../../agent/network/ip-tool.ts';
-import { announceAddresses, linkTo, resolveMac } from '../../../agent/network/neighbours.ts';
+import { announceAddresses, linkTo, resolveMacs } from '../../../agent/network/neighbours.ts';
 import { familyOf } from '../../../lib/addresses.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -60,7 +60,7 @@ export class VipAssigner {
 
   /** The MAC address of another host that answers for `ip`. */
   async answererOf(ip: string, link: Link): Promise<string | undefined> {
-    return resolveMac(await this.#run(), link, ip);
+    return (await resolveMacs(await this.#run(), link, [ip])).get(ip);
   }
 
   /** Assigns the address for one second. */

@@ -1,10 +1,12 @@
 /** Which node announces which names, and how name conflicts are handled. */
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Executor } from '../../../../src/agent/host/types.ts';
 import { LocalNames } from '../../../../src/agent/local-names/local-names.ts';
 import type { NameState, NameWithAddresses } from '../../../../src/agent/local-names/types.ts';
 import { namesOf, routedNames, serviceNames } from '../../../../src/agent/local-names/wanted.ts';
+import { QuorumContact, recoveryMs } from '../../../../src/agent/quorum-contact.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import type { Ingress } from '../../../../src/machinery/kind-types.ts';
@@ -84,17 +86,19 @@ test('a conflicting name is probed again, reported if the conflict lasts, and re
   const link = { ifindex: 2, ifname: 'eth0', addr_info: [{ local: '192.0.2.1', prefixlen: 24 }] };
   const fakeInformer = (items: readonly object[]) =>
     ({ list: () => items, byIndex: () => items, addIndex() {}, onChange: () => () => {}, synced: async () => {} }) as never;
+  const contact = new QuorumContact(clock);
+  const known = [nodes[0]!];
   const names = new LocalNames({
     nodeName: 'a',
     nodeIp: '192.0.2.1',
     services: fakeInformer([]),
-    nodes: fakeInformer([nodes[0]!]),
+    nodes: fakeInformer(known),
     executor: { run: async () => ({ exitCode: 0, stdout: JSON.stringify([link]), stderr: '' }) } as unknown as Executor,
     events: {
       record: (about, type, reason, message, _, finding) =>
         void events.push([about.metadata.name, type, reason, message, finding]),
     },
-    leased: true,
+    contact,
     publisher: async () => ({
       async publish(named, _, onState) {
         published.push(named);
@@ -127,9 +131,28 @@ test('a conflicting name is probed again, reported if the conflict lasts, and re
   report({ type: 'announced' });
   assert.equal(events[1]?.slice(1, 3), ['Normal', 'NameAnnounced']);
   ended = 0;
-  names.setLeased(false);
+  contact.lost();
+  await clock.advance(600_000);
+  assert.is(ended, 0, 'the name stays without quorum');
+
+  known.push(...nodes.slice(1));
+  const candidates = ['films', 'music', 'books', 'notes'].map((name) => routedNames([ingress(`${name}.local`, ...all)], []));
+  published.length = 0;
+  names.setRouted(candidates.find((named) => namesOf('a', named, nodes).length === 0)!);
   await clock.advance(1);
-  assert.is(ended, 1, 'without the lease another node announces it');
+  for (let count = 0; count < 5; count++) {
+    report({ type: 'taken', by: '192.0.2.2' });
+    await clock.advance(2_000);
+  }
+  assert.equal([published.length, events.length], [6, 2], "without quorum it keeps trying another node's name, silently");
+
+  report({ type: 'announced' });
+  ended = 0;
+  contact.regained();
+  await clock.advance(recoveryMs - 1);
+  assert.is(ended, 0);
+  await clock.advance(2);
+  assert.is(ended, 1, 'it hands the name back');
 });
 
 test.run();

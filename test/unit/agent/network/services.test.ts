@@ -183,4 +183,37 @@ test("a node that gets a zone prefers that zone's pods at once", async () => {
   assert.equal(written, ['10.42.0.1,10.42.0.2', '10.42.0.2']);
 });
 
+test('a node that returns from a partition keeps routing to its own pods while their endpoints catch up', async () => {
+  const service = { metadata: { namespace: 'x', name: 'web' }, spec: { clusterIP: '10.43.0.5', ports: [{ port: 80 }] } };
+  const endpoints = ['m', 'm', 'other'].map((nodeName, index) => ({
+    ...{ nodeName, addresses: [`10.42.0.${index + 1}`], targetRef: { uid: `pod-${index}` } },
+    conditions: { ready: index !== 1 },
+  }));
+  const slice = { addressType: 'IPv4', ports: [{ name: '', port: 80, protocol: 'TCP' }], endpoints };
+  let emit = (_: object) => {};
+  const onChange = (listener: typeof emit) => {
+    emit = listener;
+  };
+  const fakeInformer = { synced: async () => {}, addIndex: () => {}, onChange: () => {} };
+  const written: string[] = [];
+  const proxy = new ServiceProxy({
+    services: { ...fakeInformer, onChange, get: () => service } as never,
+    slices: { ...fakeInformer, byIndex: () => [slice], list: () => [slice] } as never,
+    ...{ nodeName: 'm', logger: silentLogger, retry: () => {}, ranges: async () => [] },
+    node: () => ({ metadata: { name: 'm' } }) as never,
+    network: { setServices: async ([frontend]) => void written.push(`${frontend?.backends.map(({ ip }) => ip)}`) },
+  });
+  emit({ object: service });
+  await proxy.start(new AbortController().signal);
+
+  proxy.contactChanged('lost');
+  proxy.contactChanged('recovering');
+  for (const { conditions } of endpoints) conditions.ready = false;
+  emit({ object: service });
+  await new Promise((resolve) => setImmediate(resolve));
+  proxy.contactChanged('steady');
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(written, ['10.42.0.1,10.42.0.3', '10.42.0.1', '']);
+});
+
 test.run();

@@ -1,12 +1,17 @@
 /** The IP addresses that load balancers may get, and which node announces them. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { announcedHere } from '../../../../src/agent/services/announced.ts';
+import { QuorumContact } from '../../../../src/agent/quorum-contact.ts';
+import { type AnnouncedOptions, addressRanks } from '../../../../src/agent/services/announced.ts';
 import { PoolAnnouncements } from '../../../../src/agent/services/pool-announcements.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { AddressPool, isPoolRange } from '../../../../src/machinery/network/address-pool.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const test = suite('address pool');
+
+const announcedHere = (options: AnnouncedOptions) => [...addressRanks(options)].flatMap(([ip, rank]) => (rank === 0 ? ip : []));
 
 test('ranges, prefixes and single addresses of both families', () => {
   for (const range of [
@@ -66,10 +71,13 @@ test('each address is announced by one eligible node, and stays when another nod
   assert.is(after.b!.length + after.c!.length, 60);
 });
 
-test('a node releases addresses that leave the pool, and all of them when it loses its lease while it starts to announce', async () => {
+test('a node releases addresses that leave the pool, also while it starts to announce', async () => {
   const written: string[] = [];
   const slow = Promise.withResolvers<void>();
+  const clock = new ManualClock();
   const announcer = {
+    repeat: async () => {},
+    answeredElsewhere: async () => new Set<string>(),
     async set(ips: readonly string[]) {
       written.push(ips.join());
       await slow.promise;
@@ -80,14 +88,15 @@ test('a node releases addresses that leave the pool, and all of them when it los
   const following = (...objects: object[]) =>
     ({ onChange() {}, addIndex() {}, async synced() {}, list: () => objects, byIndex: () => objects }) as never;
   const announcements = new PoolAnnouncements({
-    ...{ pool: new AddressPool(['10.0.0.1']), nodeName: 'a', announcer, leased: true, logger: silentLogger, retry: () => {} },
+    ...{ pool: new AddressPool(['10.0.0.1']), nodeName: 'a', announcer, clock, logger: silentLogger, retry: () => {} },
+    contact: new QuorumContact(clock),
     ...{ services: following(service), slices: following(), nodes: following(node) },
   });
   await announcements.start(new AbortController().signal);
-  announcements.setLeased(false);
+  announcements.setPool([]);
   slow.resolve();
   await new Promise((resolve) => setImmediate(resolve));
-  announcements.setLeased(true);
+  announcements.setPool(['10.0.0.1']);
   await new Promise((resolve) => setImmediate(resolve));
   announcements.setPool(['10.0.0.2']);
   await new Promise((resolve) => setImmediate(resolve));
