@@ -6,6 +6,7 @@
 /** The files that parse other programs' messages, one for each: those programs have no error codes. */
 export const messageParsers: Record<string, string> = {
   'src/agent/findings.ts': 'containerd and its CNI library',
+  'src/agent/firewall/read-host-chains.ts': 'the listings of nft and iptables',
   'src/agent/cni/plugins.ts': 'the CNI plugin dhcp',
   'src/agent/ingress/haproxy.ts': 'haproxy',
   'src/agent/ingress/haproxy-changes.ts': 'haproxy',

@@ -18,7 +18,7 @@ import { type Labelled, withReleasedState } from './released-states.ts';
 import { may } from './rights.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
-import { noQuorumState, withQuorumFirst } from './without-quorum.ts';
+import { noQuorumState, withQuorumFirst } from '../machinery/quorum-answers.ts';
 
 export interface ExplainerOptions
   extends Pick<SourcesOptions, 'probePort' | 'askAgent' | 'usage' | 'failures' | 'nodeProblems' | 'hostUses'> {

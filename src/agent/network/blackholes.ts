@@ -26,8 +26,8 @@ export class Blackholes {
     const wanted = new Set(cidrs);
     const applied = this.#applied ?? new Set((await this.#ip.routes(['proto', protocol])).map(({ dst }) => dst));
 
-    await this.add([...wanted.difference(applied)]);
-    await this.#ip.batch([...applied.difference(wanted)].map((cidr) => command('delete', cidr)));
+    await this.add([...wanted].filter((cidr) => !applied.has(cidr)));
+    await this.#ip.batch([...applied].filter((cidr) => !wanted.has(cidr)).map((cidr) => command('delete', cidr)));
     this.#applied = wanted;
   }
 

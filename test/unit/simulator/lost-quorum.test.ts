@@ -38,8 +38,8 @@ async function answersLocally(cluster: SimCluster, node: SimNode, unreachable: s
   assert.equal(members.find(({ name }) => name === node.name)?.noQuorum, loss);
   assert.not(members.some(({ role }) => role === 'leader'));
 
-  for (const of of ['cluster', 'ways', 'node/n1', 'service/kubernetes', 'namespace/default']) {
-    assert.equal((await cluster.call(node, 'POST /why', { of }))?.noQuorum, loss, of);
+  for (const subject of ['cluster', 'ways', 'node/n1', 'service/kubernetes', 'namespace/default']) {
+    assert.equal((await cluster.call(node, 'POST /why', { of: subject }))?.noQuorum, loss, subject);
   }
   assert.ok(cluster.world.nowMs - startMs < 3_000);
 }

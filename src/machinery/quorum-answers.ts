@@ -1,11 +1,10 @@
-/** Answers of a node that has no contact with a quorum. Pure. */
-import { type QuorumLoss, quorumCause, quorumFix, quorumLossText, stateAgeText } from '../machinery/quorum-loss.ts';
-import type { Explanation } from './explanation.ts';
+/** The answers of `why` on a node that has no contact with a quorum. Pure. */
+import { type QuorumLoss, quorumCause, quorumFix, quorumLossText, stateAgeText } from './quorum-loss.ts';
 
 export const noQuorumState = 'no quorum';
 
 /** Puts the lost quorum before an answer from the local state. */
-export function withQuorumFirst<T extends Explanation & { text: string }>(answer: T, loss: QuorumLoss, nowMs: number) {
+export function withQuorumFirst<T extends { why: readonly string[]; cures: readonly string[]; text: string }>(answer: T, loss: QuorumLoss, nowMs: number) {
   return {
     noQuorum: loss,
     ...answer,
