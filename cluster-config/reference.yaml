@@ -337,6 +337,12 @@ alerts:
   # Notification receivers. `type` is webhook (Alertmanager's format), ntfy, slack, discord or telegram. Keep secrets in
   # ClusterSettings, which only administrators can read, or in files that are not world-readable.
   #receivers: [{type: ntfy, url: https://ntfy.example.com/cluster}, {type: slack, urlFile: /etc/kontiki/slack-url}, {type: telegram, chat: "-1001234", tokenFile: /etc/kontiki/bot-token}]  # example
+  # A dead man's switch: an external monitor alerts you when the cluster stops pinging it.
+  heartbeat:
+    # Secret: the URL that the leader requests with GET every 30 s.
+    #url: https://monitor.example.com/ping/TOKEN  # example
+    # File that contains the URL, instead of url.
+    #urlFile: /etc/kontiki/heartbeat-url  # example
 
 # Directory of manifests that the cluster applies and keeps in sync. Read on control-plane nodes only. See docs/user/gitops.md.
 #manifestsPath: /etc/kontiki/manifests

@@ -1,5 +1,12 @@
 /** Admission: Helm runs with administrator permissions, so only administrators may specify what it installs. */
-import { type HelmChartConfig, helmChartConfigs, helmCharts, helmGroup, helmWarnings, inputsOf } from '../machinery/helm-charts.ts';
+import {
+  type HelmChartConfig,
+  helmChartConfigs,
+  helmCharts,
+  helmGroup,
+  helmWarnings,
+  inputsOf,
+} from '../machinery/helm-charts.ts';
 import { customResourceDefinitions } from '../machinery/resources.ts';
 import { sameJson } from '../machinery/same-json.ts';
 import type { StoreReader } from '../store/types.ts';

@@ -16,9 +16,9 @@ import { validatingAdmissionPolicy } from './admission-policy/validating-plugin.
 import { LocalClient } from './clients/local-client.ts';
 import type { ConversionClient } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
-import { privilegedInputs } from './privileged-inputs.ts';
 import { helmChartAccess } from './helm-chart-access.ts';
 import { KindTable } from './objects/kind-table.ts';
+import { privilegedInputs } from './privileged-inputs.ts';
 import { Registry } from './registry.ts';
 import { systemUser } from './requests/user.ts';
 import type { Api } from './types.ts';

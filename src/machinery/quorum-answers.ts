@@ -4,7 +4,11 @@ import { type QuorumLoss, quorumCause, quorumFix, quorumLossText, stateAgeText }
 export const noQuorumState = 'no quorum';
 
 /** Puts the lost quorum before an answer from the local state. */
-export function withQuorumFirst<T extends { why: readonly string[]; cures: readonly string[]; text: string }>(answer: T, loss: QuorumLoss, nowMs: number) {
+export function withQuorumFirst<T extends { why: readonly string[]; cures: readonly string[]; text: string }>(
+  answer: T,
+  loss: QuorumLoss,
+  nowMs: number,
+) {
   return {
     noQuorum: loss,
     ...answer,

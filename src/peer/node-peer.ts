@@ -10,8 +10,8 @@ import { type LendableLog, LogLender } from './log/log-loan.ts';
 import { startServices } from './node-services.ts';
 import { askMemberTimeoutMs, createPeer, type Peer, type RaftOptions } from './peer.ts';
 import type { Handlers, MainCaller, MainNotices, PeerCalls, PeerNotices, PeerThreadData, Port } from './peer-protocol.ts';
-import { RaftMetrics } from './raft-metrics.ts';
 import { quorumContact } from './quorum-contact.ts';
+import { RaftMetrics } from './raft-metrics.ts';
 import { RemoteStateMachine } from './remote-state-machine.ts';
 import { SoleLeader } from './sole-leader.ts';
 
@@ -75,9 +75,9 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
       onStateJudged: (judgement) => notify('stateJudged', judgement),
     },
     onChanged(status) {
-metrics.observeStatus(status);
-notify('changed', status);
-},
+      metrics.observeStatus(status);
+      notify('changed', status);
+    },
     onFatal,
     logger,
   });
@@ -102,9 +102,9 @@ notify('changed', status);
         return loan;
       },
       logReturned(returned) {
-lender?.takeBack(returned);
-for (const ms of returned?.writesMs ?? []) metrics.observeSync(ms);
-},
+        lender?.takeBack(returned);
+        for (const ms of returned?.writesMs ?? []) metrics.observeSync(ms);
+      },
       readIndex: () => consensus().readIndex(),
       changeMembership: (change) => consensus().changeMembership(change),
       transferLeadership: (to) => consensus().transferLeadership(to),

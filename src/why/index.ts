@@ -2,6 +2,7 @@
 import type { Clock } from '../lib/clock.ts';
 import type { DecisionRecord } from '../machinery/decisions.ts';
 import { fixText } from '../machinery/hints.ts';
+import { noQuorumState, withQuorumFirst } from '../machinery/quorum-answers.ts';
 import { type QuorumLoss, quorumCause, stateAgeText } from '../machinery/quorum-loss.ts';
 import * as r from '../machinery/resources.ts';
 import { badRequest, failure, isReason, serviceUnavailable } from '../machinery/status.ts';
@@ -18,7 +19,6 @@ import { type Labelled, withReleasedState } from './released-states.ts';
 import { may } from './rights.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
-import { noQuorumState, withQuorumFirst } from '../machinery/quorum-answers.ts';
 
 export interface ExplainerOptions
   extends Pick<SourcesOptions, 'probePort' | 'askAgent' | 'usage' | 'failures' | 'nodeProblems' | 'hostUses'> {

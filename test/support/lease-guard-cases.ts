@@ -98,5 +98,11 @@ export async function beginGuardCase(host: Host, dir: string, given: GuardCase) 
   });
   const mirror = await sockets.listen(leaseFeedSocketIn(dir), (socket) => feed.accept(socket));
 
-  return { options: { ...paths, stopAfterMs, dataDir: dir, logger: silentLogger }, daemon: await listen(), mirror, leasedFiles, elapsedMs };
+  return {
+    options: { ...paths, stopAfterMs, dataDir: dir, logger: silentLogger },
+    daemon: await listen(),
+    mirror,
+    leasedFiles,
+    elapsedMs,
+  };
 }

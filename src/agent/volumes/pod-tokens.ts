@@ -92,7 +92,10 @@ export class PodTokens {
         const token = known?.token ?? (await readOptional(join(volumesDir, volume, source.path)));
         this.#tokens.set(keyOf(volume, source.path), { token, askedMs: nowMs, refreshAtMs: nowMs + retryMs });
         if (token === undefined) throw new AgentError('Volume', `failed to fetch token: ${errorMessage(error)}`, {}, error);
-        this.#options.logger.warn({ code: 'TokenRenewalFailed', error, volume }, 'failed to renew a service account token; retrying');
+        this.#options.logger.warn(
+          { code: 'TokenRenewalFailed', error, volume },
+          'failed to renew a service account token; retrying',
+        );
       }
     }
   }

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander';
 import { errorMessage } from '../../lib/errors.ts';
-import type { Answer } from '../../why/index.ts';
 import { unanswered, withQuorumFirst } from '../../machinery/quorum-answers.ts';
+import type { Answer } from '../../why/index.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { queriesAsUser, queryCluster } from '../client/cluster-query.ts';
 import { isStarting, localStateFor } from '../client/local-state.ts';

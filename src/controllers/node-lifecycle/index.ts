@@ -4,15 +4,15 @@
  * Unknown, and removes a stale network condition. An agent that contradicts a verdict is overruled at most every few seconds.
  */
 
-import { NodeTies } from '../fencing/node-ties.ts';
-import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
-import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
 import { isReady, isUnreachable } from '../../machinery/conditions.ts';
 import { mayRunUnfenced, needsLease, ownPolicyOf } from '../../machinery/pods/lease-loss.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Node, NodeCondition, Pod } from '../../machinery/types.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
+import { NodeTies } from '../fencing/node-ties.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { graceLeftMs, type KubeletHeartbeats, observeHeartbeats, silentConditions } from './kubelet-heartbeats.ts';

@@ -31,7 +31,10 @@ export function leadershipPart(node: Needs) {
   const leadership = new Leadership(node);
   node.defer(() => leadership.stop());
   node.defer(node.state.onRole((status) => leadership.update(status)));
-  return { controllerProgress: () => leadership.progress(), schedulerMetrics: (signal: AbortSignal) => leadership.schedulerMetrics?.(signal) };
+  return {
+    controllerProgress: () => leadership.progress(),
+    schedulerMetrics: (signal: AbortSignal) => leadership.schedulerMetrics?.(signal),
+  };
 }
 
 class Leadership {

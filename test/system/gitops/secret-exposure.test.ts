@@ -36,7 +36,17 @@ function secret(kind: string): string {
 }
 
 const traceFile = join(own, 'trace');
-const strace = ['strace', '-DDf', '-qq', '--seccomp-bpf', '--trace=execve,execveat', '--signal=none', '-s65536', '-Ao', traceFile];
+const strace = [
+  'strace',
+  '-DDf',
+  '-qq',
+  '--seccomp-bpf',
+  '--trace=execve,execveat',
+  '--signal=none',
+  '-s65536',
+  '-Ao',
+  traceFile,
+];
 const traced = [...strace, resolve('kontiki')];
 const trace = () => readFileSync(traceFile, 'utf8');
 const eventually = <T>(what: string, probe: () => Promise<T | undefined>) => lab.eventually(what, probe, 90_000);
@@ -114,7 +124,10 @@ spec:
     lifecycle: {postStart: {exec: {command: [cp, /secret/WORD, /data]}}}
 `);
   await lab.ok(['wait', 'pod/app', '--for=condition=Ready', '--timeout=90s']);
-  planted.set('service account', await lab.ok(['exec', 'app', '--', 'cat', '/var/run/secrets/kubernetes.io/serviceaccount/token']));
+  planted.set(
+    'service account',
+    await lab.ok(['exec', 'app', '--', 'cat', '/var/run/secrets/kubernetes.io/serviceaccount/token']),
+  );
   for (const program of ['mirror.js', 'conmon', '"wg"']) await started(program);
 });
 

@@ -46,6 +46,7 @@ async function startPeer(number: number): Promise<Peer> {
       privateKey: Buffer.from(privateKey).toString('base64'),
       incarnation: 1,
       nodeName: `peer-${number}`,
+      dataDir: directory,
       nodeIp: '127.0.0.1',
       peerPort: 0,
       raftDir: `${directory}-raft`,

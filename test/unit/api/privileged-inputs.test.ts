@@ -90,7 +90,12 @@ test('a chart and its configuration cannot be deleted, given an owner, or switch
 test("the verb escalate delegates one chart's inputs", async () => {
   await withTeam(async (ann, { client }) => {
     for (const name of ['a', 'b']) await client.create(helmCharts, { ...named(name), spec: valuesIn(name) }, team);
-    await grant(client, 'ann', { apiGroups: [helmCharts.group], resources: ['helmcharts'], resourceNames: ['a'], verbs: ['escalate'] });
+    await grant(client, 'ann', {
+      apiGroups: [helmCharts.group],
+      resources: ['helmcharts'],
+      resourceNames: ['a'],
+      verbs: ['escalate'],
+    });
     await ann.create(r.secrets, named('a'), team);
     await refused(ann.create(r.secrets, named('b'), team));
   });

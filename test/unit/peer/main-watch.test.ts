@@ -86,6 +86,7 @@ test('a peer thread that hangs is ended, which ends the daemon', async () => {
       aloneFile: join(dir, 'alone'),
       awayFile: join(dir, 'away'),
     },
+    dataDir: dir,
     rpcSocket: join(dir, 'rpc'),
     logLevel: 'error' as const,
   };

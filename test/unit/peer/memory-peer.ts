@@ -126,6 +126,7 @@ export function memoryPeer(host: Host, transport: Transport, { isWorker = false 
     {
       ...{ id, nodeName: id, incarnation: 1, privateKey: '', nodeIp: '', peerPort: 0, logLevel: 'error' as const },
       ...{ raftDir: isWorker ? undefined : 'raft', durable: { index: 0, term: 0 }, aloneFile: 'alone', awayFile: 'away' },
+      dataDir: 'data',
       ...{ agentSocket: 'agent', streamsSocket: 'streams', leaseSocket: 'lease', imagesSocket: 'images', rpcSocket: 'rpc' },
     },
     { applied: seen.applied } as Store,

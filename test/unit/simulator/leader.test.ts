@@ -4,12 +4,20 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ThreadClient } from '../../../src/api/clients/thread-client.ts';
 import { isReady } from '../../../src/machinery/conditions.ts';
-import { daemonSets, jobs, pods, type Resource, replicaSets, resourceQuotas, statefulSets } from '../../../src/machinery/resources.ts';
+import {
+  daemonSets,
+  jobs,
+  pods,
+  type Resource,
+  replicaSets,
+  resourceQuotas,
+  statefulSets,
+} from '../../../src/machinery/resources.ts';
 import { isReason } from '../../../src/machinery/status.ts';
 import type { Pod } from '../../../src/machinery/types.ts';
+import { containerSpec } from '../../simulator/agent/index.ts';
 import { isLive } from '../../simulator/aspects/workload-objects.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
-import { containerSpec } from '../../simulator/agent/index.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
 const namespace = 'default';
@@ -124,7 +132,10 @@ test('a follower that lags behind a new quota admits no pod beyond it', () =>
     assert.equal((await cluster.client(follower).list(resourceQuotas, { resourceVersion: '0' })).items, []);
 
     const pod = { metadata: { name: 'a', namespace }, spec: { containers: [containerSpec()] } };
-    const outcome = await cluster.client(follower).create(pods, pod).catch((error: unknown) => error);
+    const outcome = await cluster
+      .client(follower)
+      .create(pods, pod)
+      .catch((error: unknown) => error);
     assert.ok(isReason(outcome, 'Forbidden'), 'the pod is admitted');
   }));
 

@@ -27,7 +27,9 @@ async function replaceOthers(cluster: SimCluster, kept: SimNode, absent: number)
     node.host.disk.root.delete('kontiki');
     node.join = undefined;
     node.boot();
-    await eventually(cluster, async () => (await membersOf(cluster)).some(({ id, name }) => name === node.name && id !== before.id));
+    await eventually(cluster, async () =>
+      (await membersOf(cluster)).some(({ id, name }) => name === node.name && id !== before.id),
+    );
     await settles(cluster, absent);
   }
 }

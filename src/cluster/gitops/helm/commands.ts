@@ -33,7 +33,12 @@ function jobOf(chart: HelmChart, kubeconfig: string, commands: string[][], files
   return {
     commands: commands.map((words) => ['helm', ...words]),
     files: files.set('/helm/kubeconfig', kubeconfig),
-    environment: { KUBECONFIG: '/helm/kubeconfig', HELM_CONFIG_HOME: '/helm', HELM_CACHE_HOME: '/helm/cache', HELM_DRIVER: driver },
+    environment: {
+      KUBECONFIG: '/helm/kubeconfig',
+      HELM_CONFIG_HOME: '/helm',
+      HELM_CACHE_HOME: '/helm/cache',
+      HELM_DRIVER: driver,
+    },
     hasNetwork: true,
     directHost: /server: https:\/\/(\S+)/.exec(kubeconfig)?.[1],
     timeoutMs: timeoutFactor * Math.max(timeoutMsMin, durationMs(timeout)),

@@ -42,7 +42,10 @@ export async function requireTrustedRecords(client: Client, chart: HelmChart, si
 
     const records = `${storageOf(chart).resource} -n ${metadata.namespace} -l owner=helm,name=${chart.metadata.name}`;
     const fix = `review the release with helm get all, then accept it: kubectl annotate ${records} ${untrustedWriter}-`;
-    throw new NodeError('InvalidConfig', `${writer}, who is not a cluster-admin, wrote the release record ${metadata.name}; ${fix}`);
+    throw new NodeError(
+      'InvalidConfig',
+      `${writer}, who is not a cluster-admin, wrote the release record ${metadata.name}; ${fix}`,
+    );
   }
 }
 

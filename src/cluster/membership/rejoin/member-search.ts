@@ -9,7 +9,7 @@ import { abortable } from '../../../lib/deferred.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { randomBytes } from '../../../lib/random.ts';
-import type { Neighbors, Member } from '../../../peer/peer-protocol.ts';
+import type { Member, Neighbors } from '../../../peer/peer-protocol.ts';
 import { holdsState } from '../../../records/cluster-records.ts';
 import { type AskPeer, decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
 import type { Stranger } from '../../../transport/types.ts';

@@ -1,10 +1,11 @@
 /** Multicast DNS on a simulated network: who owns a name, and what queriers receive. */
-import { mdnsPort } from '../../../../src/lib/mdns-socket.ts';
+
 import { type Answer, decode, encode, type Packet } from 'dns-packet';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Endpoint, Responder } from '../../../../src/agent/local-names/responder.ts';
 import type { NameState } from '../../../../src/agent/local-names/types.ts';
+import { mdnsPort } from '../../../../src/lib/mdns-socket.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
