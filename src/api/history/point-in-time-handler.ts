@@ -94,6 +94,7 @@ export function pointInTimeHandler(present: PresentParts, store: ClusterStore, {
       aggregator,
       flowControl,
       parts: () => [],
+      threadMetrics: async () => '',
     }),
     aggregator,
     upstreams,

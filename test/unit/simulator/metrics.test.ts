@@ -79,7 +79,7 @@ test("metrics count the writes of a single voter's main thread", () =>
 test('metrics show scheduled and unschedulable pods, and a scrape leaves out a thread that hangs', () =>
   withCluster(1, async (cluster) => {
     const node = cluster.leader!;
-    for (const nodeSelector of [{}, { none: 'such' }]) {
+    for (const nodeSelector of [undefined, { none: 'such' }]) {
       await cluster.client(node).create(pods, { metadata, spec: { nodeSelector, containers: [containerSpec()] } });
     }
     await cluster.sleep(2_000);
