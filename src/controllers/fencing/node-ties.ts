@@ -6,7 +6,7 @@ import { sameJson } from '../../machinery/same-json.ts';
 import type { KubeObject, Pod, PodSpec } from '../../machinery/types.ts';
 import { podsNaming } from '../../machinery/volumes/by-claim.ts';
 import type { ControllerContext } from '../context.ts';
-import { controllerOf } from '../ownership.ts';
+import { addControllerIndex, controllerIndex, controllerOf } from '../ownership.ts';
 import { revisionLabel } from '../revisions.ts';
 import { isTiedToNode, type Replacement } from './plan.ts';
 
@@ -53,11 +53,12 @@ export class NodeTies {
       if (type !== 'updated' || !sameJson(object.metadata.labels, previous?.metadata.labels)) listener(pods.list());
     });
 
+    addControllerIndex(pods);
     const placementOf = (owner?: Owner) => [owner?.spec?.template?.spec?.nodeName, owner?.status?.updateRevision];
     for (const owners of this.#owners.values()) {
       owners.onChange(({ object, previous }) => {
         if (sameJson(placementOf(object), placementOf(previous))) return;
-        listener(pods.list().filter((pod) => controllerOf(pod)?.uid === object.metadata.uid));
+        listener(pods.byIndex(controllerIndex, object.metadata.uid ?? ''));
       });
     }
   }

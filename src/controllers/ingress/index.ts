@@ -8,6 +8,7 @@ import { sameJson } from '../../machinery/same-json.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { EndpointSlice, KubeObject, Secret } from '../../machinery/types.ts';
 import { GatewayObjects } from '../../routing/gateway/objects.ts';
+import { usesOfIngress } from '../../routing/hosts/host-uses.ts';
 import {
   ingressController as controllerName,
   isServed,
@@ -40,6 +41,7 @@ const hostsKey = 'hosts';
 const hostsDelayMs = 500;
 const hostIndex = 'host';
 const serviceIndex = 'service';
+const localNameIndex = 'has-local-name';
 const namingIndex = 'names-traefik-objects';
 /** Externally managed slices, by Service. */
 const writtenIndex = 'written';
@@ -90,7 +92,9 @@ export function ingressController(context: ControllerContext): Controller {
     // Other Ingresses with the same host may gain or lose paths.
     for (const host of hostsOf(object)) for (const one of ingresses.byIndex(hostIndex, host)) queue.add(keyOf(one));
     queue.add(keyOf(object));
-    checkHosts();
+
+    const uses = type !== 'deleted' && isServed(object, classes.list()) ? usesOfIngress(object) : [];
+    if (sharedHosts.update(object, uses)) checkHosts();
   });
   const syncNodes = () => {
     const ours = classes.list().filter(({ spec }) => spec?.controller === controllerName);
@@ -106,6 +110,7 @@ export function ingressController(context: ControllerContext): Controller {
     syncNodes();
     addAll();
   });
+  services.addIndex(localNameIndex, (service) => (localNameOf(service) ? [''] : []));
   services.onChange(({ object }) => {
     for (const ingress of ingresses.byIndex(serviceIndex, keyOf(object))) queue.add(keyOf(ingress));
     if (traefik.view.routes.length > 0) queue.add(routesKey);
@@ -168,7 +173,7 @@ export function ingressController(context: ControllerContext): Controller {
       classes: classes.list(),
       ingresses: ingresses.list(),
       ingressRoutes: traefik.view.routes,
-      services: services.list(),
+      services: services.byIndex(localNameIndex, ''),
       gateways: gateways.view,
     });
   }

@@ -35,7 +35,7 @@ export interface HostObjects {
 /** Skips what other controllers serve, and rules without a host that get only requests which no other rule matches. */
 export function hostUses({ classes, ingresses, ingressRoutes, services, gateways }: HostObjects): HostUse[] {
   return [
-    ...ingresses.filter((ingress) => isServed(ingress, classes)).flatMap(ofIngress),
+    ...ingresses.filter((ingress) => isServed(ingress, classes)).flatMap(usesOfIngress),
     ...ingressRoutes.filter((route) => ownClassOfRoute(route, classes)).flatMap(ofIngressRoute),
     ...services.flatMap(ofService),
     ...ofGateways(gateways),
@@ -45,7 +45,7 @@ export function hostUses({ classes, ingresses, ingressRoutes, services, gateways
 /** A wildcard certificate is no use of a host: namespaces commonly have copies of one, each for its own hosts. */
 const isName = (host: string | undefined): host is string => Boolean(host && !host.startsWith('*'));
 
-function ofIngress(ingress: Ingress): HostUse[] {
+export function usesOfIngress(ingress: Ingress): HostUse[] {
   const routed = (ingress.spec?.rules ?? []).flatMap(({ host }) => host || []);
   const certified = (ingress.spec?.tls ?? []).flatMap(({ hosts = [] }) => hosts.filter(isName));
   const isSolver = isAcmeSolver(ingress);

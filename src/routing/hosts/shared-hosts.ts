@@ -36,28 +36,44 @@ function sharedHosts(uses: readonly HostUse[], all: readonly HostUse[]): SharedH
   return uses.flatMap((own) => all.filter((other) => competes(own, other)).map((other) => ({ own, other })));
 }
 
+/** All wildcards share one key. */
+const keyOf = (use: HostUse) => (isWildcard(use) ? '*' : use.host);
+
 export class HostIndex {
-  readonly #all: readonly HostUse[];
-  readonly #wildcards: readonly HostUse[];
   readonly #byHost: Map<string, HostUse[]>;
-  readonly #byUid: Map<string | undefined, HostUse[]>;
+  readonly #byUid: Map<string | undefined, readonly HostUse[]>;
 
   constructor(uses: readonly HostUse[]) {
-    this.#all = uses;
-    this.#wildcards = uses.filter(isWildcard);
-    this.#byHost = Map.groupBy(uses, ({ host }) => host);
+    this.#byHost = Map.groupBy(uses, keyOf);
     this.#byUid = Map.groupBy(uses, ({ object }) => object.metadata.uid);
   }
 
   get objects(): KubeObject[] {
-    return [...new Set(this.#all.map(({ object }) => object))];
+    return [...this.#byUid.values()].flatMap(([first]) => first?.object ?? []);
+  }
+
+  /** Replaces the uses of one object. */
+  update({ metadata: { uid } }: KubeObject, uses: readonly HostUse[]): void {
+    for (const use of this.#byUid.get(uid) ?? []) {
+      const others = this.#usesOf(keyOf(use)).filter((other) => other !== use);
+      if (others.length > 0) this.#byHost.set(keyOf(use), others);
+      else this.#byHost.delete(keyOf(use));
+    }
+
+    for (const use of uses) this.#byHost.set(keyOf(use), [...this.#usesOf(keyOf(use)), use]);
+    if (uses.length > 0) this.#byUid.set(uid, uses);
+    else this.#byUid.delete(uid);
   }
 
   sharedBy({ metadata }: KubeObject): SharedHost[] {
     return (this.#byUid.get(metadata.uid) ?? []).flatMap((own) => {
-      const candidates = isWildcard(own) ? this.#all : [...(this.#byHost.get(own.host) ?? []), ...this.#wildcards];
-      return sharedHosts([own], candidates);
+      const candidates = isWildcard(own) ? [...this.#byHost.values()] : [this.#usesOf(own.host), this.#usesOf('*')];
+      return sharedHosts([own], candidates.flat());
     });
+  }
+
+  #usesOf(key: string): readonly HostUse[] {
+    return this.#byHost.get(key) ?? [];
   }
 }
 
