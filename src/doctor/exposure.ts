@@ -92,10 +92,9 @@ function exposuresOn(link: Link, family: Family, { chains, filter, content, list
 
   const keys = (name: string) => [...(content.get(name)?.keys() ?? [])];
   const podCidrs = new Set(keys('pod_ranges'));
+  const arePodCidrs = (cidrs: readonly string[]) => cidrs.length > 0 && cidrs.every((cidr) => podCidrs.has(cidr));
   const isForHosts = ({ matches }: FilterRule) =>
-    !matches.some(
-      ({ field, values, isNegated }) => field === 'source' && !isNegated && values.every((cidr) => podCidrs.has(cidr)),
-    );
+    !matches.some(({ field, values, isNegated }) => field === 'source' && !isNegated && arePodCidrs(values));
 
   const found: Exposure[] = [];
   const check = (kind: Exposure['kind'], target: string, packet: Packet, lists: RuleLists) => {

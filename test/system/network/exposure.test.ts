@@ -143,7 +143,7 @@ test('without a firewall a neighbour reaches everything, and doctor lists it', a
   await reachesOnly(stranger, Object.keys(targets()) as Target[]);
   const listed = await listedByDoctor('pub0');
   for (const target of ['10.43.0.0/16', '10.99.0.1:5432/tcp', '30001/tcp', '80/tcp', 'some 8472/udp'])
-    assert.ok(listed.includes(target), target);
+    assert.ok(listed.includes(target), `${target} is not in ${listed}`);
 });
 
 test('ufw: a Service is open only where it is published, also after a restart and the loss of our table', async () => {
