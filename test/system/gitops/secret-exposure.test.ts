@@ -121,7 +121,7 @@ spec:
     envFrom: [{secretRef: {name: app}}]
     volumeMounts: [{name: data, mountPath: /data}, {name: secret, mountPath: /secret}]
     startupProbe: {exec: {command: ["true"]}, periodSeconds: 1, timeoutSeconds: 30}
-    lifecycle: {postStart: {exec: {command: [cp, /secret/WORD, /data]}}}
+    lifecycle: {postStart: {exec: {command: [busybox, cp, /secret/WORD, /data]}}}
 `);
   await lab.ok(['wait', 'pod/app', '--for=condition=Ready', '--timeout=90s']);
   planted.set(

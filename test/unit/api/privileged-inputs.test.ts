@@ -8,6 +8,7 @@ import * as r from '../../../src/machinery/resources.ts';
 import { ifFound, isReason } from '../../../src/machinery/status.ts';
 import type { PolicyRule } from '../../../src/machinery/types.ts';
 import { type WholeCluster, withWholeCluster } from '../controllers/whole-cluster.ts';
+import { twoTeams } from './admission/teams.ts';
 
 const team = { namespace: 'team' };
 const system = { namespace: 'kube-system' };
@@ -50,7 +51,6 @@ test('the objects that a chart names cannot be created, changed or deleted, but 
       await refused(ann.patch(resource, name, 'merge', change, team));
       await refused(ann.delete(resource, name, team));
     }
-    await refused(ann.deleteCollection(r.secrets, team));
     await ann.create(r.secrets, named('ca'), team);
 
     await client.delete(r.namespaces, team.namespace);
@@ -119,6 +119,17 @@ test("a Git repository's Secret is protected", async () => {
     await client.create(r.clusterSettings, { ...named('cluster'), spec: { manifests } });
     await refused(ann.patch(r.secrets, 'key', 'merge', change, team));
   });
+});
+
+test('deleting a collection does not bypass the protection', async () => {
+  await using teams = await twoTeams();
+  const secrets = '/api/v1/namespaces/guest/secrets';
+  const manifests = { repositories: [{ git: 'ssh://git.test/a.git', secret: 'guest/key' }] };
+  await teams.create(secrets, named('key'));
+  await teams.create('/apis/kontiki.io/v1/clustersettings', { ...named('cluster'), spec: { manifests } });
+
+  assert.is((await teams.guest('DELETE', secrets)).code, 403);
+  assert.is((await teams.it.request(`${secrets}/key`)).code, 200);
 });
 
 test('configuring CNI plugins needs a cluster-wide permission', async () => {

@@ -1,7 +1,7 @@
 /** Reads the HelmChartConfig, Secrets and ConfigMap of a HelmChart. */
 
-import { parseDocument, visit } from 'yaml';
 import { NodeError } from '../../../lib/node-error.ts';
+import { readYaml, YamlProblem } from '../../../machinery/bodies/yaml-text.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type HelmChart, type HelmValues, helmChartConfigs } from '../../../machinery/helm-charts.ts';
 import { configMaps, secrets } from '../../../machinery/resources.ts';
@@ -9,15 +9,21 @@ import { ifFound } from '../../../machinery/status.ts';
 import { hashOf } from '../saved-files.ts';
 import { credentialsIn, type Referenced } from './commands.ts';
 
-/** The values of a YAML text, as far as it can be parsed. */
+function scalarsOf(value: unknown): string[] {
+  if (value === null || typeof value === 'boolean') return [];
+  return typeof value === 'object' ? Object.values(value).flatMap(scalarsOf) : [String(value)];
+}
+
+/** The values of a YAML text. If we cannot read all of it, every word counts as one. */
 function scalarsIn(text: string): string[] {
-  const found: string[] = [];
-  visit(parseDocument(text), {
-    Scalar(role, { value }) {
-      if (role !== 'key' && typeof value !== 'boolean') found.push(String(value ?? ''));
-    },
-  });
-  return found;
+  const words = text.split(/[\s"']+/);
+  try {
+    const { value, more } = readYaml(text);
+    return [...scalarsOf(value), ...(more ? words : [])];
+  } catch (error) {
+    if (error instanceof YamlProblem) return words;
+    throw error;
+  }
 }
 
 /** Rejects if something is missing. */

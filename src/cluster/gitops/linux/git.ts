@@ -46,10 +46,12 @@ const settings = `[core]
 	directory = *
 `;
 
-/** Passes the credentials to git without arguments, which other users could read. */
-const askpass = `#!/bin/sh
-case "$1" in User*) printf '%s\\n' "$KONTIKI_GIT_USERNAME" ;; *) printf '%s\\n' "$KONTIKI_GIT_PASSWORD" ;; esac
+/** Passes the credentials without arguments, which other users could read. GIT_ASKPASS would get the user name in one. */
+const credentialHelper = `[credential]
+	helper = "!f() { test $1 != get || cat ~/credentials; }; f"
 `;
+
+const firstLine = (text: string) => text.split(/[\r\n]/)[0];
 
 const passedOn = ['PATH', 'HTTPS_PROXY', 'https_proxy', 'http_proxy', 'NO_PROXY', 'no_proxy', 'GIT_SSL_CAINFO'];
 
@@ -69,7 +71,10 @@ export class Git {
       writeFileSync(file, content, { mode });
       return file;
     };
-    write('.gitconfig', settings);
+
+    write('.gitconfig', password === undefined ? settings : settings + credentialHelper);
+    if (password !== undefined) write('credentials', `username=${firstLine(username)}\npassword=${firstLine(password)}\n`);
+
     const hosts = knownHosts === undefined ? join(dir, 'known_hosts') : write('known_hosts', `${knownHosts.trimEnd()}\n`);
     const identity = key === undefined ? 'none' : write('key', `${key.trimEnd()}\n`);
     const options = {
@@ -90,9 +95,6 @@ export class Git {
       GIT_TERMINAL_PROMPT: '0',
       GIT_SSH_COMMAND: ssh.join(' '),
     };
-    if (password === undefined) return;
-    const program = write('askpass', askpass, 0o700);
-    Object.assign(this.#environment, { GIT_ASKPASS: program, KONTIKI_GIT_USERNAME: username, KONTIKI_GIT_PASSWORD: password });
   }
 
   close(): void {
