@@ -67,7 +67,11 @@ test("metrics count the writes of a single voter's main thread", () =>
   withCluster(1, async (cluster) => {
     const before = await scrape(cluster, cluster.leader!);
     cluster.world.reached.clear();
-    await write(cluster, 20);
+    for (let left = 20; left > 0; left--) {
+      await write(cluster, 1);
+      // The log is lent only while it is idle.
+      await cluster.sleep(5);
+    }
     assert.ok(cluster.world.reached.has('log loan'));
 
     const after = await scrape(cluster, cluster.leader!);

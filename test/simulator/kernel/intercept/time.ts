@@ -6,6 +6,9 @@ import { replace } from './replace.ts';
 
 type Callback = (...args: unknown[]) => void;
 
+/** An unreferenced immediate does not wake the event loop. It runs when something else does, which takes about this long. */
+const idleLoopMs = 100;
+
 class Timeout {
   #event: SimEvent;
   readonly #start: () => SimEvent;
@@ -45,7 +48,15 @@ replace(globalThis, 'setInterval', (process, callback: Callback, ms: number) => 
   return timeout;
 });
 replace(globalThis, 'setImmediate', (process, callback: Callback, ...args: unknown[]) => {
-  return new Timeout(() => process.post(() => callback(...args)));
+  const run = () => callback(...args);
+  let isReferenced = true;
+  const immediate = new Timeout(() => (isReferenced ? process.post(run) : timer(process, idleLoopMs, run)));
+
+  immediate.unref = () => {
+    isReferenced = false;
+    return immediate.refresh();
+  };
+  return immediate;
 });
 for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate']) {
   const isSimulated = (timeout: unknown) => timeout instanceof Timeout;
