@@ -341,8 +341,6 @@ alerts:
   heartbeat:
     # Secret: the URL that the leader requests with GET every 30 s.
     #url: https://monitor.example.com/ping/TOKEN  # example
-    # File that contains the URL, instead of url.
-    #urlFile: /etc/kontiki/heartbeat-url  # example
 
 # Directory of manifests that the cluster applies and keeps in sync. Read on control-plane nodes only. See docs/user/gitops.md.
 #manifestsPath: /etc/kontiki/manifests

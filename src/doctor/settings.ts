@@ -28,10 +28,6 @@ export async function examineNamedFiles({ alerts, openId }: SettingsReport['now'
     await withSecrets(receiver, receiverIo).catch(
       toFinding('alerts', 'a receiver gets no notifications while this node is the leader'),
     );
-  if (alerts?.heartbeat?.urlFile)
-    await withSecrets({ type: 'webhook', ...alerts.heartbeat }, receiverIo).catch(
-      toFinding('alerts', 'no heartbeat is sent while this node is the leader'),
-    );
   if (openId) openIdSettings(linuxFiles, { openId }, toFinding('sign-in', 'OIDC login through this node fails'));
   return findings;
 }

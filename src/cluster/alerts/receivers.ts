@@ -48,7 +48,7 @@ export type Ping = (signal: AbortSignal) => Promise<void>;
 
 /** Undefined unless a URL is configured. */
 export function heartbeatOf(config: HeartbeatConfig, io: ReceiverIo): Ping | undefined {
-  if (config.url === undefined && config.urlFile === undefined) return undefined;
+  if (config.url === undefined) return undefined;
   return async (signal) => {
     const receiver = await withSecrets({ type: 'webhook', ...config }, io);
     await io.post({ method: 'GET', url: receiver.url, headers: {}, body: '' }, signal).catch((error: unknown) => {

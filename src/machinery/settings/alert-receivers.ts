@@ -13,11 +13,10 @@ export interface ReceiverConfig {
   chat?: string;
 }
 
-export type HeartbeatConfig = Pick<ReceiverConfig, 'url' | 'urlFile'>;
+export type HeartbeatConfig = Pick<ReceiverConfig, 'url'>;
 
-export function heartbeatProblems({ url, urlFile }: HeartbeatConfig): Problem[] {
+export function heartbeatProblems({ url }: HeartbeatConfig): Problem[] {
   if (url === undefined) return [];
-  if (urlFile !== undefined) return [{ path: 'alerts.heartbeat', text: 'sets both url and urlFile: set only one' }];
   return URL.canParse(url) ? [] : [{ path: 'alerts.heartbeat.url', text: 'is not a valid URL' }];
 }
 

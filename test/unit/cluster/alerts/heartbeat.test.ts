@@ -36,7 +36,6 @@ test('the URL is redacted in settings and support bundles', () => {
 
 test('invalid settings are refused', () => {
   const refused = (heartbeat: object) => checkSettings({ alerts: { heartbeat } }).problems.map(({ path }) => path);
-  assert.equal(refused({ url: 'https://a.example/', urlFile: '/url' }), ['alerts.heartbeat']);
   assert.equal(refused({ url: 'https://[' }), ['alerts.heartbeat.url']);
 });
 
