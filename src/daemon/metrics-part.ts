@@ -2,6 +2,7 @@
 import type { PartContext } from '../cluster/part.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import type { PeerThread } from '../peer/peer-thread-handle.ts';
+import { SchedulerMetrics } from '../scheduler/metrics.ts';
 
 /** A thread that takes longer is left out of the scrape, whose other metrics show that it hangs. */
 const threadTimeoutMs = 2_000;
@@ -12,6 +13,9 @@ interface Needs extends PartContext {
 }
 
 export function metricsPart({ peer, later, clock, logger }: Needs) {
+  // As a standby kube-scheduler does, the other nodes serve the metrics too.
+  const standby = new SchedulerMetrics().text();
+
   function leaveOut(error: unknown): string {
     logger.debug({ error }, 'failed to collect the metrics of a thread');
     return '';
@@ -19,7 +23,7 @@ export function metricsPart({ peer, later, clock, logger }: Needs) {
 
   async function threadMetrics(): Promise<string> {
     const signal = timeoutSignal(clock, threadTimeoutMs);
-    const [raft, scheduler = ''] = await Promise.all([
+    const [raft, scheduler = standby] = await Promise.all([
       peer.call('metrics', null, signal).catch(leaveOut),
       later.schedulerMetrics?.(signal)?.catch(leaveOut),
     ]);

@@ -10,7 +10,7 @@ export type AttemptResult = 'scheduled' | 'unschedulable' | 'error';
 
 export class SchedulerMetrics {
   /** The number of pending pods in each queue. The running scheduler sets it. */
-  queueLengths: () => Record<string, number> = () => ({});
+  queueLengths: () => Record<string, number> = () => ({ active: 0, backoff: 0, unschedulable: 0 });
   readonly #meters = new Meters();
 
   observeAttempt(labels: { profile: string; result: AttemptResult }, ms: number): void {

@@ -96,7 +96,7 @@ export const apiMetrics = named({
   kontiki_raft_proposals_failed_total: counter('Proposals of this node that were rejected or timed out, including retries'),
   kontiki_raft_follower_lag_entries: gauge('Log entries that a follower has not acknowledged; only on the leader', 'follower'),
   kontiki_raft_fsync_duration_seconds: histogram('Time to write and sync one batch to the Raft log'),
-  scheduler_pending_pods: gauge('Pending pods by queue: active, backoff or unschedulable; only on the leader', 'queue'),
+  scheduler_pending_pods: gauge('Pending pods by queue: active, backoff or unschedulable; 0 except on the leader', 'queue'),
   scheduler_schedule_attempts_total: counter(
     'Scheduling attempts by result: scheduled, unschedulable or error; only on the leader',
     'profile',

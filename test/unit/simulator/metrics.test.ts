@@ -44,6 +44,7 @@ test('metrics show a lagging follower, its slow disk, an election and a lost quo
     const syncs = 'kontiki_raft_fsync_duration_seconds';
     assert.is(before(`${syncs}_count`) - before(`${syncs}_bucket{le="0.512"}`), 1);
     assert.equal([before('kontiki_raft_has_leader'), before('kontiki_raft_is_leader')], [1, 0]);
+    assert.is(before('scheduler_pending_pods{queue="active"}'), 0);
 
     leader.host.powerOff();
     await eventually(cluster, () => cluster.leader);
