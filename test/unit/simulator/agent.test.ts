@@ -1,6 +1,6 @@
 /** Faults of the agent that the simulator has found, each reduced to what it needs. */
 import '../../simulator/kernel/index.ts';
-import { mkdirSync, rmdirSync } from 'node:fs';
+import { mkdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
@@ -239,13 +239,18 @@ test('the stop of a container does not spin when its SIGKILL is due a fraction o
 test('a pod whose token is due a fraction of a millisecond later does not spin', () =>
   withCluster(1, async (cluster) => {
     const { world } = cluster;
-    const { host } = cluster.leader!;
+    const { host, config } = cluster.leader!;
     const api = cluster.client(cluster.leader!);
     const namespace = 'default';
     const metadata = { name: 'a', namespace };
     await api.create(serviceAccounts, { metadata });
-    await api.create(pods, { metadata, spec: { serviceAccountName: 'a', containers: [containerSpec()] } });
+    const pod = await api.create(pods, { metadata, spec: { serviceAccountName: 'a', containers: [containerSpec()] } });
     await eventually(cluster, () => runningContainers(world).length === 1);
+
+    // Simulated volumes have no files, but the next agent reads the old token from one.
+    const volume = `${podPaths(pathsOf(config.dataDir).agent, pod.metadata.uid!).volumes}/${pod.spec!.volumes![0]!.name}`;
+    mkdirSync(volume, { recursive: true });
+    writeFileSync(`${volume}/token`, 'old');
 
     // Without the account, the next agent fails to renew the token at a fixed interval.
     const retryMs = 10_000;
