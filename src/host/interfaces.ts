@@ -62,10 +62,10 @@ export interface Network {
   range: string;
 }
 
-/** The subnets in the kernel's IPv4 routing table, excluding routes through a gateway. */
+/** The subnets in the kernel's IPv4 routing table, excluding routes through a gateway and blackholes, whose device is `*`. */
 export function networksOfRoutes(table: string): Network[] {
   return rowsOf(table).flatMap(([device = '', destination = '', gateway, , , , , mask = '']) => {
-    if (gateway !== '00000000' || !/^(?!0{8})[0-9A-F]{8}$/.test(mask)) return [];
+    if (device === '*' || gateway !== '00000000' || !/^(?!0{8})[0-9A-F]{8}$/.test(mask)) return [];
     const [base, ones] = [destination, mask].map((word) => Buffer.from(word, 'hex').reverse());
     const bits = ones!.readUInt32BE().toString(2).replaceAll('0', '').length;
     return [{ device, range: `${base!.join('.')}/${bits}` }];

@@ -124,6 +124,7 @@ test("a host's networks are those of its interfaces, including bridges without m
 eth0 00000000 010200C0 0003 0 0 0 00000000 0 0 0
 eth0 000200C0 00000000 0001 0 0 0 00FFFFFF 0 0 0
 docker0 00002A0A 00000000 0001 0 0 0 0000FFFF 0 0 0
+* 00012A0A 00000000 0001 0 0 4000 00FFFFFF 0 0 0
 eth0 0001A8C0 010200C0 0003 0 0 0 00FFFFFF 0 0 0
 `;
   assert.equal(networksOfRoutes(routes), [
