@@ -45,7 +45,7 @@ export async function buildProgram(out: string): Promise<string[]> {
       // Not one of the programs above: the code cache costs memory.
       witness: 'src/daemon/witness/linux/start.ts',
       backup: 'src/cluster/backup/linux/backup-process.ts',
-      'volume-backup': 'src/agent/volumes/local/backup-process.ts',
+      'volume-backup': 'src/agent/volumes/capture/capture-process.ts',
       unpack: 'src/agent/images/layers/unpack-process.ts',
       main: 'src/cli/main.ts',
     },
@@ -64,6 +64,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     'agent/pods/containers/linux/volume-seed.pl',
     'agent/streams/attach-input.pl',
     'agent/streams/pod-connection.pl',
+    'agent/volumes/capture/capture.pl',
     'agent/volumes/local/disk-guard.pl',
     'agent/volumes/local/volume-space.pl',
     'daemon/witness/linux/return-pages.pl',

@@ -20,6 +20,7 @@ export const messageParsers: Record<string, string> = {
   'src/agent/runtime/container-runtime.ts': 'crun and runc',
   'src/agent/runtime/criu.ts': 'the log of CRIU',
   'src/agent/runtime/monitors.ts': 'conmon, which passes on the logs of crun and runc',
+  'src/agent/volumes/capture/write-tracker.ts': "the kernel's trace statistics",
   'src/agent/volumes/local/volume-files.ts': 'the kernel, whose words programs repeat',
   'src/agent/volumes/types/nfs.ts': 'mount',
   'src/cli/terminal/failure-text.ts': 'Node.js, for errors of the system',

@@ -142,7 +142,8 @@ export async function peek(
   return { head, whole: unshifted(head, input) };
 }
 
-async function* without(content: AsyncIterable<Uint8Array>, count: number): AsyncGenerator<Uint8Array> {
+/** Skips the first `count` bytes. */
+export async function* without(content: AsyncIterable<Uint8Array>, count: number): AsyncGenerator<Uint8Array> {
   let left = count;
   for await (const piece of content) {
     if (piece.length > left) yield piece.subarray(left);

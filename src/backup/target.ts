@@ -1,5 +1,6 @@
 /** A backup target: a directory, such as a network mount, or an S3 bucket. Names are relative paths, separated by `/`. */
 import { KontikiError } from '../lib/errors.ts';
+import type { CalendarRetention } from './retention.ts';
 
 export type TargetErrorCode =
   /** The directory or bucket does not exist. */
@@ -37,6 +38,10 @@ export interface BackupSettings {
   place: TargetSettings;
   everyMs: number;
   keep: number;
+  calendar?: CalendarRetention;
+  verifyEveryMs?: number;
+  /** Set for the agent, which records it in volume backups. */
+  clusterId?: string;
 }
 
 export const isBucket = (to: string) => to.startsWith('s3://');

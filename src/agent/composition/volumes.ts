@@ -19,7 +19,6 @@ import { Drivers } from '../volumes/csi/drivers.ts';
 import { publishDrivers } from '../volumes/csi/node-drivers.ts';
 import { LocalDisk } from '../volumes/local/local-disk.ts';
 import { LocalVolumes } from '../volumes/local/local-volumes.ts';
-import { savedByProcess } from '../volumes/local/scheduled-backups.ts';
 import { replicasDir, volumesDir } from '../volumes/local/stored-volumes.ts';
 import { removeTemporary } from '../volumes/local/temporary-dirs.ts';
 import type { AgentContext } from './agent-parts.ts';
@@ -122,7 +121,7 @@ export function volumeStorage(
     read: nodeReader(options.apiSocket),
     recipient: recipientReader(options.apiSocket),
     ...(options.controlSocket !== undefined && {
-      scheduled: { settings: settingsReader(options.controlSocket), save: savedByProcess(executor) },
+      scheduled: { settings: settingsReader(options.controlSocket) },
     }),
     removeTemporary: (path, removal) => removeTemporary(executor, path, removal),
     nodeName,

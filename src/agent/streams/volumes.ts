@@ -11,7 +11,7 @@ import type { VolumeTrash } from '../volumes/local/volume-trash.ts';
 
 export interface VolumeSources {
   moves: Pick<VolumeMoves, 'open' | 'isStored' | 'lineage'>;
-  backups: Pick<VolumeBackups, 'save' | 'fill'>;
+  backups: Pick<VolumeBackups, 'formats' | 'stream' | 'save' | 'fill'>;
   left: LocalVolumes['left'];
   purge: LocalVolumes['purge'];
   /** Unset: the node has no trash. */
@@ -48,6 +48,8 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
     await sources.purge(name, signal);
     return sendJson({});
   }
+  if (route === 'GET formats') return sendJson(await backups.formats(signal));
+  if (route === 'GET backup' && query.get('extents') === 'true') return backups.stream(name, send, signal);
   if (route === 'GET backup') return backups.save(name, send, signal, query.get('encrypted') === 'true');
   if (route === 'POST backup') {
     await backups.fill(name, request, signal);

@@ -22,6 +22,8 @@ export interface ListedVolume {
   phase: string;
   /** The latest scheduled backup, if any. */
   savedAt?: string;
+  /** The progress of a running backup, such as `40%`. */
+  saving?: string;
   /** For replicated volumes. */
   copies?: ListedReplicas;
 }

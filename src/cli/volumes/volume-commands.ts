@@ -8,24 +8,24 @@ import { isStandardOutput } from '../../lib/output.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
-import { backedUp } from '../../machinery/volumes/backups.ts';
-import { localClassName, localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
+import { backedUp, backupProgress } from '../../machinery/volumes/backups.ts';
+import { localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
 import { moveOf, moveTarget, noMove, replicaMoveOf } from '../../machinery/volumes/moving.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
 import { type Api, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { withRecoveryKey } from '../recovery/recovery-key.ts';
-import { download } from '../terminal/download.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { addEvacuateCommand } from './evacuate.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
 import { addReplicaCommands } from './replica-commands.ts';
-import { contentPath, found, type VolumeOptions as Options, pollIntervalMs, volumeOf, waitText } from './volume-access.ts';
+import { found, type VolumeOptions as Options, pollIntervalMs, volumeOf, waitText } from './volume-access.ts';
 import { listedReplicas, replicasCell } from './volume-replicas-text.ts';
 import { importFile, restore } from './volume-restore.ts';
+import { downloadVolume } from './volume-transfer.ts';
 import { listDeleted, purge } from './volume-trash.ts';
 
 export function addVolumeCommands(program: Command): void {
@@ -51,7 +51,10 @@ export function addVolumeCommands(program: Command): void {
   command('create <pvc> <file>', saving, backups).addHelpText('after', backupHelp).action(backup);
   withOutput(withConfig(backups.command('list').description('list scheduled volume backups'))).action(listBackups);
   const of = ['--of <pvc>', 'PVC whose scheduled backup to use; default: the same name'] as const;
-  const inClass = ['--class <name>', 'StorageClass of the new PVC, such as mirrored', localClassName] as const;
+  const inClass = [
+    '--class <name>',
+    'StorageClass of the new PVC, such as mirrored; default: that of the backed-up PVC, else local',
+  ] as const;
   const restoring = `restore a volume backup into a new PVC. ${otherRestores('volume backup restore')}`;
   withRecoveryKey(command('restore <pvc> <file>', restoring, backups))
     .option(...of)
@@ -75,7 +78,7 @@ NAME is a deleted PVC, or a VOLUME from "kontiki volume list --deleted". A volum
 
 const scheduledHelp = `
 FILE may also be a scheduled backup: "latest", or a name from "kontiki volume backup list", optionally preceded by its directory or s3://BUCKET/PREFIX.
-A PVC is backed up on a schedule if it has the annotation kontiki.io/backup: "true" and backup.to is set.`;
+A PVC is backed up on a schedule if backup.to is set, and it has the annotation kontiki.io/backup: "true" or backup.allVolumes is set.`;
 
 const importHelp = `
 FILE may also be a backup. If the PVC has lost its volume, it gets this one and its pods start again. If the PVC does not exist, it is created.
@@ -87,7 +90,8 @@ source is kept until checksums show that the copy is identical. If you interrupt
 
 const backupHelp = `
 The file is a zstd-compressed ext4 image. To browse it: zstd -d FILE -o volume.ext4 && mount -o loop,ro volume.ext4 /mnt
-If the cluster has a recovery key, the file is encrypted. Decrypt it first: age -d -i KEYFILE FILE`;
+If the cluster has a recovery key, the file is encrypted. Decrypt it first: age -d -i KEYFILE FILE
+For an incremental backup to the backup target instead: kontiki backup create --pvc PVC`;
 
 const lost = 'Lost';
 const columns = ['PVC', 'NODE', 'SIZE', 'USED', 'STATUS', 'VOLUME', 'SAVED'];
@@ -113,7 +117,7 @@ async function list(options: Options): Promise<void> {
       const { claimRef, capacity } = volume.spec ?? {};
       const to = moveOf(volume)?.to ?? replicaMoveOf(volume)?.to;
       const replicas = listedReplicas(volume);
-      const savedAt = volume.metadata.annotations?.[backedUp];
+      const { [backedUp]: savedAt, [backupProgress]: saving } = volume.metadata.annotations ?? {};
       return {
         claim: claimRef ? `${claimRef.namespace}/${claimRef.name}${isSnapshot(volume) ? ' (snapshot)' : ''}` : null,
         volume: volume.metadata.name,
@@ -123,6 +127,7 @@ async function list(options: Options): Promise<void> {
         used: volume.metadata.annotations?.[usedSize] ?? null,
         phase: lossOf(volume, hasNode) ? lost : (volume.status?.phase ?? 'Pending'),
         ...(savedAt ? { savedAt } : {}),
+        ...(saving ? { saving } : {}),
         ...(replicas ? { copies: replicas } : {}),
       };
     });
@@ -131,10 +136,10 @@ async function list(options: Options): Promise<void> {
   if (isJson) return print(rows);
   const isMirrored = rows.some(({ copies: replicas }) => replicas);
   const nowMs = Date.now();
-  const cells = rows.map(({ claim, machine, movingTo, size, used, phase, volume, savedAt, copies: replicas }) => {
+  const cells = rows.map(({ claim, machine, movingTo, size, used, phase, volume, savedAt, saving, copies: replicas }) => {
     const location = movingTo && movingTo !== machine ? `${machine} → ${movingTo}` : machine;
     const others = isMirrored ? [replicas ? replicasCell(replicas, nowMs) : '-'] : [];
-    return [claim ?? '-', location, size, used ?? '-', phase, volume, savedAt ?? '-', ...others];
+    return [claim ?? '-', location, size, used ?? '-', phase, volume, saving ? `saving: ${saving}` : (savedAt ?? '-'), ...others];
   });
   const sorted = cells.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1));
   process.stdout.write(textTable([[...columns, ...(isMirrored ? ['REPLICAS'] : [])], ...sorted]));
@@ -194,11 +199,7 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
 }
 
 async function backup(claim: string, target: string, options: Options): Promise<void> {
-  const size = await withApi(options, async (api) => {
-    const volume = await volumeOf(api, claim);
-    const path = contentPath(localVolumeOf(volume)?.node, volume.metadata.name);
-    return download(target, () => api.stream('GET', `${path}?encrypted=true`));
-  });
+  const size = await withApi(options, async (api) => downloadVolume(api, await volumeOf(api, claim), target));
   const message = `saved the volume of ${claim} to ${target} (${readableBytes(size)})`;
   say(message, isStandardOutput(target) ? process.stderr : process.stdout);
 }

@@ -1,13 +1,12 @@
 /** `kontiki volume restore` and `import`: fills PVCs from files. */
 
 import { randomUUID } from 'node:crypto';
-import type { Readable } from 'node:stream';
-import { setTimeout as delay } from 'node:timers/promises';
 import { loadConfig } from '../../config/linux/load.ts';
-import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kind-types.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
+import { ifFound } from '../../machinery/status.ts';
+import { backupWanted } from '../../machinery/volumes/backups.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
 import {
   awaitsBackup,
@@ -31,40 +30,40 @@ import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
-import { contentPath, found, pollIntervalMs, type VolumeOptions } from './volume-access.ts';
-import { volumeContent } from './volume-backups.ts';
+import { found, type VolumeOptions } from './volume-access.ts';
+import { type BackedUpClaim, type VolumeContent, volumeContent } from './volume-backups.ts';
 import { importedReplica } from './volume-replicas-text.ts';
+import { sendVolume } from './volume-transfer.ts';
 
-type RestoreOptions = VolumeOptions & RecoveryKeyOptions & { to?: string; block?: true; of?: string; class: string };
-
-const sendsMax = 40;
+type RestoreOptions = VolumeOptions & RecoveryKeyOptions & { to?: string; block?: true; of?: string; class?: string };
 
 export async function restore(claim: string, file: string, options: RestoreOptions): Promise<void> {
-  const { to, block, of, class: className } = options;
+  const { to, block, of } = options;
   const config = loadConfig(options.config);
   const node = to ?? config.nodeName;
   const namespace = namespaceOf(options);
-  const backedUp = { namespace, claim: of ?? claim };
-  const {
-    bytes,
-    content,
-    isRaw,
-    name: source,
-  } = await volumeContent(file, block === true, backedUp, config, recoveryKeys(options));
-  const storage = formatBytes(bytes);
-  await withApi(options, async ({ client, stream }) => {
+  const original =
+    file === 'latest' ? await withApi(options, (api) => backedUpClaim(api, of ?? claim)) : { namespace, claim: of ?? claim };
+  const source = await volumeContent(file, block === true, original, config, recoveryKeys(options));
+  const storage = formatBytes(source.bytes);
+
+  await withApi(options, async (api) => {
+    const { client } = api;
     const { items: claims } = await client.list(persistentVolumeClaims, { namespace });
     if (claims.some(({ metadata }) => metadata.name === claim)) {
       throw commandFailed(`PVC ${claim} already exists: delete it first, or choose another name`);
     }
     await found(client.get(nodes, node), `node ${node} not found: choose one from kubectl get nodes with --to`);
-    const wanted = className === localClassName ? 1 : await replicaCountOf(client, className);
+    const className = options.class ?? (source.claim?.storageClassName || localClassName);
+    const storageClass = await localClass(client, className);
+    const wanted = desiredReplicaCount(storageClass);
+
     const name = `restored-${randomUUID()}`;
     const claimRef = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', namespace, name: claim };
     const common = {
-      accessModes: ['ReadWriteOnce'],
+      accessModes: source.claim?.accessModes ?? ['ReadWriteOnce'],
       storageClassName: className,
-      volumeMode: isRaw ? 'Block' : 'Filesystem',
+      volumeMode: source.isRaw ? 'Block' : 'Filesystem',
     };
     const annotations = {
       [awaitsBackup]: 'true',
@@ -79,33 +78,62 @@ export async function restore(claim: string, file: string, options: RestoreOptio
         claimRef,
         csi: localSource(name, node, common.volumeMode),
         nodeAffinity: onNode(node),
+        mountOptions: storageClass.mountOptions,
+        // Until it has its data, so that a failed restore leaves nothing behind.
         persistentVolumeReclaimPolicy: 'Delete',
       },
     });
+
     try {
-      await sent(() => stream('POST', contentPath(node, name), content()));
+      await sendVolume(api, node, name, source);
+      const { reclaimPolicy = 'Delete' } = storageClass;
+      await client.patch(persistentVolumes, name, 'merge', { spec: { persistentVolumeReclaimPolicy: reclaimPolicy } });
       const spec = { ...common, volumeName: name, resources: { requests: { storage } } };
-      await client.create<PersistentVolumeClaim>(persistentVolumeClaims, { metadata: { name: claim }, spec }, { namespace });
+      await client.create<PersistentVolumeClaim>(
+        persistentVolumeClaims,
+        { metadata: restoredMetadata(claim, source), spec },
+        { namespace },
+      );
     } catch (error) {
       // If this fails too, the node abandons the volume within a few minutes.
       await client.delete(persistentVolumes, name).catch(() => undefined);
       throw error;
     }
   });
-  say(`restored ${source} into PVC ${claim}, on ${node}`);
+  say(`restored ${source.name} into PVC ${claim}, on ${node}`);
+  if (!source.claim)
+    say(
+      `A file holds no labels or annotations. To schedule backups: kubectl annotate pvc ${claim} -n ${namespace} ${backupWanted}=true`,
+    );
 }
 
-async function replicaCountOf(client: Api['client'], className: string): Promise<number> {
-  const missing = `StorageClass ${className} not found: kubectl get storageclass lists them`;
-  const storageClass = await found(client.get(storageClasses, className), missing);
-  if (storageClass.provisioner === localProvisioner) return desiredReplicaCount(storageClass);
-  throw commandFailed(`StorageClass ${className} does not provision local or replicated volumes: choose another one`);
+/** A copy under another name gets only the choice of backups. With the rest, Helm or an operator would take it for the original. */
+function restoredMetadata(name: string, { claim }: VolumeContent) {
+  if (claim?.name === name) return { name, labels: claim.labels, annotations: claim.annotations };
+  const choice = claim?.annotations?.[backupWanted];
+  return choice === undefined ? { name } : { name, annotations: { [backupWanted]: choice } };
+}
+
+async function backedUpClaim({ client, namespace }: Api, claim: string): Promise<BackedUpClaim> {
+  const name = (await ifFound(client.get(persistentVolumeClaims, claim, { namespace })))?.spec?.volumeName;
+  return { namespace, claim, volume: name ? await ifFound(client.get(persistentVolumes, name)) : undefined };
+}
+
+/** The class `local` works even if it was deleted. */
+async function localClass(client: Api['client'], name: string): Promise<Partial<StorageClass>> {
+  const storageClass = await ifFound(client.get(storageClasses, name));
+  if (storageClass?.provisioner === localProvisioner) return storageClass;
+  if (name === localClassName) return {};
+
+  const problem = storageClass ? 'does not provision local or replicated volumes' : 'not found';
+  throw commandFailed(`StorageClass ${name} ${problem}: choose one from kubectl get storageclass with --class`);
 }
 
 /** Imports a file into a PVC that has lost its volume, or creates the PVC. */
 export async function importFile(claim: string, file: string, options: RestoreOptions): Promise<void> {
   const { to, block, of } = options;
-  const isLost = await withApi(options, async ({ client, stream, namespace }) => {
+  const isLost = await withApi(options, async (api) => {
+    const { client, namespace } = api;
     const { items: claims } = await client.list(persistentVolumeClaims, { namespace });
     const name = claims.find(({ metadata }) => metadata.name === claim)?.spec?.volumeName;
     if (!claims.some(({ metadata }) => metadata.name === claim)) return false;
@@ -118,7 +146,8 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     }
     const config = loadConfig(options.config);
     const isRaw = volume.spec?.volumeMode === 'Block' || block === true;
-    const { content } = await volumeContent(file, isRaw, { namespace, claim: of ?? claim }, config, recoveryKeys(options));
+    const original = of ? await backedUpClaim(api, of) : { namespace, claim, volume, isExact: true };
+    const source = await volumeContent(file, isRaw, original, config, recoveryKeys(options));
     const before = localVolumeOf(volume)?.node ?? '';
     const node = to ?? (isNode(before) ? before : config.nodeName);
     if (!isNode(node)) throw commandFailed(`node ${node} not found: choose one from kubectl get nodes with --to`);
@@ -130,25 +159,9 @@ export async function importFile(claim: string, file: string, options: RestoreOp
       const patch = { metadata: { annotations }, spec: { nodeAffinity: onNode(node) } };
       await client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);
     }
-    await sent(() => stream('POST', contentPath(node, volume.metadata.name), content()));
+    await sendVolume(api, node, volume.metadata.name, source);
     say(`PVC ${claim} has its volume again, on ${node}`);
     return true;
   });
   if (!isLost) await restore(claim, file, options);
-}
-
-/** The agent sees volume changes shortly after the API. */
-async function sent(send: () => Promise<Readable>): Promise<void> {
-  for (let left = sendsMax; ; left--) {
-    try {
-      for await (const _ of await send());
-      return;
-    } catch (error) {
-      const { cause } = error as Error;
-      // The agent does not yet know the volume, or that it is lost.
-      const isBehind = isReason(cause, 'NotFound') || isReason(cause, 'Conflict');
-      if (left === 0 || !isBehind) throw error;
-      await delay(pollIntervalMs);
-    }
-  }
 }

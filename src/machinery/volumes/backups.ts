@@ -14,22 +14,74 @@ export interface BackupKey {
   sinceMs: number;
 }
 
-/** "true" on a PVC. The leader copies it to the PV, which the volume's node watches. */
+/** An agent's answer to `GET /volumes/-/formats`. */
+export interface BackupFormats {
+  /** It sends and accepts extent streams. */
+  extents: boolean;
+  /** The key for which the receiver of such a stream must encrypt the backup. */
+  recipient?: string | null;
+}
+
+/** "true" or "false" on a PVC. The leader copies it to the PV, which the volume's node watches. */
 export const backupWanted = 'kontiki.io/backup';
-/** The PV annotation with the time of the latest backup, written by the volume's node. */
+/** Each new value on a PVC requests one backup now. The leader copies it, too. */
+export const backupRequest = 'kontiki.io/backup-request';
+
+// The annotations below are on the PV.
+
+/** The moment of the latest backup. */
 export const backedUp = 'kontiki.io/backed-up';
+/** The result of the last request, as JSON. */
+export const backupAnswer = 'kontiki.io/backup-answer';
+/** A percentage, while a backup runs. */
+export const backupProgress = 'kontiki.io/backup-progress';
+/** When all data of its backups was last read. Without it, the next backup does that. */
+export const backupVerified = 'kontiki.io/backup-verified';
+/** Present if damage was found: the backups that cannot be restored, comma-separated. */
+export const backupDamage = 'kontiki.io/backup-damage';
+/** The key of the fingerprints in encrypted backups. It follows the volume to other nodes, and decrypts nothing. */
+export const backupSalt = 'kontiki.io/backup-salt';
 /**
- * A random value that a lost volume gets with an import. Retention applies to each series by itself, so a cluster that was restored from a
- * snapshot, as in a drill, never deletes the backups of the original one.
+ * A path of random values, to which each import into the lost volume adds one. So a cluster that was restored from a snapshot never
+ * deletes the backups of the original one.
  */
 export const backupSeries = 'kontiki.io/backup-series';
+/** The UID of the deleted PV whose backups this one continues, since it has its data from the trash. */
+export const backupUid = 'kontiki.io/backup-uid';
 
-/** A merge patch with the annotation that the PV lacks; undefined when it is up to date. */
-export function backupChange(volume: PersistentVolume, claim: PersistentVolumeClaim): Record<string, string | null> | undefined {
-  const wanted = claim.metadata.annotations?.[backupWanted];
-  const isSame = volume.metadata.annotations?.[backupWanted] === wanted;
-  if (isSame || !localVolumeOf(volume) || claim.spec?.volumeName !== volume.metadata.name) return undefined;
-  return { [backupWanted]: wanted ?? null };
+export interface BackupAnswer {
+  request: string;
+  name?: string;
+  storedBytes?: number;
+  error?: string;
+}
+
+/** Older names are dropped from the annotation. */
+const damagedNamesMax = 200;
+/** The rest of a longer request is ignored. */
+const requestLengthMax = 128;
+
+/** The PVC's annotation, or else what the setting `backup.allVolumes` implies. That leaves out the ephemeral volumes of pods. */
+export function backupChoiceOf({ metadata }: PersistentVolumeClaim, allVolumes = false): string | undefined {
+  const own = metadata.annotations?.[backupWanted];
+  const isEphemeral = metadata.ownerReferences?.some(({ kind, name }) => kind === 'Pod' && metadata.name.startsWith(`${name}-`));
+  return allVolumes && !isEphemeral && own !== 'false' ? 'true' : own;
+}
+
+/** A merge patch with the annotations that the PV lacks; undefined when it is up to date. */
+export function backupChange(
+  volume: PersistentVolume,
+  claim: PersistentVolumeClaim,
+  allVolumes = false,
+): Record<string, string | null> | undefined {
+  if (!localVolumeOf(volume) || claim.spec?.volumeName !== volume.metadata.name) return undefined;
+
+  const wanted = {
+    [backupWanted]: backupChoiceOf(claim, allVolumes),
+    [backupRequest]: claim.metadata.annotations?.[backupRequest]?.slice(0, requestLengthMax),
+  };
+  const changed = Object.entries(wanted).filter(([key, value]) => volume.metadata.annotations?.[key] !== value);
+  return changed.length > 0 ? Object.fromEntries(changed.map(([key, value]) => [key, value ?? null])) : undefined;
 }
 
 export const wantsBackup = ({ metadata, status }: PersistentVolume) =>
@@ -41,6 +93,24 @@ export function backedUpMs({ metadata }: PersistentVolume): number | undefined {
   return time === undefined ? undefined : new Date(time).getTime();
 }
 
-/** The directory of a PVC's backups, relative to the backup target. */
-export const claimDir = (namespace: string, claim: string) => `${backupsDir}/${namespace}/${claim}`;
-export const backupsDir = 'volumes';
+export function backupAnswerOf({ metadata }: PersistentVolume): BackupAnswer | undefined {
+  try {
+    return JSON.parse(metadata.annotations?.[backupAnswer] ?? 'null') ?? undefined;
+  } catch {
+    // It was edited by hand, and the next answer replaces it.
+    return undefined;
+  }
+}
+
+/** The request that the volume's node has not answered yet. */
+export function openRequestOf(volume: PersistentVolume): string | undefined {
+  const request = volume.metadata.annotations?.[backupRequest];
+  if (request === undefined || volume.status?.phase !== 'Bound') return undefined;
+  return request === backupAnswerOf(volume)?.request ? undefined : request;
+}
+
+export const damageText = (names: readonly string[]): string => names.slice(-damagedNamesMax).join();
+
+/** Undefined if no damage was found. */
+export const damagedBackupsOf = ({ metadata }: PersistentVolume): string[] | undefined =>
+  metadata.annotations?.[backupDamage]?.split(',').filter(Boolean);

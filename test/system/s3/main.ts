@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import aws4 from 'aws4';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { archiveFile, openedList, readArchive, readBlockList, removeOldArchives } from '../../../src/backup/block-archive.ts';
 import { encrypted, newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { type BackupTarget, openTarget } from '../../../src/backup/targets/index.ts';
 import { removeOld, saveBackup } from '../../../src/cluster/backup/linux/tasks.ts';
 import { backupName } from '../../../src/cluster/backup/names.ts';
 import { delay, systemClock } from '../../../src/lib/clock.ts';
+import { backUpImage, restoredImage } from '../../support/volume-backups.ts';
 
 const account = { accessKeyId: 'an-administrator', secretAccessKey: 'a-long-password' };
 const day = 86_400_000;
@@ -91,15 +91,11 @@ async function keepsBackups(backupTarget: BackupTarget): Promise<void> {
     names.slice(1),
   );
 
-  const archive = { target: backupTarget, dir: 'volumes/a/b c', id: '01234567', owner: { recipient, secret: Buffer.alloc(32) } };
-  const saved = await archiveFile(archive, 0, pieces(9, 4), {}, 4);
-  const last = await archiveFile(archive, day, pieces(13, 4), {}, 4);
-  await removeOldArchives(archive, 1);
+  const series = { claim: 'b c', encryption: { recipient, salt: 'salt' }, keep: 1 };
+  const saved = await backUpImage(backupTarget, 0, Buffer.from('first'), series);
+  const last = await backUpImage(backupTarget, day, Buffer.from('second'), series);
   assert.not.equal(saved.name, last.name);
-  const secrets = async () => [secret];
-  const name = `${archive.dir}/${last.name}`;
-  const list = await openedList(await readBlockList(backupTarget, name), secrets);
-  assert.equal(await all(readArchive(backupTarget, name, list, secrets)), await all(pieces(13, 4)));
+  assert.is(String(await restoredImage(backupTarget, last.path, secret)), 'second');
   assert.equal([await backupTarget.dirs('volumes'), await backupTarget.dirs('volumes/a')], [['a'], ['b c']]);
 }
 

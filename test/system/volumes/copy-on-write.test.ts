@@ -10,6 +10,7 @@ import { convertToNocow, cowReason } from '../../../src/agent/host/copy-on-write
 import { FileReplica } from '../../../src/agent/mirror/file-replica.ts';
 import { linuxReplicaDisk } from '../../../src/agent/mirror/linux/replica-disk.ts';
 import { isPaused, thawPausedVolumes } from '../../../src/agent/volumes/local/disk-guard.ts';
+import { decodeExtents } from '../../../src/backup/volumes/extent-stream.ts';
 import { examineVolumeDisk } from '../../../src/doctor/volume-disk.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { until } from '../agent/support/lab.ts';
@@ -84,7 +85,7 @@ for (const [type, options] of [
       assert.equal([on.errorCount('db'), on.errorCount('copy')], [0, 0]);
     }));
 
-  test(`${type}: without space for a copy, a snapshot is refused and a backup uses a reflink`, () =>
+  test(`${type}: without space for a copy, a snapshot is refused and a backup succeeds`, () =>
     TestDisk.with(type, options, async (on) => {
       await startAgent(on, type);
       await on.stopAgent();
@@ -94,7 +95,12 @@ for (const [type, options] of [
       const refusal = await on.disk.clone('block.raw', 'copy.raw', dataBytes, signal).catch((error) => error);
       assert.is(refusal.code, 'Volume');
       assert.equal(readdirSync(join(on.root, 'volumes')), ['block.raw']);
-      assert.ok(data.equals(readFileSync(await on.disk.snapshots.take('block.raw', signal, 'temporary'))));
+      const saved = Buffer.alloc(dataBytes);
+      const onOutput = async (extents: AsyncIterable<Buffer>) => {
+        await decodeExtents(extents, async (extent) => saved.set(extent.data, extent.offset));
+      };
+      await on.disk.snapshots.capture(['block.raw'], { type: 'stream' }, signal, { onOutput });
+      assert.ok(data.equals(saved));
     }));
 }
 

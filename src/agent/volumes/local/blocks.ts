@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
-import { isZero, writeAll } from '../../../lib/file-bytes.ts';
+import { isZero } from '../../../lib/file-bytes.ts';
 
 export const blockBytes = 1 << 20;
 export const digestBytes = 32;
@@ -55,23 +55,6 @@ export async function* readBlocks(file: FileHandle, from: number, count: number)
     const bytes = await readBlock(file, content, block * blockBytes);
     if (bytes > 0) yield content.subarray(0, bytes);
     if (bytes < blockBytes) return;
-  }
-}
-
-/** Syncs `target` to `source`, and returns the number of blocks that differed. */
-export async function copyDifferences(source: FileHandle, target: FileHandle, signal: AbortSignal): Promise<number> {
-  const [theirs, ours] = [Buffer.allocUnsafe(blockBytes), Buffer.allocUnsafe(blockBytes)];
-  let changed = 0;
-  for (let at = 0; ; at += blockBytes) {
-    signal.throwIfAborted();
-    const bytes = await readBlock(source, theirs, at);
-    const has = await readBlock(target, ours, at);
-    const content = theirs.subarray(0, bytes);
-    if (!content.equals(ours.subarray(0, Math.min(has, bytes)))) {
-      await writeAll(target, content, at);
-      changed++;
-    }
-    if (bytes < blockBytes) return changed;
   }
 }
 

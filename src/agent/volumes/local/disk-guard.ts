@@ -5,7 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir, statfs } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Clock, delay } from '../../../lib/clock.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
@@ -14,6 +14,7 @@ import { cowArguments, cowFileSystemOf, setNocow, unshare } from '../../host/cop
 import { DetachedProcess, versionOf } from '../../host/detached-process.ts';
 import { loopMounts } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
+import { isPaused } from '../capture/pause-marker.ts';
 import { readLoopDevices } from './loop-devices.ts';
 import { replicasDir, storedVolumes } from './stored-volumes.ts';
 
@@ -36,7 +37,7 @@ export const pauseBytesOf = (capacity: number): number =>
 /** The margin keeps a volume from being paused again at once. */
 export const resumeBytesOf = (capacity: number): number => Math.floor(pauseBytesOf(capacity) * 1.5);
 
-export const isPaused = (file: string): boolean => existsSync(join(`${dirname(file)}.paused`, basename(file)));
+export { isPaused };
 
 /** The file names of the volumes in this directory that the guard has frozen. */
 export const pausedVolumes = (dir: string): string[] => (existsSync(`${dir}.paused`) ? readdirSync(`${dir}.paused`) : []);

@@ -1,21 +1,20 @@
-/**
- * Takes point-in-time copies of volumes in use. Where the file system supports it, a temporary reflink captures the state.
- * Elsewhere most data is pre-copied, and writes wait only for the rest. The finished copy shares no blocks with the volume, since
- * overwriting those would fail on a full disk.
- */
-import { randomUUID } from 'node:crypto';
-import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
+/** Captures the volumes of this disk as of one moment, for snapshots, clones and backups. ../capture has the method. */
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
-import { AgentError, isAgentError } from '../../errors.ts';
-import { convertingSuffix, dataBytes, reflink } from '../../host/copy-on-write.ts';
+import { formatBytes } from '../../../machinery/quantity.ts';
+import { AgentError } from '../../errors.ts';
+import { convertingSuffix, dataBytes } from '../../host/copy-on-write.ts';
 import { loopMounts } from '../../host/mounts.ts';
 import type { Executor } from '../../host/types.ts';
 import type { Mirrors } from '../../mirror/mirrors.ts';
-import { copyDifferences } from './blocks.ts';
+import { thawAbandoned } from '../capture/freezer.ts';
+import { type CaptureListeners, runCapture } from '../capture/run-capture.ts';
+import { type SpoolSpace, scratchFileIn, scratchSuffix } from '../capture/spool.ts';
+import type { CaptureResult, CaptureTask } from '../capture/tasks.ts';
+import type { VolumeSource } from '../capture/volume-reader.ts';
 import { isPaused } from './disk-guard.ts';
-import { backingFile, isRaw } from './raw-devices.ts';
-import { fullDisk, ignoreMissing } from './volume-files.ts';
+import { backingFile } from './raw-devices.ts';
+import { ignoreMissing, sizeOf } from './volume-files.ts';
 
 export interface DiskSnapshotsOptions {
   dir: string;
@@ -24,18 +23,15 @@ export interface DiskSnapshotsOptions {
   mirrors?: Pick<Mirrors, 'using' | 'copyFile'>;
   /** AgentError 'Volume' when the disk has less free space. */
   checkFreeSpace: (bytes: number) => Promise<void>;
+  /** The bytes that can be written without erasing anything from the trash. */
+  spareBytes: () => Promise<number>;
 }
 
-const suffix = '.saving';
-const copyTimeoutMs = 60 * 60_000;
-/** Raw block volumes have no file system to freeze. */
-const roundsMax = 10;
-const restless = () => new AgentError('Volume', 'pods write to it continuously: stop them, or pause their writes');
+/** With it, a volume on a full disk can still be backed up. */
+const memorySpool: SpoolSpace = { dir: '/dev/shm', bytesMax: 32 << 20 };
 
 export class DiskSnapshots {
   readonly #options: DiskSnapshotsOptions;
-  /** Serializes freezes, since one caller's thaw would also end another's freeze. */
-  readonly #serial = new KeyedMutex();
 
   constructor(options: DiskSnapshotsOptions) {
     this.#options = options;
@@ -48,10 +44,10 @@ export class DiskSnapshots {
       if (isPaused(file)) continue;
       // The lock holder may be waiting for this thaw.
       await executor.run('fsfreeze', ['--unfreeze', point]);
-      await executor.run('flock', [file, 'fsfreeze', '--unfreeze', point]);
     }
     for (const name of (await readdir(dir).catch(ignoreMissing)) ?? []) {
-      if (name.endsWith(suffix) || name.endsWith(convertingSuffix)) await rm(join(dir, name), { force: true });
+      if (name.endsWith(scratchSuffix) || name.endsWith(convertingSuffix)) await rm(join(dir, name), { force: true });
+      else if (name.endsWith('.ext4')) await thawAbandoned(executor, join(dir, name));
     }
   }
 
@@ -66,79 +62,55 @@ export class DiskSnapshots {
   }
 
   /**
-   * Returns the path of the copy, which the caller owns. AgentError 'Volume' when the disk has no space for it. A `temporary`
-   * copy, as for a backup, is then a reflink, if possible; the disk guard protects the volume until it is deleted.
+   * Returns the path of a copy, which the caller owns. It shares no blocks with the volume, since overwriting those would fail on a
+   * full disk. AgentError 'Volume' when the disk has no space for it. The trash is never erased for a `temporary` one.
    */
-  take(handle: string, signal: AbortSignal, lifetime: 'temporary' | 'lasting' = 'lasting'): Promise<string> {
-    const take = () => this.#take(handle, signal, lifetime === 'temporary');
-    return this.#options.mirrors?.using(handle, take) ?? take();
-  }
+  async take(handle: string, signal: AbortSignal, lifetime: 'temporary' | 'lasting' = 'lasting'): Promise<string> {
+    const { executor, checkFreeSpace, spareBytes, dir } = this.#options;
+    const source = await this.#sourceOf(handle);
+    const bytes = await dataBytes(executor, source.content);
+    if (lifetime === 'lasting') await checkFreeSpace(bytes);
+    else if (bytes > (await spareBytes()))
+      throw new AgentError('Volume', `the disk has no space for a copy of ${formatBytes(bytes)}`);
 
-  async #take(handle: string, signal: AbortSignal, mayShare: boolean): Promise<string> {
-    const { fileOf, mirrors, executor, checkFreeSpace, dir } = this.#options;
-    const file = fileOf(handle);
-    // A replicated volume's data is in the local replica, which can be read without its process, and can be reflinked.
-    const content = mirrors?.copyFile(handle) ?? file;
-    const copy = join(dir, `${handle}-${randomUUID()}${suffix}`);
-    const clone = join(dir, `${handle}-${randomUUID()}${suffix}`);
+    const to = scratchFileIn(dir);
     try {
-      const shares = (target: string) => {
-        const share = () => reflink(executor, content, target);
-        // A reflink is atomic, so a raw block volume cannot change during it.
-        return isRaw(file) ? share() : this.#quiesced(file, content, share);
-      };
-      try {
-        await checkFreeSpace(await dataBytes(executor, content));
-      } catch (error) {
-        if (mayShare && isAgentError(error, 'Volume') && (await shares(copy))) return copy;
-        throw error;
-      }
-      const isCloned = await shares(clone);
-      const args = ['--reflink=never', '--sparse=always', isCloned ? clone : content, copy];
-      await executor.check('cp', args, { timeoutMs: copyTimeoutMs });
-      if (isCloned) return copy;
-      const [source, target] = [await open(content), await open(copy, 'r+')];
-      try {
-        await copyDifferences(source, target, signal);
-        const copied = () => copyDifferences(source, target, signal).then(() => true);
-        for (let left = roundsMax; !(await this.#quiesced(file, content, copied)); left--) if (left === 0) throw restless();
-      } finally {
-        await Promise.all([source.close(), target.close()]);
-      }
-      return copy;
+      await runCapture(executor, { task: { type: 'copy', to }, sources: [source], spool: await this.#spool(bytes) }, signal);
+      return to;
     } catch (error) {
-      await rm(copy, { force: true });
-      throw fullDisk(error);
-    } finally {
-      await rm(clone, { force: true });
+      await rm(to, { force: true });
+      throw error;
     }
   }
 
-  /** Runs `copy` with the volume quiesced. False when the volume changed or the copy was not made. `content`: see `#take`. */
-  #quiesced(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
-    return this.#serial.run(file, () => this.#quiescedLocked(file, content, copy));
+  /** AgentError 'Volume' when it fails. */
+  async capture(
+    handles: readonly string[],
+    task: CaptureTask,
+    signal: AbortSignal,
+    listeners?: CaptureListeners,
+  ): Promise<CaptureResult> {
+    const sources = await Promise.all(handles.map((handle) => this.#sourceOf(handle)));
+    return runCapture(this.#options.executor, { task, sources, spool: await this.#spool(0) }, signal, listeners);
   }
 
-  async #quiescedLocked(file: string, content: string, copy: () => Promise<boolean>): Promise<boolean> {
-    const { executor } = this.#options;
-    if (isPaused(file)) throw new AgentError('Volume', 'its writes are paused, because the disk is nearly full');
-    const point = (await this.mounts()).find((mount) => mount.file === file)?.point;
-    if (point !== undefined) {
-      let isStill = false;
-      try {
-        // The next agent waits for the lock: the kernel completes the freeze even if this agent is killed, and writes would block
-        // forever.
-        await executor.check('flock', [file, 'fsfreeze', '--freeze', point]);
-        isStill = await copy();
-      } finally {
-        // The disk guard may have taken the freeze over meanwhile, and may even have thawed the volume.
-        const isThawedHere = !isPaused(file) && (await executor.run('fsfreeze', ['--unfreeze', point])).exitCode === 0;
-        isStill &&= isThawedHere;
-      }
-      return isStill;
-    }
-    const changed = async () => (await stat(content, { bigint: true })).mtimeNs;
-    const before = await changed();
-    return (await copy()) && (await changed()) === before && !(await this.mounts()).some((mount) => mount.file === file);
+  /**
+   * A replicated volume is read from the local replica. Opening it proves that this replica is current. It does not stay open,
+   * since a pod on another node would have to wait for the capture.
+   */
+  async #sourceOf(handle: string): Promise<VolumeSource> {
+    const { fileOf, mirrors } = this.#options;
+    await mirrors?.using(handle, async () => undefined);
+
+    const file = fileOf(handle);
+    const content = mirrors?.copyFile(handle) ?? file;
+    if (!(await sizeOf(content))) throw new AgentError('Volume', `volume ${handle} not found on this node's disk`);
+    return { file, content };
+  }
+
+  /** Pods keep the other half of the spare space. */
+  async #spool(reservedBytes: number): Promise<SpoolSpace> {
+    const bytesMax = ((await this.#options.spareBytes()) - reservedBytes) / 2;
+    return bytesMax > memorySpool.bytesMax ? { dir: this.#options.dir, bytesMax } : memorySpool;
   }
 }

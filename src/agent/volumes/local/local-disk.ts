@@ -115,7 +115,7 @@ export class LocalDisk {
     this.copies = new DiskCopies({ executor: options.executor, fileOf, extend, checkFreeSpace, logger });
     this.#blanks = new BlankFileSystems({ dir: options.blanks, executor: options.executor });
     this.devices = new RawDevices(options);
-    this.snapshots = new DiskSnapshots({ ...options, fileOf, checkFreeSpace });
+    this.snapshots = new DiskSnapshots({ ...options, fileOf, checkFreeSpace, spareBytes: () => this.trash.spareBytes() });
   }
 
   /** Returns the size. Keeps an existing volume. AgentError 'Volume' when the disk cannot hold it. */

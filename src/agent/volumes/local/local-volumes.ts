@@ -51,7 +51,7 @@ export interface LocalVolumesOptions {
   /** Returns the recipient key for backup encryption. */
   recipient: ReadRecipient;
   /** If unset, there are no scheduled backups. */
-  scheduled?: Pick<ScheduledBackupsOptions, 'settings' | 'save'>;
+  scheduled?: Pick<ScheduledBackupsOptions, 'settings'>;
   /** Deletes a directory below /tmp, if it exists. If unset, it stays. */
   removeTemporary?: (path: string, removal: Removal) => Promise<void>;
   nodeName: string;
@@ -94,17 +94,19 @@ export class LocalVolumes {
     this.volumes = new Informer({ client, resource: persistentVolumes, clock, random, logger });
     this.#queue = new WorkQueue({ clock, logger });
     const annotate = (volume: PersistentVolume, annotations: object) => this.#report(volume, { metadata: { annotations } });
+    // An observation is valid whatever else has changed, even if the informer cache is stale.
+    const record = (volume: PersistentVolume, annotations: object) =>
+      this.#report(volume, { metadata: { resourceVersion: undefined, annotations } });
     const warn = (volume: PersistentVolume, reason: string, message: string) => this.#warn(volume, reason, message);
     const shared = { ...options, volumes: this.volumes, annotate };
     this.moves = new VolumeMoves({ ...shared, copies: options.disk.copies, has: (handle) => options.disk.has(handle), warn });
     this.backups = new VolumeBackups(shared);
-    this.#scheduled = options.scheduled && new ScheduledBackups({ ...shared, ...options.scheduled, warn });
+    this.#scheduled = options.scheduled && new ScheduledBackups({ ...shared, ...options.scheduled, annotate: record, warn });
     this.#claims = new VolumeClaims(options.dataDir);
     this.#usage = new UsageReporter({
       ...options,
       ownVolumes: () => this.volumes.list().filter((volume) => this.#isOurs(volume)),
-      // A measurement is valid whatever else has changed, even if the informer cache is stale.
-      annotate: (volume, annotations) => this.#report(volume, { metadata: { resourceVersion: undefined, annotations } }),
+      annotate: record,
     });
     this.volumes.onChange(({ type, object }) => {
       const { name, uid = '' } = object.metadata;

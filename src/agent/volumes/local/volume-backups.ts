@@ -1,13 +1,14 @@
 /**
- * Backs up this node's volumes and restores them into new ones. A backup is a point-in-time ext4 image, compressed by zstd with a
- * checksum, and encrypted with age if its reader supports that, so that standard tools can read it too.
+ * Sends this node's volumes to the CLI, and fills new ones from it. The content is an extent stream, or an image that is compressed by
+ * zstd with a checksum.
  */
 import { randomUUID } from 'node:crypto';
-import { open, rm } from 'node:fs/promises';
+import { type FileHandle, open, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { constants, createZstdCompress, createZstdDecompress } from 'node:zlib';
 import { encrypted } from '../../../backup/encryption.ts';
+import { decodeExtents, detectExtents } from '../../../backup/volumes/extent-stream.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { isZero, writeAll } from '../../../lib/file-bytes.ts';
 import type { Informer } from '../../../machinery/client/informer.ts';
@@ -15,7 +16,7 @@ import type { PersistentVolume } from '../../../machinery/kind-types.ts';
 import { quantityValue } from '../../../machinery/quantity.ts';
 import { persistentVolumes } from '../../../machinery/resources.ts';
 import { badRequest, conflict, failure, notFound } from '../../../machinery/status.ts';
-import { backupSeries } from '../../../machinery/volumes/backups.ts';
+import { type BackupFormats, backedUp, backupDamage, backupSeries } from '../../../machinery/volumes/backups.ts';
 import { isProvisioned, localSize, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../../machinery/volumes/lost.ts';
 import type { ReadRecipient } from '../../api-queries.ts';
@@ -40,9 +41,18 @@ export class VolumeBackups {
     this.#options = options;
   }
 
+  async formats(signal: AbortSignal): Promise<BackupFormats> {
+    return { extents: true, recipient: await this.#options.recipient(signal) };
+  }
+
+  /** Calls `send` with the extent stream of a volume, which pods may use meanwhile. StatusError 404 when the volume is not here. */
+  async stream(name: string, send: (extents: Readable) => Promise<void>, signal: AbortSignal): Promise<void> {
+    await this.#options.disk.snapshots.capture([this.#find(name).handle], { type: 'stream' }, signal, { onOutput: send });
+  }
+
   /**
-   * Calls `send` with the backup of a volume, which pods may use meanwhile. With `forOwner` it is encrypted if the cluster has a recovery key.
-   * StatusError 404 when the volume is not here, 507 when the disk is full.
+   * For the CLI of earlier releases: sends an image, which needs a local copy. With `forOwner` it is encrypted if the cluster has a
+   * recovery key. StatusError 404 when the volume is not here, 507 when the disk is full.
    */
   async save(
     name: string,
@@ -89,22 +99,14 @@ export class VolumeBackups {
     const file = await disk.copies
       .openCopy(handle, quantityValue(volume.spec?.capacity?.storage ?? '0'))
       .catch(throwInsufficientStorage);
-    let at = 0;
+    let bytes: number;
     try {
-      await pipeline(
-        backup,
-        createZstdDecompress(),
-        async (pieces: AsyncIterable<Buffer>) => {
-          for await (const piece of pieces) {
-            // The new file already reads as zeros.
-            if (!isZero(piece)) await writeAll(file, piece, at);
-            at += piece.length;
-          }
-        },
-        { signal },
-      );
+      const { isExtents, whole } = await detectExtents(backup as AsyncIterable<Buffer>);
+      bytes = isExtents
+        ? await decodeExtents(whole, ({ offset, data }) => writeAll(file, data, offset))
+        : await writeImage(file, whole, signal);
       // A restored PersistentVolume may state the size from before a growth.
-      if ((await file.stat()).size < at) await file.truncate(at);
+      if ((await file.stat()).size < bytes) await file.truncate(bytes);
     } catch (error) {
       await disk.copies.dropUnfinished(handle);
       if (isAgentError(fullDisk(error), 'Volume')) throwInsufficientStorage(fullDisk(error));
@@ -114,8 +116,8 @@ export class VolumeBackups {
     }
     await disk.copies.complete(handle);
     await disk.copies.adopt(handle);
-    const series = isProvisioned(volume) && { [backupSeries]: randomUUID() };
-    await annotate(volume, { [localSize]: String(at), [missingFile]: null, ...series });
+    const series = isProvisioned(volume) && newSeries(volume);
+    await annotate(volume, { [localSize]: String(bytes), [missingFile]: null, ...series });
   }
 
   #find(name: string) {
@@ -124,6 +126,26 @@ export class VolumeBackups {
     if (local?.node !== this.#options.nodeName) throw notFound(persistentVolumes, name);
     return { volume: volume as PersistentVolume, handle: local.handle };
   }
+}
+
+/** Returns the size of the image. */
+async function writeImage(file: FileHandle, image: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<number> {
+  let at = 0;
+  const write = async (pieces: AsyncIterable<Buffer>) => {
+    for await (const piece of pieces) {
+      // The new file already reads as zeros.
+      if (!isZero(piece)) await writeAll(file, piece, at);
+      at += piece.length;
+    }
+  };
+  await pipeline(image, createZstdDecompress({ chunkSize: 256 << 10 }), write, { signal });
+  return at;
+}
+
+/** Its first backup is due at once. */
+function newSeries({ metadata }: PersistentVolume): Record<string, string | null> {
+  const series = [metadata.annotations?.[backupSeries], randomUUID()].filter(Boolean).join('/');
+  return { [backupSeries]: series, [backedUp]: null, [backupDamage]: null };
 }
 
 function throwInsufficientStorage(error: unknown): never {

@@ -242,6 +242,12 @@ export class VolumeTrash {
     if (this.#isEmpty) await this.#clock.discard();
   }
 
+  /** The bytes that can be written without erasing an entry. */
+  async spareBytes(): Promise<number> {
+    const { spare, usable } = await this.#space();
+    return readTrash(this.#options.dir).length === 0 ? usable : Math.min(spare, usable);
+  }
+
   /** `spare`: the free bytes above the trash's floor. `usable`: those that volumes may take. */
   async #space(): Promise<{ spare: number; usable: number; type: number }> {
     const { dir, keepFree, threshold, volumesInUse } = this.#options;

@@ -13,7 +13,7 @@ import { objectOf } from '../../objects/stored-objects.ts';
 import { type PodChange, PodsByNode } from '../../reads/pods-by-node.ts';
 import type { NodeReferences } from '../node-rules.ts';
 import { RouteReferences } from './ingress-secrets.ts';
-import { isAttachmentOf, isNamedByVolume, isSliceOf } from './volume-objects.ts';
+import { isAttachmentOf, isClaimStoredOn, isNamedByVolume, isSliceOf } from './volume-objects.ts';
 
 /** How a pod changed since it was last counted. */
 interface Change {
@@ -52,6 +52,7 @@ export class PodReferences implements NodeReferences {
     if (this.#counts.get(node)?.has(`${resource}/${namespace}/${name}`)) return true;
     if (resource === 'resourceslices') return isSliceOf(this.#store, node, name);
     if (resource === 'volumeattachments') return isAttachmentOf(this.#store, node, name);
+    if (resource === 'persistentvolumeclaims') return isClaimStoredOn(this.#store, node, `${namespace}/${name}`);
     if (this.#routes.has(resource, namespace, name)) return true;
     return resource === 'secrets' && isNamedByVolume(this.#store, this.#claimsOf(node), namespace, name);
   }

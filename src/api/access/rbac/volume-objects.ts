@@ -1,12 +1,20 @@
-/** Determines what agents may read for CSI volumes: VolumeAttachments and referenced Secrets. */
+/** Determines what agents may read for volumes: PVCs, VolumeAttachments and referenced Secrets. */
 
 import type { ResourceSlice } from '../../../machinery/device-types.ts';
 import type { PersistentVolume, PersistentVolumeClaim, VolumeAttachment } from '../../../machinery/kind-types.ts';
+import { localVolumeOf } from '../../../machinery/volumes/local.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { storedObject } from '../../objects/lookups.ts';
 
 export function isAttachmentOf(store: StoreReader, node: string, name: string): boolean {
   return storedObject<VolumeAttachment>(store, 'storage.k8s.io/volumeattachments', name)?.spec?.nodeName === node;
+}
+
+/** Whether the PVC (`NAMESPACE/NAME`) has its volume on this node's disk. The node saves the PVC's metadata with each backup. */
+export function isClaimStoredOn(store: StoreReader, node: string, claim: string): boolean {
+  const { spec } = storedObject<PersistentVolumeClaim>(store, 'core/persistentvolumeclaims', claim) ?? {};
+  const volume = spec?.volumeName && storedObject<PersistentVolume>(store, 'core/persistentvolumes', spec.volumeName);
+  return !!volume && localVolumeOf(volume)?.node === node;
 }
 
 /** Whether the ResourceSlice belongs to this node. */

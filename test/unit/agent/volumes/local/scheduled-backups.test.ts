@@ -1,15 +1,26 @@
 /** When a node backs up its local volumes, as their PVCs request. The disk and the backup target are recording fakes. */
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { VolumeBackupTask } from '../../../../../src/agent/volumes/local/backup-process.ts';
+import type { BackupTask } from '../../../../../src/agent/volumes/capture/tasks.ts';
 import { ScheduledBackups } from '../../../../../src/agent/volumes/local/scheduled-backups.ts';
+import { claimDir } from '../../../../../src/backup/volumes/catalog.ts';
 import { delay } from '../../../../../src/lib/clock.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { Informer } from '../../../../../src/machinery/client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../../src/machinery/kind-types.ts';
-import { persistentVolumes } from '../../../../../src/machinery/resources.ts';
-import { backedUp, backupChange, backupSeries, backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
+import { persistentVolumeClaims, persistentVolumes, pods } from '../../../../../src/machinery/resources.ts';
+import type { Pod } from '../../../../../src/machinery/types.ts';
+import {
+  backedUp,
+  backupAnswerOf,
+  backupChange,
+  backupProgress,
+  backupRequest,
+  backupSeries,
+  backupWanted,
+  damagedBackupsOf,
+} from '../../../../../src/machinery/volumes/backups.ts';
 import { localSize, localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { moveTarget } from '../../../../../src/machinery/volumes/moving.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
@@ -22,8 +33,14 @@ const volumeOf = (name: string, node: string, annotations: Record<string, string
   status: { phase: 'Bound' },
 });
 
+interface Failures {
+  with?: string;
+  removing?: string;
+  damaged?: string[];
+}
+
 async function node(
-  settings: { everyMs: number } | undefined,
+  settings: { everyMs: number; verifyEveryMs?: number } | undefined,
   work: (parts: {
     client: MemoryClient;
     clock: ManualClock;
@@ -31,7 +48,8 @@ async function node(
     /** The id of each backup, and the reason that was logged for its retention. */
     series: { id: string; reason: unknown }[];
     reported: string[];
-    fail: { with?: string; removing?: string };
+    tasks: BackupTask[];
+    fail: Failures;
     /** The last one wins. */
     recipients: (string | null)[];
   }) => Promise<void>,
@@ -39,15 +57,28 @@ async function node(
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
   const client = new MemoryClient({ clock, random });
   const volumes = new Informer({ client, resource: persistentVolumes, clock, random, logger: silentLogger });
-  const [saved, reported, fail] = [[] as string[], [] as string[], {} as { with?: string; removing?: string }];
+  const [saved, reported, fail] = [[] as string[], [] as string[], {} as Failures];
   const recipients: (string | null)[] = [];
   const series: { id: string; reason: unknown }[] = [];
   let reason: unknown;
+  const tasks: BackupTask[] = [];
+  const capture = async (task: BackupTask, signal: AbortSignal) => {
+    const savedMs = clock.wallMs();
+    const { ids, encryption, ...claim } = task.volumes[0]!.series;
+    tasks.push(task);
+    series.push({ id: ids[1]!, reason });
+    await delay(clock, 60_000, signal);
+    if (fail.with) throw new Error(fail.with);
+
+    saved.push(task.isUndecided ? claimDir(claim) : `${claimDir(claim)} for ${encryption?.recipient ?? 'everybody'}`);
+    const backups = task.volumes.map(() => ({ name: 'x', storedBytes: 1, unremoved: fail.removing, damaged: fail.damaged }));
+    return { savedMs, sizes: [], pauseMs: 0, spooledBytes: 0, retries: [], backups };
+  };
   const backups = new ScheduledBackups({
     settings: async () =>
       settings && { ...settings, keep: 3, place: { to: '/nas', onRootDisk: false, s3: { addressing: 'auto' } } },
-    disk: { snapshots: { take: async (handle: string) => `/missing/${handle}` } } as never,
-    dataDir: '/agent',
+    disk: { snapshots: { capture: (_handles, task, signal) => capture(task as BackupTask, signal) } },
+    client,
     recipient: async () => recipients.at(-1),
     nodeName: 'one',
     volumes,
@@ -55,19 +86,12 @@ async function node(
       await client.patch(persistentVolumes, metadata.name, 'merge', { metadata: { annotations } });
     },
     warn: (volume, reason, message) => reported.push(`${volume.metadata.name} ${reason}: ${message}`),
-    save: async ({ dir, id, owner, isUndecided }: VolumeBackupTask, signal) => {
-      series.push({ id, reason });
-      await delay(clock, 60_000, signal);
-      if (fail.with) throw new Error(fail.with);
-      saved.push(isUndecided ? dir : `${dir} for ${owner?.recipient ?? 'everybody'}`);
-      return { name: 'x', bytes: 1, storedBytes: 1, ...(fail.removing && { unremoved: fail.removing }) };
-    },
     clock,
     logger: { ...silentLogger, info: (fields: { reason?: unknown }) => (reason = fields.reason) } as never,
   });
   const running = volumes.start(stop.signal);
   const ended = backups.run(stop.signal);
-  await work({ client, clock, saved, series, reported, fail, recipients });
+  await work({ tasks, client, clock, saved, series, reported, fail, recipients });
   stop.abort(new Error('end of test'));
   await Promise.all([running, ended]);
 }
@@ -144,6 +168,82 @@ test("the volume mirrors its PVC's backup settings, including their removal", ()
   assert.is(backupChange(volume, claim({})), undefined);
   const saved = volumeOf('a', 'one', { [backupWanted]: 'true' }) as object as PersistentVolume;
   assert.equal(backupChange(saved, claim({})), { [backupWanted]: null });
+
+  assert.equal(backupChange(volume, claim({ [backupRequest]: '1' })), { [backupRequest]: '1' });
+  assert.equal(backupChange(volume, claim({}), true), { [backupWanted]: 'true' });
+  assert.equal(backupChange(saved, claim({ [backupWanted]: 'false' }), true), { [backupWanted]: 'false' });
+  const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: 'claim', uid: '1' }];
+  assert.is(backupChange(volume, { ...claim({}), metadata: { name: 'claim-a', ownerReferences } }, true), undefined);
+});
+
+test('volumes that share pods are backed up together', async () => {
+  await node({ everyMs: hour }, async ({ client, clock, tasks }) => {
+    for (const name of ['ab', 'bc', 'd']) {
+      const volumes = [...name].map((each) => ({ name: each, persistentVolumeClaim: { claimName: `claim-${each}` } }));
+      await client.create<Pod>(
+        pods,
+        { metadata: { name }, spec: { nodeName: 'one', containers: [], volumes } },
+        { namespace: 'default' },
+      );
+    }
+    for (const name of 'abcd')
+      await client.create<PersistentVolume>(persistentVolumes, volumeOf(name, 'one', { [backupWanted]: 'true' }));
+
+    await clock.advance(hour / 2);
+    const groups = tasks.map(({ volumes }) => volumes.map(({ about }) => about.claim));
+    assert.equal(groups, [['claim-a', 'claim-b', 'claim-c'], ['claim-d']]);
+  });
+});
+
+test("each request gets one backup at once, with the PVC's metadata, and an answer", async () => {
+  await node({ everyMs: hour }, async ({ client, clock, tasks, fail }) => {
+    const metadata = {
+      name: 'claim-a',
+      labels: { app: 'db' },
+      annotations: { own: 'x', 'pv.kubernetes.io/bind-completed': 'yes' },
+    };
+    const claim = await client.create<PersistentVolumeClaim>(persistentVolumeClaims, { metadata }, { namespace: 'default' });
+    const volume = volumeOf('a', 'one', { [backupRequest]: '1' });
+    volume.spec.claimRef.uid = claim.metadata.uid!;
+    await client.create<PersistentVolume>(persistentVolumes, volume);
+    const current = () => client.get(persistentVolumes, 'a');
+
+    await clock.advance(1_000);
+    assert.is((await current()).metadata.annotations?.[backupProgress], '0%');
+    await clock.advance(2 * hour);
+    assert.equal(backupAnswerOf(await current()), { request: '1', name: 'x', storedBytes: 1 });
+    const { labels, annotations } = tasks[0]?.volumes[0]?.claim ?? {};
+    assert.equal([labels, annotations], [{ app: 'db' }, { own: 'x' }]);
+
+    fail.with = 'full';
+    await client.patch(persistentVolumes, 'a', 'merge', { metadata: { annotations: { [backupRequest]: '2' } } });
+    await clock.advance(2 * hour);
+    assert.equal(backupAnswerOf(await current()), { request: '2', error: 'full' });
+    assert.equal([tasks.length, (await current()).metadata.annotations?.[backupProgress]], [2, undefined]);
+  });
+});
+
+test('backups are verified on their own schedule, and the volume records the damage and the salt', async () => {
+  await node({ everyMs: hour, verifyEveryMs: 2.5 * hour }, async ({ client, clock, tasks, fail, recipients }) => {
+    recipients.push('key');
+    fail.damaged = ['old'];
+    await client.create<PersistentVolume>(persistentVolumes, volumeOf('a', 'one', { [backupWanted]: 'true' }));
+    await clock.advance(hour / 2);
+    assert.equal(damagedBackupsOf(await client.get(persistentVolumes, 'a')), ['old']);
+
+    fail.damaged = undefined;
+    await clock.advance(3 * hour);
+    const series = tasks.map(({ volumes }) => volumes[0]!.series);
+    assert.equal(
+      series.map(({ verifies }) => verifies),
+      [true, false, false, true],
+    );
+    assert.equal(
+      series.map(({ knownDamaged }) => knownDamaged),
+      [[], ['old'], [], []],
+    );
+    assert.is(new Set(series.map(({ encryption }) => encryption?.salt)).size, 1);
+  });
 });
 
 test.run();

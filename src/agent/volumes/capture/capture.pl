@@ -1,0 +1,125 @@
+# The system calls of a capture. `freeze` and `trace` undo their work when stdin ends, so also when their parent is killed.
+#   data FILE                   prints "START END" for each range of FILE that is not a hole
+#   freeze FILE DEVICE PAUSED   locks FILE and prints "locked". Then it answers each line: "sync" flushes the file system on DEVICE,
+#                               "freeze" freezes it, and "thaw" ends the freeze. PAUSED is the marker of disk-guard.pl
+#   trace NAME                  creates the trace instance kontiki-NAME, and prints its path
+use strict;
+use warnings;
+use Errno qw(ENXIO);
+use Fcntl qw(:DEFAULT :flock);
+
+$| = 1;
+# The signals that end the parent must not interrupt the cleanup.
+$SIG{$_} = 'IGNORE' for qw(PIPE HUP INT TERM);
+my ($freeze, $thaw) = (0xC0045877, 0xC0045878);
+# A parent that sends no heartbeat for this many seconds hangs, and the volume is thawed.
+my $silence = 10;
+my $lock_timeout = 120;
+
+sub data {
+  my ($file) = @_;
+  open(my $handle, '<', $file) or die "$file: $!\n";
+  my ($at, $seek_data, $seek_hole) = (0, 3, 4);
+  while (defined(my $start = sysseek($handle, $at, $seek_data))) {
+    $at = sysseek($handle, $start, $seek_hole) // last;
+    printf "%d %d\n", $start, $at;
+  }
+  $! == ENXIO or die "$file: $!\n";
+}
+
+# The next line that is not empty. Empty at the end of the input, or after TIMEOUT seconds without any.
+sub command {
+  my ($timeout) = @_;
+  my $line = '';
+  while (select(my $stdin = "\1", undef, undef, $timeout) > 0 && sysread(STDIN, my $byte, 1)) {
+    return $line if $byte eq "\n" && $line ne '';
+    $line .= $byte if $byte ne "\n";
+  }
+  return '';
+}
+
+# A mount point may have been unmounted meanwhile, and the node's own file system must never be frozen.
+sub open_mount {
+  my ($device) = @_;
+  open(my $table, '<', '/proc/self/mountinfo') or die "mounts: $!\n";
+  for my $point (map { (split ' ')[4] =~ s/\\(\d{3})/chr oct $1/egr } grep { / - ext4 \Q$device\E / } <$table>) {
+    next unless -d $point || -f _;
+    open(my $handle, '<', $point) or next;
+    return $handle if (stat $handle)[0] == (stat $device)[6];
+  }
+  die "it was unmounted\n";
+}
+
+sub freeze {
+  my ($file, $device, $paused) = @_;
+  open(my $lock, '<', $file) or die "$file: $!\n";
+  local $SIG{ALRM} = sub { die "another operation has locked it\n" };
+  alarm $lock_timeout;
+  flock($lock, LOCK_EX) or die "lock: $!\n";
+  alarm 0;
+
+  # The device may have been given to another volume.
+  my $mount = open_mount($device);
+  open(my $backing, '<', ($device =~ s{^/dev}{/sys/block}r) . '/loop/backing_file') or die "$device: $!\n";
+  <$backing> eq "$file\n" or die "it was unmounted\n";
+  print "locked\n";
+
+  my $command;
+  while (($command = command($lock_timeout)) eq 'sync') {
+    system('sync', '--file-system', "/proc/$$/fd/" . fileno($mount)) == 0 or die "its file system cannot be flushed\n";
+    print "synced\n";
+  }
+  return if $command ne 'freeze';
+
+  ioctl($mount, $freeze, 0) or die "its file system cannot be frozen: $!\n";
+  print "frozen\n";
+  $command = command($silence);
+
+  die "its writes are paused, because the disk is nearly full\n" if -d $paused;
+  ioctl($mount, $thaw, 0) or die "another program has thawed it: $!\n";
+  $command eq 'thaw' or die "the freeze timed out\n";
+  print "thawed\n";
+}
+
+# Not every host mounts tracefs. A detached mount stays usable as the working directory, and leaves nothing behind.
+sub enter_tracefs {
+  my ($name) = @_;
+  return if chdir '/sys/kernel/tracing/instances';
+  my $point = "/run/$name";
+  mkdir $point, 0700 or die "$point: $!\n";
+  my $is_mounted = system('mount', '-t', 'tracefs', 'tracefs', $point) == 0;
+  my $is_entered = $is_mounted && chdir "$point/instances";
+  system('umount', '--lazy', $point) if $is_mounted;
+  rmdir $point;
+  $is_entered or die "tracefs is not available\n";
+}
+
+sub trace {
+  my $name = "kontiki-$_[0]";
+  enter_tracefs($name);
+
+  # Removes the instances of killed captures. The kernel refuses that while one of their files is open.
+  open(my $lock, '<', '.') or die "trace instances: $!\n";
+  flock($lock, LOCK_EX) or die "lock: $!\n";
+  opendir(my $instances, '.') or die "trace instances: $!\n";
+  rmdir for grep { /^kontiki-[-0-9a-f]{36}$/ } readdir $instances;
+  mkdir $name or die "cannot create a trace instance: $!\n";
+  my $is_open = open(my $buffer, '>', "$name/free_buffer");
+  close $lock;
+
+  if ($is_open) {
+    print "/proc/$$/cwd/$name\n";
+    command(undef);
+    close $buffer;
+  }
+  # A killed parent may close its files after the pipe.
+  for (1 .. 20) {
+    last if rmdir $name;
+    select(undef, undef, undef, 0.05);
+  }
+  $is_open or die "the kernel denies tracing\n";
+}
+
+my ($action, @arguments) = @ARGV;
+my %actions = (data => \&data, freeze => \&freeze, trace => \&trace);
+$actions{$action}->(@arguments);

@@ -1,0 +1,71 @@
+/** Freezes mounted volumes together. A helper process holds each freeze, and thaws when this process dies or hangs. */
+import { directRunner, type Runner } from '../../host/copy-on-write.ts';
+import { devicesOf } from './devices.ts';
+import { CaptureError } from './errors.ts';
+import { isPaused, pauseMarkerOf } from './pause-marker.ts';
+import { ScriptProcess } from './script-process.ts';
+
+export interface MountedVolume {
+  file: string;
+  device: string;
+}
+
+const heartbeatMs = 1_000;
+const thawScript = `findmnt --list --noheadings --output TARGET --source "$1" | while read -r point; do
+  fsfreeze --unfreeze "$point" && break
+done`;
+
+/** Ends the freeze of a killed helper. The lock waits for one that is alive. Does nothing for a volume that is not frozen. */
+export async function thawAbandoned(runner: Runner, file: string): Promise<void> {
+  if (isPaused(file)) return;
+  for (const device of devicesOf(file))
+    await runner.run('flock', [file, 'sh', '-c', thawScript, 'sh', `/dev/${device}`], { timeoutMs: 10 * 60_000 });
+}
+
+/** For one freeze. */
+export class Freezer implements AsyncDisposable {
+  readonly #helpers = new Map<string, ScriptProcess>();
+  readonly #heartbeat = setInterval(() => this.#send(''), heartbeatMs);
+
+  /** Excludes mounts, resizes and other freezes. */
+  async lock(volumes: readonly MountedVolume[]): Promise<void> {
+    for (const { file, device } of volumes) {
+      if (isPaused(file)) throw new CaptureError('Disturbed', 'its writes are paused, because the disk is nearly full');
+      const helper = new ScriptProcess('freeze', file, `/dev/${device}`, pauseMarkerOf(file));
+      this.#helpers.set(file, helper);
+      await helper.reply();
+    }
+  }
+
+  /** Flushes the page cache while writes go on, so that the freeze has little to flush. */
+  sync(): Promise<void> {
+    return this.#call('sync');
+  }
+
+  /** Returns how long writes were paused, in milliseconds. CaptureError unless all volumes stayed frozen during `work`. */
+  async during(work: () => Promise<void> | void): Promise<number> {
+    const startMs = performance.now();
+    await this.#call('freeze');
+    await work();
+    await this.#call('thaw');
+    return this.#helpers.size > 0 ? Math.round(performance.now() - startMs) : 0;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#heartbeat);
+    const ends = [...this.#helpers].map(async ([file, helper]) => {
+      await helper[Symbol.asyncDispose]();
+      if (helper.wasKilled) await thawAbandoned(directRunner, file);
+    });
+    await Promise.all(ends);
+  }
+
+  #send(line: string): void {
+    for (const helper of this.#helpers.values()) helper.send(line);
+  }
+
+  async #call(command: string): Promise<void> {
+    this.#send(command);
+    await Promise.all([...this.#helpers.values()].map((helper) => helper.reply()));
+  }
+}

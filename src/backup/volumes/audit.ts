@@ -1,0 +1,121 @@
+/** Finds the files that volume backups need, and which of them are missing or corrupt. It never writes. */
+import { ignoring } from '../../lib/errors.ts';
+import { noSecrets, type Secrets } from '../encryption.ts';
+import { measured } from '../read-back.ts';
+import type { BackupTarget, Stored } from '../target.ts';
+import { type BlockList, blobDirOf, ignoreDamage, type Manifest, readIndexPage, readManifest } from './manifest.ts';
+import { decryptManifest, readBlock } from './restore.ts';
+
+export interface AuditOptions {
+  /** Whether to read this file. The others are checked by their size. */
+  reads: (path: string) => boolean;
+  /** If set, these keys must decrypt each backup. Only with them can the content of encrypted backups of format 1 be checked. */
+  secrets?: Secrets;
+}
+
+/** Each file is checked once, however many backups share it. */
+export class Audit {
+  /** Whether each needed file is intact, by its path. */
+  readonly files = new Map<string, boolean>();
+  /** False when a manifest or index page was unreadable, so that more files may be needed. */
+  isComplete = true;
+  readonly #target: BackupTarget;
+  readonly #options: AuditOptions;
+  /** Whether each index page is intact with all its packs. */
+  readonly #pages = new Map<string, boolean>();
+  readonly #sizesByDir = new Map<string, Map<string, number>>();
+
+  constructor(target: BackupTarget, options: AuditOptions) {
+    this.#target = target;
+    this.#options = options;
+  }
+
+  damagedFiles(): string[] {
+    return [...this.files].filter(([, isIntact]) => !isIntact).map(([path]) => path);
+  }
+
+  /** Whether the backup can be restored. */
+  async check(path: string): Promise<boolean> {
+    const manifest = await readManifest(this.#target, path).catch(ignoreDamage);
+    this.files.set(path, manifest !== undefined);
+    if (!manifest) {
+      this.isComplete = false;
+      return false;
+    }
+
+    const dir = blobDirOf(path);
+    return manifest.format === 1 ? this.#checkBlocks(dir, manifest) : this.#checkPages(dir, manifest);
+  }
+
+  async #checkPages(dir: string, manifest: Manifest): Promise<boolean> {
+    const { secrets } = this.#options;
+    if (secrets) await decryptManifest(manifest, secrets);
+
+    let isIntact = true;
+    for (const { name } of [...manifest.chunks, ...manifest.patches]) {
+      if (!(await once(this.#pages, `${dir}/${name}`, () => this.#checkPage(dir, name)))) isIntact = false;
+    }
+    return isIntact;
+  }
+
+  async #checkPage(dir: string, name: string): Promise<boolean> {
+    const page = await readIndexPage(this.#target, dir, name).catch(ignoreDamage);
+    this.files.set(`${dir}/${name}`, page !== undefined);
+    if (!page) {
+      this.isComplete = false;
+      return false;
+    }
+
+    let isIntact = true;
+    for (const pack of page.packs) {
+      if (!(await once(this.files, `${dir}/${pack.name}`, () => this.#checkPack(dir, pack)))) isIntact = false;
+    }
+    return isIntact;
+  }
+
+  async #checkPack(dir: string, { name, bytes }: Stored): Promise<boolean> {
+    const path = `${dir}/${name}`;
+    if ((await this.#sizeOf(dir, name)) !== bytes) return false;
+    if (!this.#options.reads(path)) return true;
+    // File systems with checksums report corruption as EIO.
+    const found = await measured(this.#target.read(path)).catch(ignoring('NoSuchBackup', 'EIO'));
+    return found?.sha256 === name;
+  }
+
+  async #checkBlocks(dir: string, list: BlockList): Promise<boolean> {
+    const { secrets } = this.#options;
+    const digests = list.encrypted && !secrets ? [] : (await decryptManifest(list, secrets ?? noSecrets)).blocks;
+
+    let isIntact = true;
+    for (const [index, name] of list.blocks.entries()) {
+      if (name === null) continue;
+      if (!(await once(this.files, `${dir}/${name}`, () => this.#checkBlock(dir, name, digests[index])))) isIntact = false;
+    }
+    return isIntact;
+  }
+
+  async #checkBlock(dir: string, name: string, digest: string | null | undefined): Promise<boolean> {
+    const { reads, secrets = noSecrets } = this.#options;
+    const path = `${dir}/${name}`;
+    if (!(await this.#sizeOf(dir, name))) return false;
+    if (!digest || !reads(path)) return true;
+    // The key has opened the list, so a block that it does not open has a corrupt header.
+    const damage = ignoring('Damaged', 'NoSuchBackup', 'WrongKey', 'EIO');
+    return (await readBlock(this.#target, path, digest, secrets).catch(damage)) !== undefined;
+  }
+
+  async #sizeOf(dir: string, name: string): Promise<number | undefined> {
+    return (await once(this.#sizesByDir, dir, () => sizesIn(this.#target, dir))).get(name);
+  }
+}
+
+/** The size of each file, by its name. */
+export async function sizesIn(target: BackupTarget, dir: string): Promise<Map<string, number>> {
+  return new Map((await target.list(dir)).map(({ name, bytes }) => [name, bytes]));
+}
+
+async function once<T>(results: Map<string, T>, key: string, compute: () => Promise<T>): Promise<T> {
+  const result = results.get(key) ?? (await compute());
+  results.set(key, result);
+  return result;
+}

@@ -1,0 +1,107 @@
+/**
+ * The format of volume backups (docs/adr/0065-volume-backups.md). A manifest lists index pages, which map extents to packs of data.
+ * Only packs and the PVC's metadata are encrypted, so that nodes can deduplicate, verify and prune what they cannot read.
+ */
+import { basename } from 'node:path';
+import { errorMessage } from '../../lib/errors.ts';
+import { type BackupTarget, type Stored, TargetError } from '../target.ts';
+import { readTimedName } from '../timed-name.ts';
+import { corrupt, readAll, readBlob, sha256 } from './blobs.ts';
+
+export const manifestKind = 'volume';
+
+/** Whose backup it is. Format 1 lacks the optional fields. */
+export interface BackupOrigin {
+  namespace: string;
+  claim: string;
+  node: string;
+  volumeMode: string;
+  clusterId?: string;
+  claimUid?: string;
+  volumeUid?: string;
+  /** The same in all backups of one moment. */
+  group?: string;
+  /** The PVCs of that moment, comma-separated. */
+  groupClaims?: string;
+}
+
+/** What a restore gives the new PVC. */
+export interface SavedClaim {
+  labels?: Record<string, string>;
+  annotations?: Record<string, string>;
+  accessModes?: string[];
+  storageClassName?: string;
+}
+
+export interface Manifest {
+  format: 2;
+  /** The size of the volume. */
+  bytes: number;
+  about: BackupOrigin;
+  /** The index pages of the chunks. */
+  chunks: Stored[];
+  /** The index pages of the extents that overwrite them. */
+  patches: Stored[];
+  claim?: SavedClaim;
+  /** The manifest with `claim`, encrypted, in base64. */
+  encrypted?: string;
+}
+
+/** What earlier releases wrote: one file for each block of the image. */
+export interface BlockList {
+  format: 1;
+  bytes: number;
+  about: BackupOrigin;
+  blockBytes: number;
+  /** The SHA-256 of each block, which is its file name; null for zeros. If `encrypted` is set: only the file names. */
+  blocks: (string | null)[];
+  /** The list with the digests, encrypted, in base64. */
+  encrypted?: string;
+}
+
+export interface Pack extends Stored {
+  /** Its size before compression. */
+  contentBytes: number;
+}
+
+export interface IndexPage {
+  packs: Pack[];
+  /** `pack` is an index in `packs`, and `at` an offset in that pack's content. Patches have an empty fingerprint. */
+  extents: [offset: number, length: number, pack: number, at: number, fingerprint: string][];
+}
+
+export const encodeManifest = (manifest: Manifest): Buffer =>
+  Buffer.from(JSON.stringify({ ...manifest, checksum: sha256(JSON.stringify(manifest)) }));
+
+/** Needs no key. TargetError 'Damaged' or 'NoSuchBackup'. */
+export async function readManifest(target: BackupTarget, path: string): Promise<Manifest | BlockList> {
+  const text = (await readAll(target.read(path))).toString();
+  let parsed: (Manifest | BlockList) & { checksum?: string };
+  try {
+    parsed = JSON.parse(text) ?? {};
+  } catch (error) {
+    throw new TargetError('Damaged', `${path} is not a backup, or is corrupt: ${errorMessage(error)}`);
+  }
+
+  const { checksum, ...manifest } = parsed;
+  if (manifest.format === 1 && Array.isArray(manifest.blocks)) return manifest;
+  if (manifest.format !== 2) throw new TargetError('Damaged', `${path} has a format that this version does not support`);
+  if (checksum !== sha256(JSON.stringify(manifest))) throw corrupt(path);
+  return manifest;
+}
+
+export async function readIndexPage(target: BackupTarget, dir: string, name: string): Promise<IndexPage> {
+  return JSON.parse((await readBlob(target, dir, name)).toString()) as IndexPage;
+}
+
+/** The directory with the data of the backup at `path`, which is named after its series. */
+export function blobDirOf(path: string): string {
+  const name = basename(path);
+  return path.slice(0, -name.length) + readTimedName(name, manifestKind)?.id;
+}
+
+/** For `catch`: a file that is corrupt or missing gives undefined. An unreachable target is still an error. */
+export function ignoreDamage(error: unknown): undefined {
+  if (error instanceof TargetError && (error.code === 'Damaged' || error.code === 'NoSuchBackup')) return undefined;
+  throw error;
+}

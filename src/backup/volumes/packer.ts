@@ -1,0 +1,53 @@
+/** Collects extents into packs and uploads them. Few large files are faster and cheaper to store than many small ones. */
+import type { Stored } from '../target.ts';
+import type { Pack } from './manifest.ts';
+
+const packBytes = 2 << 20;
+/** Concurrent uploads, to hide server latency. */
+const uploadsMax = 3;
+
+export class Packer {
+  readonly #upload: (content: Buffer) => Promise<Stored>;
+  /** Each resolves with its buffer, for the next pack. */
+  readonly #uploads: Promise<Buffer>[] = [];
+  #open: { pack: Pack; buffer: Buffer } | undefined;
+
+  constructor(upload: (content: Buffer) => Promise<Stored>) {
+    this.#upload = upload;
+  }
+
+  /** Copies `data`. The pack has its name and stored size after `flush`. Calls must not overlap. */
+  async add(data: Uint8Array): Promise<{ pack: Pack; at: number }> {
+    if (this.#open && this.#open.pack.contentBytes + data.length > packBytes) this.#startUpload();
+    this.#open ??= { pack: { name: '', bytes: 0, contentBytes: 0 }, buffer: await this.#freeBuffer() };
+
+    const { pack, buffer } = this.#open;
+    const at = pack.contentBytes;
+    buffer.set(data, at);
+    pack.contentBytes += data.length;
+    return { pack, at };
+  }
+
+  async flush(): Promise<void> {
+    this.#startUpload();
+    await Promise.all(this.#uploads.splice(0));
+  }
+
+  async #freeBuffer(): Promise<Buffer> {
+    return this.#uploads.length < uploadsMax ? Buffer.allocUnsafe(packBytes) : this.#uploads.shift()!;
+  }
+
+  #startUpload(): void {
+    if (!this.#open) return;
+    const { pack, buffer } = this.#open;
+    this.#open = undefined;
+
+    const upload = this.#upload(buffer.subarray(0, pack.contentBytes)).then((stored) => {
+      Object.assign(pack, stored);
+      return buffer;
+    });
+    // A later `add` or `flush` throws the error.
+    upload.catch(() => undefined);
+    this.#uploads.push(upload);
+  }
+}

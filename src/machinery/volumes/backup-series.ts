@@ -1,0 +1,19 @@
+/** The IDs under which a volume's backups are stored. Retention applies to each series by itself. Pure. */
+import { hash } from 'node:crypto';
+import type { PersistentVolume } from '../kind-types.ts';
+import { backupSeries, backupUid } from './backups.ts';
+
+/** The ID of a series, then the one that earlier releases used for it. */
+export type SeriesIds = [current: string, format1: string];
+
+const shortHash = (text: string): string => hash('sha256', text).slice(0, 8);
+
+/** The volume's own series first, then those that it had before each import. */
+export function seriesHistoryOf({ metadata: { name, uid, annotations = {} } }: PersistentVolume): [SeriesIds, ...SeriesIds[]] {
+  const imports = annotations[backupSeries]?.split('/') ?? [];
+  const idsAfter = (count: number): SeriesIds => {
+    const series = imports.slice(0, count).join('/');
+    return [shortHash(`${annotations[backupUid] ?? uid} ${series}`), shortHash(name + series)];
+  };
+  return [idsAfter(imports.length), ...imports.map((_, count) => idsAfter(count)).reverse()];
+}

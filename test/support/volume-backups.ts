@@ -1,0 +1,42 @@
+/** Writes and reads volume backups of images in memory. */
+import type { BackupTarget } from '../../src/backup/target.ts';
+import { sha256 } from '../../src/backup/volumes/blobs.ts';
+import { claimDir } from '../../src/backup/volumes/catalog.ts';
+import { chunkBytes, type Extent } from '../../src/backup/volumes/extents.ts';
+import type { BackupOrigin } from '../../src/backup/volumes/manifest.ts';
+import { openVolumeBackup } from '../../src/backup/volumes/restore.ts';
+import { Series, type SeriesOptions } from '../../src/backup/volumes/series.ts';
+import { isZero } from '../../src/lib/file-bytes.ts';
+
+export interface ImageBackupOptions extends Partial<SeriesOptions> {
+  keep?: number;
+  patches?: Extent[];
+  about?: Partial<BackupOrigin>;
+  beforeCommit?: () => unknown;
+}
+
+export async function backUpImage(target: BackupTarget, savedMs: number, image: Buffer, options: ImageBackupOptions = {}) {
+  const { namespace = 'a', claim = 'b', keep = 100, patches = [] } = options;
+  const series = new Series(target, { namespace, claim, ids: ['01234567'], verifies: false, knownDamaged: [], ...options });
+  const { writer } = series;
+  await series.begin(Date.now());
+
+  for (let offset = 0; offset < image.length; offset += chunkBytes) {
+    const data = image.subarray(offset, offset + chunkBytes);
+    if (!isZero(data)) await writer.chunk({ offset, data }, sha256(writer.fingerprintKey + sha256(data)));
+  }
+  for (const patch of patches) await writer.patch(patch);
+  await options.beforeCommit?.();
+
+  const about = { namespace, claim, node: 'one', volumeMode: 'Block', ...options.about };
+  await series.commit(savedMs, { bytes: image.length, about, claim: { labels: { app: 'confidential' } } });
+  const outcome = await series.prune({ keep }, Date.now());
+  return { ...outcome, path: `${claimDir(about)}/${outcome.name}` };
+}
+
+export async function restoredImage(target: BackupTarget, path: string, ...keys: string[]): Promise<Buffer> {
+  const backup = await openVolumeBackup(target, path, async () => keys);
+  const image = Buffer.alloc(backup.bytes);
+  for await (const { offset, data } of backup.extents()) image.set(data, offset);
+  return image;
+}
