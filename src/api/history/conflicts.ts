@@ -5,7 +5,7 @@ import type { KubeObject, Service } from '../../machinery/types.ts';
 import { classNameOf } from '../../routing/class-name.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { storedList } from '../objects/lookups.ts';
-import { nodePortHolder } from '../writes/services/address-claims.ts';
+import { isAddressTaken, nodePortHolder } from '../writes/services/address-claims.ts';
 
 type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
 
@@ -78,6 +78,21 @@ export function withFreePorts(object: KubeObject, held: KubeObject | undefined, 
     return { ...others, ...(nodePort !== undefined && { nodePort }) };
   });
   return { ...object, spec: { ...object.spec, ports } } as KubeObject;
+}
+
+/** Removes the cluster IPs and the health check port from a new Service if they are in use. Returns the fields' names. */
+export function dropTakenAddresses({ spec }: Service, present: StoreReader): string[] {
+  const dropped: string[] = [];
+  if (spec?.clusterIPs?.some((address) => address !== 'None' && isAddressTaken(present, address))) {
+    delete spec.clusterIP;
+    delete spec.clusterIPs;
+    dropped.push('clusterIP');
+  }
+  if (spec?.healthCheckNodePort && nodePortHolder(present, { port: 0, nodePort: spec.healthCheckNodePort })) {
+    delete spec.healthCheckNodePort;
+    dropped.push('healthCheckNodePort');
+  }
+  return dropped;
 }
 
 const madeAt = ({ metadata }: KubeObject) => String(metadata.creationTimestamp);

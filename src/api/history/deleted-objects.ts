@@ -10,7 +10,8 @@ import type { Origin, StoreReader } from '../../store/types.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
 import { namespaceKey, objectOf, parseValue } from '../objects/stored-objects.ts';
 import type { NamedObject } from './object-history.ts';
-import { isRecreatedByCluster } from './restored-object.ts';
+import { restoreRecords, rolledBackRestore } from './restore-records.ts';
+import { skipReason } from './skipped-objects.ts';
 
 /** A busy cluster may write gigabytes in a week. After this time, older deletions are omitted. */
 const searchMsMax = 20_000;
@@ -35,9 +36,11 @@ export async function deletedObjects(
   const open = new Map<string, Deletion>();
   const seen = new Set<string>();
   const resourceOf = resources(table);
+  const restores = restoreRecords(present);
   const close = (key: string, deletion: Deletion, former: KubeObject | undefined) => {
     open.delete(key);
-    if (!former || !isRecreatedByCluster(former)) found.push(deletion);
+    const { revision } = rolledBackRestore(restores, former?.metadata.uid) ?? deletion;
+    if (!former || !skipReason(former)) found.push({ ...deletion, revision });
   };
   let oldest: number | undefined;
   let isLate = false;

@@ -6,8 +6,14 @@ import { failure } from '../../machinery/status.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { keyOf, objectOf, parseValue } from '../objects/stored-objects.ts';
 import type { NamedObject } from './object-history.ts';
+import { type RestoreRecord, restoreRecords, rolledBackRestore, unfinishedRestore } from './restore-records.ts';
 
-/** Ignores deletions before `sinceMs`. StatusError 404 when the history has none, 409 when the object exists. */
+const momentOf = ({ revision, at }: RestoreRecord): Moment => ({ revision, atMs: Date.parse(at) });
+
+/**
+ * After a failed or interrupted restore, the result is that restore's point in time. Ignores deletions before `sinceMs`.
+ * StatusError 404 when the history has none, 409 when the object exists.
+ */
 export async function beforeDeletion(
   source: HistorySource,
   present: StoreReader,
@@ -18,14 +24,24 @@ export async function beforeDeletion(
   const held = present.get(key);
   if (held && objectOf(held).metadata.deletionTimestamp)
     throw failure(409, 'Conflict', `${title} is being deleted: wait until it is gone`);
+
+  const restores = restoreRecords(present);
+  const unfinished = held && unfinishedRestore(restores, objectOf(held).metadata.uid);
+  if (unfinished) return momentOf(unfinished);
+
+  let attempt: RestoreRecord | undefined;
   let deletion: Moment | undefined;
   for await (const { revision, atMs, value, missing } of source.versionsOf(key, sinceMs)) {
     if (missing || atMs < sinceMs) break;
+    const former = deletion && value && parseValue(value, revision).metadata;
+    attempt = rolledBackRestore(restores, former?.uid);
+    if (attempt) break;
     // The deletion began when deletionTimestamp was set. Dependents and contents were deleted after that.
-    if (!value || (deletion && parseValue(value, revision).metadata.deletionTimestamp)) deletion = { revision, atMs };
+    if (!value || former?.deletionTimestamp) deletion = { revision, atMs };
     else if (deletion) break;
   }
-  const moment = deletion && { revision: deletion.revision - 1, atMs: deletion.atMs };
+
+  const moment = attempt ? momentOf(attempt) : deletion && { revision: deletion.revision - 1, atMs: deletion.atMs };
   if (held) {
     const earlier =
       moment &&

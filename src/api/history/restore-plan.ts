@@ -4,33 +4,23 @@
  */
 
 import type { Restoration, RestoreStep } from '../../history/client/restore-plan.ts';
-import type { KindDefinition } from '../../machinery/kind.ts';
-import type { PersistentVolumeClaim } from '../../machinery/kind-types.ts';
+import type { SkipReason } from '../../history/client/restore-text.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { badRequest, failure } from '../../machinery/status.ts';
-import type { KubeObject } from '../../machinery/types.ts';
-import { volumeSnapshots } from '../../machinery/volumes/snapshots.ts';
+import type { Deployment, KubeObject, Pod, ReplicaSet, Service } from '../../machinery/types.ts';
+import { type VolumeSnapshot, volumeSnapshots } from '../../machinery/volumes/snapshots.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
-import { type KindTable, verbsOf } from '../objects/kind-table.ts';
-import { keyOf, objectOf, prefixOf } from '../objects/stored-objects.ts';
-import { conflictFinder, withFreePorts } from './conflicts.ts';
+import type { KindTable } from '../objects/kind-table.ts';
+import { keyOf, namespaceKey, objectOf } from '../objects/stored-objects.ts';
+import { conflictFinder, dropTakenAddresses, type MayRead, withFreePorts } from './conflicts.ts';
 import { differences, type NamedObject } from './object-history.ts';
-import { asBefore, asNew, isRecreatedByCluster } from './restored-object.ts';
+import { adoption, ordered, withOwners } from './restore-order.ts';
+import { kindOf, type Member, RestoreScope } from './restore-scope.ts';
+import { type ClaimContext, type Remarks, reportReplacedClaim, restoredClaim, withoutClaimUid } from './restored-claims.ts';
+import { asBefore, asNew, awaitsOwner, builtInKind, isAccountToken, isRevertible, withNewOwners } from './restored-object.ts';
+import { skipReason } from './skipped-objects.ts';
 import type { FormerData } from './trashed-volumes.ts';
-
-interface Found {
-  kind: KindDefinition;
-  object: KubeObject;
-}
-
-type Claim = KubeObject & { spec?: { volumeName?: string } };
-type Snapshot = KubeObject & { spec?: { source?: { persistentVolumeClaimName?: string } } };
-type Volume = KubeObject & { spec?: { claimRef?: Record<string, unknown> }; status?: { phase?: string } };
-type PodSpec = { volumes?: { persistentVolumeClaim?: { claimName: string } }[] };
-type Template = { template?: { spec?: PodSpec } };
-type Workload = KubeObject & {
-  spec?: PodSpec & Template & { jobTemplate?: { spec?: Template }; volumeClaimTemplates?: KubeObject[] };
-};
 
 /** The two states, and the location of deleted PVCs' data by uid. */
 export interface RestoreSources {
@@ -38,11 +28,6 @@ export interface RestoreSources {
   present: StoreReader;
   findData: (claims: readonly PersistentVolumeClaim[]) => Promise<ReadonlyMap<string, FormerData>>;
 }
-
-/** The parts of a plan other than its steps. */
-type Remarks = Required<Pick<Restoration, 'notes' | 'clashes' | 'withoutData'>>;
-
-const volumeResource = { group: '', version: 'v1', resource: 'persistentvolumes', kind: 'PersistentVolume', namespaced: false };
 
 /** The caller's deviations from the earlier state. */
 export interface RestorePlanOptions {
@@ -60,242 +45,148 @@ export async function planRestore(
   table: KindTable,
   { earlier, present, findData }: RestoreSources,
   { resolved, namespace, name, title }: NamedObject,
-  mayRead: (kind: Pick<KindDefinition, 'group' | 'plural'>, namespace: string | undefined) => boolean,
+  mayRead: MayRead,
   { except, newPorts }: RestorePlanOptions = { except: [], newPorts: false },
 ): Promise<Omit<Restoration, 'revision' | 'at'>> {
   const record = earlier.get(keyOf(resolved.kind, namespace, name));
   if (!record) throw failure(404, 'NotFound', `${title} did not exist at that time`);
-  const target: Found = { kind: resolved.kind, object: objectOf(record) };
-  const isNamespace = isNamespaceKind(resolved.kind);
-  const within = isNamespace ? name : namespace;
-  const space = within === undefined ? undefined : present.get(`/registry/core/namespaces/${within}`);
+  const within = isNamespaceKind(resolved.kind) ? name : namespace;
+  const space = within === undefined ? undefined : present.get(namespaceKey(within));
   if (space && objectOf(space).metadata.deletionTimestamp) {
     throw failure(409, 'Conflict', `the namespace ${within} is being deleted: wait until it is gone`);
   }
-  const remarks: Remarks = { notes: [], clashes: [], withoutData: [] };
-  const { notes, clashes } = remarks;
-  const around = within === undefined ? [] : objectsIn(table, earlier, within, (kind) => mayRead(kind, within), notes);
-  const wanted = isNamespace ? [target, ...around] : [target, ...dependentsOf(target, around)];
-  const leftOut = new Set(except.map((one) => keyAmong(wanted.slice(1), one)));
-  const steps: RestoreStep[] = [];
-  const isWanted = ({ kind, object }: Found, index: number) =>
-    (index === 0 || !isRecreatedByCluster(object)) && !leftOut.has(keyOf(kind, object.metadata.namespace, object.metadata.name));
-  const claims = wanted.filter(isWanted).filter(({ object }) => object.kind === 'PersistentVolumeClaim');
-  const formerData = await findData(claims.map(({ object }) => object as PersistentVolumeClaim));
+
+  const states = { table, earlier, present, mayRead };
+  const scope = new RestoreScope(states, { kind: resolved.kind, object: objectOf(record) });
+  const remarks: Remarks = { notes: [...scope.notes], clashes: [], withoutData: [], skipped: [] };
+  const wanted = selected(scope.members, except, remarks);
+  const formerData = await findData(wanted.filter(isClaim).map(({ object }) => object as PersistentVolumeClaim));
+  const context = { ...states, members: byUid(wanted), formerData, remarks };
+
   const clashesOf = conflictFinder(present, mayRead);
-  for (const [index, { kind, object: former }] of wanted.entries()) {
-    const key = keyOf(kind, former.metadata.namespace, former.metadata.name);
-    if (index > 0 && isRecreatedByCluster(former)) continue;
-    if (leftOut.has(key)) {
-      notes.push(`${named(kind, former).title} is skipped`);
-      continue;
-    }
-    const record = present.get(key);
-    const data = formerData.get(former.metadata.uid ?? '');
-    if (record && data?.state === 'trashed') {
-      const { name } = former.metadata;
-      const fix = 'stop its pods, delete it, and restore again with the same --at';
-      notes.push(`PVC ${name} is now bound to another volume, so its old data stays in the trash of ${data.node}: ${fix}`);
-      remarks.withoutData.push(name);
-      continue;
-    }
-    // Dependents that still exist are left unchanged.
-    if (record && !isNamespace && index > 0) continue;
-    const held = record && objectOf(record);
-    const found = { kind, object: newPorts ? withFreePorts(former, held, present) : former };
-    const added = held ? update(found, held, notes) : creation(found, present, data, remarks);
-    steps.push(...added);
-    if (added.length > 0) clashes.push(...clashesOf({ title: named(kind, former).title, object: found.object, held }));
-  }
-  return { object: title, steps: ordered(steps, table, present), ...remarks };
-}
-
-/** The key of an excluded object. */
-function keyAmong(wanted: readonly Found[], { resolved: { kind }, namespace, name, title }: NamedObject): string {
-  const key = keyOf(kind, namespace, name);
-  if (wanted.some((one) => keyOf(one.kind, one.object.metadata.namespace, one.object.metadata.name) === key)) return key;
-  throw badRequest(`${title} cannot be skipped: it is not part of this restore`);
-}
-
-function objectsIn(
-  table: KindTable,
-  store: StoreReader,
-  namespace: string,
-  mayRead: (kind: KindDefinition) => boolean,
-  notes: string[],
-): Found[] {
-  const kinds = table.kinds.filter(
-    (kind) => kind.namespaced && verbsOf(kind).includes('create') && verbsOf(kind).includes('get'),
-  );
-  return kinds.flatMap((kind) => {
-    const { records } = store.list(prefixOf(kind, namespace));
-    if (records.length > 0 && !mayRead(kind)) {
-      notes.push(`${kind.plural} are skipped: you are not allowed to read them`);
-      return [];
-    }
-    return records.map((record) => ({ kind, object: objectOf(record) }));
+  const steps = wanted.flatMap((former) => {
+    const { object, held } = former;
+    const member = newPorts ? { ...former, object: withFreePorts(object, held, present) } : former;
+    const added = held ? [...update(member, held, context), ...resumedAdoption(member, context)] : creation(member, context);
+    if (added.length > 0 || held?.metadata.deletionTimestamp) remarks.clashes.push(...clashesOf(member));
+    return added;
   });
+  return { object: title, steps: ordered(steps), ...remarks };
 }
 
-/** The object's transitive dependents, and the PVCs that its pods used. */
-function dependentsOf({ object }: Found, around: readonly Found[]): Found[] {
-  const uids = new Set([object.metadata.uid]);
-  const found = new Set<Found>();
-  for (let before = -1; before < found.size; ) {
-    before = found.size;
-    for (const one of around) {
-      if (found.has(one) || !one.object.metadata.ownerReferences?.some(({ uid }) => uids.has(uid))) continue;
-      found.add(one);
-      uids.add(one.object.metadata.uid);
-    }
+const isClaim = ({ object }: Member) => builtInKind(object) === 'PersistentVolumeClaim';
+const byUid = (members: readonly Member[]) => new Map(members.map((member) => [member.object.metadata.uid, member]));
+
+/** The members to restore. The others are reported in `remarks`. */
+function selected(members: readonly Member[], except: readonly NamedObject[], { notes, skipped }: Remarks): Member[] {
+  const others = members.slice(1);
+  const excluded = new Set(except.flatMap(({ title }) => membersNamed(others, title)));
+  const owners = byUid(members.filter((member) => !excluded.has(member)));
+
+  const wanted = members.slice(0, 1);
+  for (const member of others) {
+    const reason = reasonToSkip(member, owners);
+    if (excluded.has(member)) notes.push(`${member.title} is skipped`);
+    else if (!reason) wanted.push(member);
+    else if (!member.held) skipped.push({ object: member.title, reason });
   }
-  const { spec = {} } = object as Workload;
-  const { volumeClaimTemplates = [] } = spec;
-  const podSpec = object.kind === 'Pod' ? spec : (spec.jobTemplate?.spec ?? spec).template?.spec;
-  const names = new Set(podSpec?.volumes?.flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? []));
-  const prefixes = volumeClaimTemplates.map(({ metadata }) => `${metadata.name}-${object.metadata.name}-`);
-  for (const one of around) {
-    const { name } = one.object.metadata;
-    const isUsed =
-      names.has(name) || prefixes.some((prefix) => name.startsWith(prefix) && /^\d+$/.test(name.slice(prefix.length)));
-    if (one.object.kind === 'PersistentVolumeClaim' && isUsed) found.add(one);
+  return wanted;
+}
+
+function membersNamed(members: readonly Member[], title: string): Member[] {
+  const found = members.filter((member) => [title, `${title} in ${member.object.metadata.namespace}`].includes(member.title));
+  if (found.length === 0) throw badRequest(`${title} cannot be skipped: it is not part of this restore`);
+  return found;
+}
+
+function reasonToSkip({ object, held }: Member, owners: ClaimContext['members']): SkipReason | undefined {
+  const kind = builtInKind(object);
+  if (object.metadata.deletionTimestamp && held) return 'terminating';
+  // The default ServiceAccount may have been edited since.
+  if (kind === 'ServiceAccount' && held) return undefined;
+
+  // A paused Deployment creates no ReplicaSet.
+  const owner = owners.get(object.metadata.ownerReferences?.[0]?.uid);
+  const isOfPaused = owner && !owner.held && !skipReason(owner.object) && (owner.object as Deployment).spec?.paused;
+  return kind === 'ReplicaSet' && isOfPaused && (object as ReplicaSet).spec?.replicas ? undefined : skipReason(object);
+}
+
+function creation(member: Member, context: ClaimContext): RestoreStep[] {
+  const { title, resource, object: former } = member;
+  const { claim, volumeStep } = isClaim(member) ? restoredClaim(member, context) : {};
+  const object = withCurrentOwners(member, claim ?? recreated(member, context), context);
+  const step: RestoreStep = { verb: 'create', title, resource, object, formerUid: former.metadata.uid, changes: [] };
+  return volumeStep ? [volumeStep, step] : [step];
+}
+
+/** The object to create. Notes how it differs from the former one. */
+function recreated(member: Member, { present, members, remarks: { notes } }: ClaimContext): KubeObject {
+  const { title, object: former } = member;
+  const kind = builtInKind(former);
+  const object = asNew(member);
+
+  if (former.kind === volumeSnapshots.kind && (former as VolumeSnapshot).spec?.source?.persistentVolumeClaimName)
+    notes.push(`the content of VolumeSnapshot ${former.metadata.name} is not restored: it becomes a new snapshot of its PVC`);
+  if (isAccountToken(former)) notes.push(`${title} gets a new token: the old one stays revoked`);
+  if (kind === 'Pod' && (former as Pod).spec?.ephemeralContainers?.length)
+    notes.push(`the ephemeral containers of ${title} are not restored`);
+  if (kind === 'Service') {
+    for (const field of dropTakenAddresses(object as Service, present))
+      notes.push(`${title} gets a new ${field}: the old one is in use`);
   }
-  return [...found];
+
+  const volume = object as PersistentVolume;
+  const claim = kind === 'PersistentVolume' ? members.get(volume.spec?.claimRef?.uid) : undefined;
+  return claim && !claim.held ? withoutClaimUid(volume) : object;
 }
 
-function creation(found: Found, present: StoreReader, data: FormerData | undefined, remarks: Remarks): RestoreStep[] {
-  const { kind, object } = found;
-  const { name, uid: formerUid } = object.metadata;
-  const create = (made: KubeObject): RestoreStep => ({
-    verb: 'create',
-    ...named(kind, object),
-    object: made,
-    formerUid,
-    changes: [],
-  });
-  if (object.kind === volumeSnapshots.kind && (object as Snapshot).spec?.source?.persistentVolumeClaimName)
-    remarks.notes.push(`the content of VolumeSnapshot ${name} is not restored: it becomes a new snapshot of its PVC`);
-  if (object.kind !== 'PersistentVolumeClaim') return [create(asNew(object))];
-  if (data?.state === 'unavailable') {
-    const clash = { object: named(kind, object).title, reason: 'volume', value: data.nodes.join(', '), isRefused: true } as const;
-    remarks.clashes.push(clash);
-    return [create(asNew(object))];
-  }
-  if (data?.state === 'trashed') {
-    const { volume, node, deletedAt } = data;
-    const { name: volumeName } = volume.metadata;
-    remarks.notes.push(`the data of PVC ${name} is restored from the trash of ${node}, as it was when deleted (${deletedAt})`);
-    const claim = asNew(object) as Claim;
-    const title = `persistentvolumes/${volumeName}`;
-    return [
-      { verb: 'create', title, resource: volumeResource, object: volume, changes: [], isFromTrash: true },
-      create({ ...claim, spec: { ...claim.spec, volumeName } } as Claim),
-    ];
-  }
-  const volume = volumeOf(object, present);
-  if (volume) return [...freed(volume), create(asNew(object, true))];
-  if (data || (object as Claim).spec?.volumeName) {
-    remarks.notes.push(`the volume of PVC ${name} ${lossText(object, data, present)}: it gets a new, empty one`);
-    remarks.withoutData.push(name);
-  }
-  return [create(asNew(object))];
-}
+function update(member: Member, present: KubeObject, context: ClaimContext): RestoreStep[] {
+  const { title, resource, isReverted } = member;
+  if (isClaim(member) && reportReplacedClaim(member, context)) return [];
 
-function lossText(claim: Claim, data: FormerData | undefined, present: StoreReader): string {
-  if (data?.state === 'gone')
-    return 'is gone, and its data is not in the trash (expired, purged, erased for disk space, or never kept)';
-  if (data)
-    return 'is gone, but its file was kept outside the trash (see LeftBehind in kontiki volume list, and kontiki volume import)';
-  const other = present.get(volumeKey(claim));
-  return other && !objectOf(other).metadata.deletionTimestamp ? 'is now bound to another PVC' : 'is gone';
-}
-
-const volumeKey = (claim: Claim) => `/registry/core/persistentvolumes/${claim.spec?.volumeName}`;
-
-/** The PVC's former PV, unless another PVC is now bound to it. */
-function volumeOf(claim: Claim, present: StoreReader): Volume | undefined {
-  const record = present.get(volumeKey(claim));
-  const volume = record && (objectOf(record) as Volume);
-  const { namespace, name } = volume?.spec?.claimRef ?? {};
-  const isIts = namespace === claim.metadata.namespace && name === claim.metadata.name;
-  return volume && (isIts || !volume.spec?.claimRef) && !volume.metadata.deletionTimestamp ? volume : undefined;
-}
-
-/** A PV keeps the uid of its PVC and binds to no other. */
-function freed(volume: Volume): RestoreStep[] {
-  const { uid, resourceVersion: _, ...claimRef } = volume.spec?.claimRef ?? {};
-  if (uid === undefined) return [];
-  const object = { ...volume, spec: { ...volume.spec, claimRef } } as KubeObject;
-  const changes = [{ path: 'spec.claimRef.uid', before: uid }];
-  return [
-    {
-      verb: 'update',
-      title: `persistentvolumes/${volume.metadata.name}`,
-      resource: volumeResource,
-      object,
-      present: volume,
-      changes,
-    },
-  ];
-}
-
-function update({ kind, object }: Found, present: KubeObject, notes: string[]): RestoreStep[] {
-  const changes = differences(present, asBefore(object, present) ?? asNew(object));
-  const next = asBefore(object, present);
+  const object = asBefore(member, present);
+  const changes = differences(present, object);
   if (changes.length === 0) return [];
-  if (!next) {
-    notes.push(`${named(kind, object).title} is left unchanged: objects of this kind cannot be reverted`);
-    return [];
-  }
-  return [{ verb: 'update', ...named(kind, object), object: next, present, changes }];
+  if (isReverted && isRevertible(present)) return [{ verb: 'update', title, resource, object, present, changes }];
+
+  const why = isRevertible(present) ? 'restore it by its own name to revert it' : 'objects of this kind cannot be reverted';
+  context.remarks.notes.push(`${title} is left unchanged: ${why}`);
+  return [];
 }
 
-function named(kind: KindDefinition, { metadata }: KubeObject): Pick<RestoreStep, 'title' | 'resource'> {
-  const { group, plural, versions, namespaced } = kind;
-  return {
-    title: `${plural}${group ? `.${group}` : ''}/${metadata.name}`,
-    resource: { group, version: versions[0].name, resource: plural, kind: kind.kind, namespaced },
-  };
+/** An interrupted restore has created this object, but has not given it its owners. */
+function resumedAdoption(member: Member, context: ClaimContext): RestoreStep[] {
+  const { uid } = member.object.metadata;
+  if (member.held?.metadata.annotations?.[awaitsOwner] !== uid) return [];
+  const ownerUids = Object.fromEntries(currentOwnerUids(member.object, context.members));
+  return [{ ...adoption(member, withCurrentOwners(member, asNew(member), context), uid), ownerUids }];
 }
 
-/** Restored first, because other kinds depend on them. */
-const first = ['Namespace', 'ServiceAccount', 'Secret', 'ConfigMap', 'PersistentVolume', 'PersistentVolumeClaim'];
-const rankOf = ({ object }: RestoreStep) => (first.includes(object.kind) ? first.indexOf(object.kind) : first.length);
-
-/** Owners come before their dependents. */
-function ordered(steps: readonly RestoreStep[], table: KindTable, present: StoreReader): RestoreStep[] {
-  const left = steps.toSorted((a, b) => rankOf(a) - rankOf(b));
-  const restored = new Set(left.flatMap(({ formerUid }) => formerUid ?? []));
-  const done: RestoreStep[] = [];
-  const known = new Set<string>();
-  while (left.length > 0) {
-    const waits = ({ object }: RestoreStep) =>
-      object.metadata.ownerReferences?.some(({ uid }) => restored.has(uid) && !known.has(uid)) === true;
-    const at = left.findIndex((step) => !waits(step));
-    const [next] = left.splice(Math.max(0, at), 1) as [RestoreStep];
-    if (next.formerUid) known.add(next.formerUid);
-    done.push(next.verb === 'create' ? withOwners(next, restored, table, present) : next);
-  }
-  return done;
+/** Former uid → current uid, for the owners that are part of the restore and exist. */
+function currentOwnerUids({ metadata }: KubeObject, members: ClaimContext['members']): Map<string, string> {
+  return new Map(metadata.ownerReferences?.map(({ uid }) => [uid, members.get(uid)?.held?.metadata.uid ?? uid]));
 }
 
 /**
- * An owner that is not restored maps to the current object of that name. With a dangling owner, the object would be
- * garbage-collected at once.
+ * Keeps the owners that still exist or are part of the restore. With any other reference the object would be garbage-collected: at
+ * once, or with an unrelated object of the same name.
  */
-function withOwners(step: RestoreStep, restored: ReadonlySet<string>, table: KindTable, present: StoreReader): RestoreStep {
-  const { ownerReferences, ...metadata } = step.object.metadata;
-  if (!ownerReferences) return step;
+function withCurrentOwners(
+  { title }: Member,
+  object: KubeObject,
+  { table, present, members, remarks }: ClaimContext,
+): KubeObject {
+  const { namespace, ownerReferences = [] } = object.metadata;
   const owners = ownerReferences.flatMap((owner) => {
-    if (restored.has(owner.uid)) return owner;
-    const group = owner.apiVersion.includes('/') ? owner.apiVersion.split('/', 1)[0] : '';
-    const kind = table.kinds.find((one) => one.kind === owner.kind && one.group === group);
-    const held = kind && present.get(keyOf(kind, metadata.namespace, owner.name));
-    const uid = held && objectOf(held).metadata.uid;
-    return uid ? { ...owner, uid } : [];
+    if (members.has(owner.uid)) return owner;
+
+    const kind = kindOf(table, owner);
+    const record = kind && (namespace || !kind.namespaced) ? present.get(keyOf(kind, namespace, owner.name)) : undefined;
+    const current = record && objectOf(record).metadata;
+    if (current?.uid === owner.uid && !current.deletionTimestamp) return owner;
+
+    remarks.notes.push(`${title} is restored without its owner ${owner.kind} ${owner.name}, which was deleted`);
+    return [];
   });
-  return {
-    ...step,
-    object: { ...step.object, metadata: { ...metadata, ...(owners.length > 0 && { ownerReferences: owners }) } },
-  };
+  return withNewOwners(withOwners(object, owners), currentOwnerUids(object, members));
 }

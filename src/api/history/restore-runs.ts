@@ -20,9 +20,9 @@ import { historyPath, restorationPath } from '../requests/authorization.ts';
 import { Exchange } from '../requests/exchange.ts';
 import type { OwnPath, OwnPaths, PostHandler } from '../requests/types.ts';
 import { systemUser, type User } from '../requests/user.ts';
+import { type RestoreRecord, restoreRecordPrefix, restoreRecords } from './restore-records.ts';
 import { refusals, restore } from './restore-steps.ts';
 
-const prefix = '/kontiki/restorations/';
 /** Longer restores are interrupted. */
 const durationMsMax = 900_000;
 /** Further restores get 429. */
@@ -40,13 +40,8 @@ const keptMs = 7 * 86_400_000;
 const keptMax = 100;
 const leftNamedMax = 100;
 
-interface Stored extends RestorationRun {
-  user: string;
-  seenMs: number;
-}
-
 interface Running {
-  run: Stored;
+  run: RestoreRecord;
   over: Promise<void>;
 }
 
@@ -90,7 +85,7 @@ export class RestoreRuns {
     if (!running) {
       await store.barrier(signal);
       // Start the restore even if the client has disconnected.
-      if (!store.get(prefix + id)) running = await this.#begin(id, exchange, user);
+      if (!store.get(restoreRecordPrefix + id)) running = await this.#begin(id, exchange, user);
     }
     const end = new AbortController();
     const wait = delay(clock, responseDelayMs, AbortSignal.any([signal, end.signal]));
@@ -103,7 +98,7 @@ export class RestoreRuns {
   /** The caller's restores, newest first. */
   async #list(user: User, signal: AbortSignal): Promise<{ items: RestorationRun[] }> {
     await this.#options.store.barrier(signal);
-    const own = this.#all().filter((run) => run.user === user.name);
+    const own = restoreRecords(this.#options.store).filter((run) => run.user === user.name);
     return { items: own.map((run) => this.#shown(this.#running.get(run.id)?.run ?? run)) };
   }
 
@@ -135,12 +130,12 @@ export class RestoreRuns {
     const agreed = exchange.query.get('plan');
     if (agreed !== null && agreed !== first.plan)
       throw failure(409, 'Conflict', 'objects have changed since the restore was planned: review the new plan and retry');
-    // Unlike other conflicts, nothing would reject this one later: the PVC would just be empty.
-    const unavailable = first.clashes?.find(({ reason }) => reason === 'volume');
+    // Unlike other conflicts, nothing would reject these later: the PVC would just be empty, or the object gone.
+    const unavailable = first.clashes?.find(({ reason }) => reason === 'volume' || reason === 'deletion');
     if (unavailable) throw failure(409, 'Conflict', clashText(unavailable));
     const { object, namespace, at, revision, steps } = first;
     const nowMs = clock.wallMs();
-    const run: Stored = {
+    const run: RestoreRecord = {
       id,
       object,
       namespace,
@@ -151,10 +146,10 @@ export class RestoreRuns {
       seenMs: nowMs,
       state: 'running',
       written: 0,
-      steps: steps.length,
+      steps: steps.filter(({ isAdoption }) => !isAdoption).length,
     };
     const operations = [put(run), ...this.#outdated()];
-    const isNew = await store.write({ conditions: [{ key: prefix + id, modRevision: 0 }], operations }, signal);
+    const isNew = await store.write({ conditions: [{ key: restoreRecordPrefix + id, modRevision: 0 }], operations }, signal);
     // Another node has started it meanwhile.
     if (!isNew.ok) return { run: this.#stored(id) ?? run, over: new Promise(() => undefined) };
     const { close, ...clients } = this.#clientsOf(exchange, user, id, signal);
@@ -164,8 +159,11 @@ export class RestoreRuns {
       signal,
       plan: async () => (await plan()).steps,
       hasAccount: (namespace, name) => store.get(`/registry/core/serviceaccounts/${namespace}/${name}`) !== undefined,
-      onWritten: (count) => {
+      onWritten: async ({ verb, title }, uid, count) => {
         run.written = count;
+        if (verb !== 'create' || title !== object) return;
+        run.createdUid = uid;
+        await this.#write(run, signal);
       },
     });
     const over = this.#track(run, work).finally(() => {
@@ -178,7 +176,7 @@ export class RestoreRuns {
   }
 
   /** Keeps the record up to date until the work is over. Never rejects. */
-  async #track(run: Stored, work: ReturnType<typeof restore>): Promise<void> {
+  async #track(run: RestoreRecord, work: ReturnType<typeof restore>): Promise<void> {
     const { clock, logger } = this.#options;
     const end = new AbortController();
     const reporting = this.#reportProgress(run, end.signal);
@@ -197,7 +195,7 @@ export class RestoreRuns {
     await this.#write(run, AbortSignal.timeout(this.#closing.signal.aborted ? closingMs : finalWriteTimeoutMs));
   }
 
-  async #reportProgress(run: Stored, signal: AbortSignal): Promise<void> {
+  async #reportProgress(run: RestoreRecord, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     while (!signal.aborted) {
       await delay(clock, progressIntervalMs, signal).catch(() => undefined);
@@ -207,7 +205,7 @@ export class RestoreRuns {
   }
 
   /** If the record cannot be written, the restore continues but will be reported as interrupted. */
-  async #write(run: Stored, signal: AbortSignal): Promise<void> {
+  async #write(run: RestoreRecord, signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#options;
     await store.write({ conditions: [], operations: [put(run)] }, signal).catch((error: unknown) => {
       if (run.state !== 'running') logger.warn({ error, object: run.object }, 'failed to record the result of a restore');
@@ -236,24 +234,20 @@ export class RestoreRuns {
     return { client, provisioner, close };
   }
 
-  #stored(id: string): Stored | undefined {
-    const record = this.#options.store.get(prefix + id);
-    return record && decodeJson<Stored>(record.value);
-  }
-
-  /** Newest first. */
-  #all(): Stored[] {
-    const { records } = this.#options.store.list(prefix);
-    return records.toSorted((a, b) => b.createRevision - a.createRevision).map(({ value }) => decodeJson(value));
+  #stored(id: string): RestoreRecord | undefined {
+    const record = this.#options.store.get(restoreRecordPrefix + id);
+    return record && decodeJson<RestoreRecord>(record.value);
   }
 
   #outdated(): Operation[] {
     const nowMs = this.#settled.wallMs();
-    const old = this.#all().filter(({ seenMs }, index) => index >= keptMax - 1 || nowMs - seenMs > keptMs);
-    return old.slice(0, keptMax).map(({ id }) => ({ type: 'delete', key: prefix + id }));
+    const old = restoreRecords(this.#options.store).filter(
+      ({ seenMs }, index) => index >= keptMax - 1 || nowMs - seenMs > keptMs,
+    );
+    return old.slice(0, keptMax).map(({ id }) => ({ type: 'delete', key: restoreRecordPrefix + id }));
   }
 
-  #shown({ user: _, seenMs, ...run }: Stored): RestorationRun {
+  #shown({ user: _, createdUid: __, seenMs, ...run }: RestoreRecord): RestorationRun {
     const nowMs = this.#options.clock.wallMs();
     const isSilent = nowMs - seenMs > silentMsMax || isInFuture(seenMs, nowMs);
     const isLost = run.state === 'running' && isSilent && !this.#running.has(run.id);
@@ -261,4 +255,8 @@ export class RestoreRuns {
   }
 }
 
-const put = (run: Stored): Operation => ({ type: 'put', key: prefix + run.id, value: Buffer.from(JSON.stringify(run)) });
+const put = (run: RestoreRecord): Operation => ({
+  type: 'put',
+  key: restoreRecordPrefix + run.id,
+  value: Buffer.from(JSON.stringify(run)),
+});

@@ -11,9 +11,11 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { persistentVolumes } from '../../machinery/resources.ts';
 import { ifFound, isReason, type StatusReason } from '../../machinery/status.ts';
-import type { KubeObject, Pod } from '../../machinery/types.ts';
+import type { KubeObject, ObjectMeta, Pod } from '../../machinery/types.ts';
 import { isProvisioned } from '../../machinery/volumes/local.ts';
 import { defaultTrashRetention, trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
+import { restoreManager } from '../writes/field-tracking.ts';
+import { awaitsOwner, builtInKind, withNewOwners } from './restored-object.ts';
 
 /** The status of a workload that just changed is written several times a second. */
 const plansMax = 10;
@@ -42,15 +44,17 @@ export interface RestoringOptions {
   /** Stops without a rollback. Repeating the restore completes it. */
   signal: AbortSignal;
   /** Called after each written object. */
-  onWritten?: (count: number) => void;
+  onWritten?: (step: RestoreStep, uid: string, count: number) => Promise<void>;
 }
 
 /** Undefined on success. `left`: written objects that could not be rolled back. */
 export type Failed = { failure: RestorationFailure; left: string[] } | undefined;
 
+const isClaim = (object: KubeObject) => builtInKind(object) === 'PersistentVolumeClaim';
+
 /** A PVC that would now be empty is a different step from one that gets its volume back. */
 export function shownOf({ verb, title, changes, object }: RestoreStep): string {
-  const volume = object.kind === 'PersistentVolumeClaim' ? (object as PersistentVolumeClaim).spec?.volumeName : undefined;
+  const volume = verb === 'create' && isClaim(object) ? (object as PersistentVolumeClaim).spec?.volumeName : undefined;
   return JSON.stringify([verb, title, changes, ...(volume ? [volume] : [])]);
 }
 
@@ -72,10 +76,10 @@ export async function refusals(
   steps: readonly RestoreStep[],
   options: Pick<RestoringOptions, 'client' | 'provisioner'>,
 ): Promise<RestorationFailure[] | undefined> {
-  if (makesNamespace(steps)) return undefined;
+  if (steps.some(makesNamespace)) return undefined;
   const refused: RestorationFailure[] = [];
   for (const step of steps) {
-    if (awaitsAccount(step, steps)) continue;
+    if (needsEarlierStep(step, steps)) continue;
     try {
       await send(clientFor(step, options), step, step.object, true);
     } catch (error) {
@@ -112,6 +116,7 @@ class Restoring {
   readonly #undoFirst: { title: string; revert: () => Promise<unknown> }[] = [];
   /** Old uid → new uid of recreated objects. */
   readonly #uids = new Map<string, string>();
+  readonly #newNamespaces = new Set<string>();
   readonly #written = new Set<string>();
   /** Steps whose response was lost, so they may have been written. */
   readonly #unknown = new Set<string>();
@@ -122,10 +127,9 @@ class Restoring {
 
   async run(agreed: readonly RestoreStep[]): Promise<void> {
     const { clock, signal } = this.#options;
-    const allowed = new Set(agreed.map(shownOf));
     for (let plans = 1; ; plans++) {
       try {
-        return await this.#write(plans === 1 ? agreed : await this.#rest(allowed));
+        return await this.#write(plans === 1 ? agreed : await this.#rest(agreed));
       } catch (error) {
         const { cause = error } = error as Error;
         if (signal.aborted || plans === plansMax || !transientReasons.some((reason) => isReason(cause, reason))) throw error;
@@ -134,12 +138,27 @@ class Restoring {
     }
   }
 
-  async #rest(allowed: ReadonlySet<string>): Promise<RestoreStep[]> {
-    const steps = (await this.#options.plan()).filter(({ title }) => !this.#written.has(title));
-    if (!steps.every((step) => allowed.has(shownOf(step)))) throw new Refusal({ reason: 'Changed' });
-    const missing = new Set(steps.map(({ title }) => title));
+  async #rest(agreed: readonly RestoreStep[]): Promise<RestoreStep[]> {
+    const steps = (await this.#options.plan()).filter(({ title, isAdoption }) => isAdoption || !this.#written.has(title));
+    const allowed = new Set(agreed.map(shownOf));
+    const creations = agreed.filter(({ verb }) => verb === 'create');
+    const overwritesGenerated = ({ title, present }: RestoreStep) =>
+      present !== undefined && this.#isSideEffect(present) && creations.some((step) => step.title === title);
+    if (!steps.every((step) => allowed.has(shownOf(step)) || overwritesGenerated(step))) throw new Refusal({ reason: 'Changed' });
+
+    const missing = new Set(steps.filter(({ isAdoption }) => !isAdoption).map(({ title }) => title));
     for (const title of this.#unknown) if (!missing.has(title)) this.#written.add(title);
+
+    // A PVC that another client has created meanwhile does not have the data.
+    if (creations.some(({ title, object }) => isClaim(object) && !missing.has(title) && !this.#written.has(title)))
+      throw new Refusal({ reason: 'Changed' });
     return steps;
+  }
+
+  /** Controllers react to the restore: they create the default ServiceAccount of a new namespace, for example. */
+  #isSideEffect({ metadata: { namespace, ownerReferences = [] } }: KubeObject): boolean {
+    const created = new Set(this.#uids.values());
+    return this.#newNamespaces.has(namespace ?? '') || ownerReferences.some(({ uid }) => created.has(uid));
   }
 
   /** Returns the names of objects that could not be rolled back. */
@@ -149,23 +168,57 @@ class Restoring {
     if (this.#unknown.size === 0) return [...left];
     // Steps that were not written appear in the new plan again.
     const missing = await this.#options.plan().catch(() => []);
-    return [...left, ...[...this.#unknown].filter((lost) => !missing.some(({ title }) => title === lost))];
+    return [
+      ...left,
+      ...[...this.#unknown].filter((lost) => !missing.some(({ title, isAdoption }) => title === lost && !isAdoption)),
+    ];
   }
 
   async #write(steps: readonly RestoreStep[]): Promise<void> {
-    const [space, ...inside] = steps;
-    const isNew = space && makesNamespace(steps);
-    if (isNew) await this.#writeOne(space);
-    const rest = isNew ? inside : steps;
+    for (const step of steps.filter(makesNamespace)) {
+      await this.#writeOne(step);
+      this.#newNamespaces.add(step.object.metadata.name);
+    }
+
+    const rest = steps.filter((step) => !makesNamespace(step));
     for (const step of rest) {
-      if (awaitsAccount(step, rest)) continue;
+      if (needsEarlierStep(step, rest)) continue;
       await this.#accountOf(step);
       await this.#send(step, step.object, true);
     }
     for (const step of rest) {
       await this.#accountOf(step);
-      await this.#writeOne(step);
+      await (step.isAdoption ? this.#adopt(step) : this.#writeOne(step));
     }
+  }
+
+  async #adopt(step: RestoreStep): Promise<void> {
+    const { client } = this.#options;
+    const { title, formerUid, object, ownerUids = {} } = step;
+    const { ownerReferences: owners = [] } = withNewOwners(object, this.#uids).metadata;
+    const otherOwners = ({ ownerReferences = [] }: ObjectMeta) =>
+      ownerReferences.filter(({ uid }) => !owners.some((owner) => owner.uid === uid));
+
+    let adoptedUid: string | undefined;
+    const adopt = (current: ObjectMeta) => {
+      if (current.annotations?.[awaitsOwner] !== formerUid) return undefined;
+      adoptedUid = current.uid;
+      const { managedFields } = withNewOwners(
+        { ...object, metadata: current },
+        new Map([...Object.entries(ownerUids), ...this.#uids]),
+      ).metadata;
+      return { ownerReferences: [...owners, ...otherOwners(current)], managedFields, annotations: { [awaitsOwner]: null } };
+    };
+    const release = (current: ObjectMeta) =>
+      current.uid === adoptedUid
+        ? { ownerReferences: otherOwners(current), annotations: { [awaitsOwner]: formerUid } }
+        : undefined;
+
+    // The rollback deletes the owner, which must not take an object of an earlier attempt with it.
+    if (!this.#written.has(title)) this.#undo.push({ title, revert: () => patchMetadata(client, step, release) });
+    await patchMetadata(client, step, adopt).catch((error: unknown) => {
+      throw new Refusal(refusalOf(step, error), error);
+    });
   }
 
   async #writeOne(step: RestoreStep): Promise<void> {
@@ -177,11 +230,11 @@ class Restoring {
     const { uid = '' } = (await this.#send(step, withNewOwners(object, this.#uids), false)).metadata;
     this.#unknown.delete(title);
     if (formerUid) this.#uids.set(formerUid, uid);
-    const remove = () => client.delete(resource, name, { namespace, preconditions: { uid } });
+    const remove = () => ifFound(client.delete(resource, name, { namespace, preconditions: { uid } }));
     if (step.isFromTrash) this.#undoFirst.push({ title, revert: () => backToTrash(client, name, uid) });
     else this.#undo.push({ title, revert: present ? () => putBack(client, step, present) : remove });
     this.#written.add(title);
-    onWritten?.(this.#written.size);
+    await onWritten?.(step, uid, this.#written.size);
     if (step.isFromTrash) await this.#awaitData(step, client);
   }
 
@@ -215,7 +268,7 @@ class Restoring {
   /** Waits for a pod's service account. If it does not appear, admission reports that. */
   async #accountOf({ verb, object }: RestoreStep): Promise<void> {
     const { hasAccount, clock, signal } = this.#options;
-    if (verb !== 'create' || object.kind !== 'Pod') return;
+    if (verb !== 'create' || builtInKind(object) !== 'Pod') return;
     const { namespace = '' } = object.metadata;
     const untilMs = clock.monotonicMs() + accountTimeoutMs;
     while (!hasAccount(namespace, accountName(object)) && clock.monotonicMs() < untilMs) await delay(clock, pauseMs, signal);
@@ -223,18 +276,41 @@ class Restoring {
 }
 
 /** Other objects cannot be dry-run before their namespace exists. */
-const makesNamespace = ([first]: readonly RestoreStep[]) => first?.verb === 'create' && first.object.kind === 'Namespace';
+const makesNamespace = ({ verb, object }: RestoreStep) => verb === 'create' && builtInKind(object) === 'Namespace';
 
 const accountName = (pod: KubeObject) => (pod as Pod).spec?.serviceAccountName || 'default';
 
-/** Whether the step creates a pod whose service account another step creates first. */
-const awaitsAccount = ({ verb, object }: RestoreStep, steps: readonly RestoreStep[]): boolean =>
-  verb === 'create' &&
-  object.kind === 'Pod' &&
-  steps.some((one) => one.object.kind === 'ServiceAccount' && one.object.metadata.name === accountName(object));
+/** Whether the step cannot be dry-run, because admission looks up an object that another step writes first. */
+function needsEarlierStep({ object, isAdoption }: RestoreStep, steps: readonly RestoreStep[]): boolean {
+  if (isAdoption) return true;
+
+  const isWritten = (kind: string, name: string) =>
+    steps.some((one) => builtInKind(one.object) === kind && one.object.metadata.name === name);
+  if (builtInKind(object) === 'Pod') return isWritten('ServiceAccount', accountName(object));
+
+  const { roleRef } = object as { roleRef?: { kind: string; name: string } };
+  return roleRef ? isWritten(roleRef.kind, roleRef.name) : false;
+}
+
+/** Applies the merge patch that `change` returns for the current metadata, if any. */
+async function patchMetadata(
+  client: Client,
+  { resource, object }: RestoreStep,
+  change: (current: ObjectMeta) => object | undefined,
+): Promise<void> {
+  const { name, namespace } = object.metadata;
+  await retryingConflicts(async () => {
+    const current = await ifFound(client.get(resource, name, { namespace }));
+    const patch = current && change(current.metadata);
+    if (!patch) return;
+
+    const metadata = { ...patch, resourceVersion: current.metadata.resourceVersion };
+    await client.patch(resource, name, 'merge', { metadata }, { namespace, fieldManager: restoreManager });
+  });
+}
 
 function send(client: Client, { verb, resource }: RestoreStep, object: KubeObject, dryRun: boolean): Promise<KubeObject> {
-  const options = { namespace: object.metadata.namespace, dryRun };
+  const options = { namespace: object.metadata.namespace, dryRun, fieldManager: restoreManager };
   return verb === 'create' ? client.create(resource, object, options) : client.update(resource, object, options);
 }
 
@@ -245,21 +321,20 @@ async function backToTrash(client: Client, name: string, uid: string): Promise<v
   await ifFound(client.patch(persistentVolumes, name, 'merge', { metadata }));
 }
 
-async function putBack(client: Client, step: RestoreStep, present: KubeObject): Promise<KubeObject> {
+function putBack(client: Client, step: RestoreStep, present: KubeObject): Promise<KubeObject> {
   const { name, namespace } = present.metadata;
-  for (let attempt = 1; ; attempt++) {
+  return retryingConflicts(async () => {
     const { resourceVersion } = (await client.get(step.resource, name, { namespace })).metadata;
+    return send(client, step, { ...present, metadata: { ...present.metadata, resourceVersion } }, false);
+  });
+}
+
+async function retryingConflicts<T>(write: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
     try {
-      return await send(client, step, { ...present, metadata: { ...present.metadata, resourceVersion } }, false);
+      return await write();
     } catch (error) {
       if (attempt === plansMax || !isReason(error, 'Conflict')) throw error;
     }
   }
-}
-
-function withNewOwners(object: KubeObject, uids: ReadonlyMap<string, string>): KubeObject {
-  const { ownerReferences } = object.metadata;
-  if (!ownerReferences) return object;
-  const owners = ownerReferences.map((owner) => ({ ...owner, uid: uids.get(owner.uid) ?? owner.uid }));
-  return { ...object, metadata: { ...object.metadata, ownerReferences: owners } };
 }

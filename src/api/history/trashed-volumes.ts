@@ -4,6 +4,7 @@ import type { HistorySource } from '../../history/source.ts';
 import { type Clock, delay } from '../../lib/clock.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { compareQuantities } from '../../machinery/quantity.ts';
+import { sameJson } from '../../machinery/same-json.ts';
 import { isReason } from '../../machinery/status.ts';
 import { backupSeries } from '../../machinery/volumes/backups.ts';
 import { boundByController } from '../../machinery/volumes/binding.ts';
@@ -133,7 +134,7 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
   const reclaimed = beingReclaimed(claim, present);
   if (reclaimed) return { state: 'unavailable', nodes: [localVolumeOf(reclaimed)!.node] };
   if (volumeIn(present, name)) return undefined;
-  const last = (await lastVersion(source, name)) ?? volumeIn(earlier, name);
+  const last = (await lastVersion(source, name, volumeIn(earlier, name))) ?? volumeIn(earlier, name);
   const local = last && localVolumeOf(last);
   const { namespace, name: holder } = last?.spec?.claimRef ?? {};
   if (!local || namespace !== claim.metadata.namespace || holder !== claim.metadata.name) return undefined;
@@ -153,10 +154,30 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
   return unreachable.length > 0 ? { state: 'unavailable', nodes: unreachable } : { state: 'gone' };
 }
 
+/** The annotation of a PV from the trash, with the uid of the first PV that had its data. */
+const originalUid = 'kontiki.io/original-uid';
+const identityOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[originalUid] ?? metadata.uid ?? '';
+
+/** Whether two PVs of one name stand for the same data. A name that a user chose can be reused for other storage. */
+export function isSameVolume(former: PersistentVolume, later: PersistentVolume): boolean {
+  const isNamedByUid = /^pvc-[0-9a-f-]{36}$/.test(former.metadata.name);
+  return isNamedByUid || identityOf(former) === identityOf(later) || sameJson(storageOf(former), storageOf(later));
+}
+
+function storageOf({ spec }: PersistentVolume): object {
+  const settings = ['accessModes', 'capacity', 'claimRef', 'mountOptions', 'persistentVolumeReclaimPolicy', 'storageClassName'];
+  return Object.fromEntries(Object.entries(spec ?? {}).filter(([field]) => !settings.includes(field)));
+}
+
 /** The volume may have been migrated, expanded or restored since the requested time. */
-async function lastVersion(source: HistorySource, name: string): Promise<PersistentVolume | undefined> {
+async function lastVersion(
+  source: HistorySource,
+  name: string,
+  former: PersistentVolume | undefined,
+): Promise<PersistentVolume | undefined> {
   for await (const { value, revision } of source.versionsOf(volumeKey(name), 0)) {
-    if (value) return parseValue(value, revision) as PersistentVolume;
+    const volume = value && (parseValue(value, revision) as PersistentVolume);
+    if (volume && (!former || isSameVolume(former, volume))) return volume;
   }
   return undefined;
 }
@@ -172,6 +193,7 @@ function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, no
   const annotations = {
     ...Object.fromEntries(Object.entries(former).filter(([key]) => isKept(key))),
     [fromTrash]: trashed,
+    [originalUid]: identityOf(last),
     // An agent that was rolled back to a release without the trash would make an empty volume otherwise.
     [awaitsBackup]: 'true',
     ...(record && { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, record.wanted)) }),

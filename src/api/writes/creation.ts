@@ -50,9 +50,10 @@ export async function planCreation(
     kind.setDefaults?.(created);
   };
   if (options.external) respell(object, undefined, kind.versions[0].schema);
+  const { managedFields } = object.metadata;
   stamp(object);
   // Fields added by admission have no field manager.
-  const managed = track(undefined, object, undefined);
+  const managed = track(undefined, object, managedFields);
   const next = await context.admission.mutate(request, context, stamp);
   setManaged(next, managed);
   if (kind.initialStatus) Object.assign(next, { status: copyJson(kind.initialStatus) });

@@ -99,6 +99,9 @@ export function entriesOf(object: KubeObject): readonly ManagedEntry[] {
   return (object.metadata.managedFields ?? []) as readonly ManagedEntry[];
 }
 
+/** This field manager takes no fields: its writes keep the managedFields that they carry. Any update can set those anyway. */
+export const restoreManager = 'kontiki-restore';
+
 /** Tracks creates, updates and patches: the manager that changes a field owns it. */
 export function updateTracker(
   context: { clock: Clock },
@@ -108,6 +111,9 @@ export function updateTracker(
 ): Track {
   checkManager(options, optionsKind);
   return (current, next, given) => {
+    if (options.fieldManager === restoreManager && !target.subresource)
+      return askedEntries(current ? entriesOf(current) : [], given);
+
     const facts = writeFacts(context, target, options, 'Update');
     if (!current) return trackUpdate(undefined, next, [], facts);
     const entries = target.subresource ? entriesOf(current) : askedEntries(entriesOf(current), given);

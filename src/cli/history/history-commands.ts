@@ -104,6 +104,7 @@ async function restore(
     const plan = await ask<Restoration>(api, restorationPath, query);
     const { object, steps, clashes = [], withoutData = [] } = plan;
     process.stdout.write(restorePlanText(plan, full === true));
+    if (clashes.some(({ reason }) => reason === 'deletion')) throw commandFailed(deletionFix);
     if (steps.length === 0) return;
     if (clashes.some(({ reason }) => reason === 'volume')) throw commandFailed(volumeFix);
     if (clashes.some(({ isRefused }) => isRefused)) throw commandFailed(clashFix);
@@ -126,7 +127,7 @@ async function restore(
       if (!isLost(error)) throw error;
       throw commandFailed(`${errorMessage(error)}; to see the outcome, run kontiki restore`, error);
     });
-    if (run.state !== 'done') throw commandFailed(runText(run));
+    if (run.state !== 'done') throw commandFailed(`${runText(run)}\nTo retry with the same point in time: --at ${plan.revision}`);
     process.stdout.write(`${runText(run)}${except.length > 0 ? ', except for the excluded objects' : ''}\n`);
     if (withoutData.length > 0)
       process.stderr.write(`Warning: the data of these PVCs was not restored: ${withoutData.join(', ')}\n`);
@@ -162,6 +163,8 @@ const olderRelease =
 
 const volumeFix =
   'nothing was changed, to avoid restoring an empty PVC. If the node is permanently lost, remove it (kontiki member remove) and restore again';
+
+const deletionFix = 'nothing was changed: retry when the deletion has finished, or exclude the objects with --except TYPE/NAME';
 
 const clashFix =
   'nothing was changed because of conflicts: exclude the objects with --except TYPE/NAME, or assign new node ports with --new-ports';

@@ -1,17 +1,21 @@
 /** Formats a restore plan: warnings first, then changes, then new objects. Pure. */
 import type { Restoration, RestoreStep } from '../../history/client/restore-plan.ts';
-import { clashText, countedKinds } from '../../history/client/restore-text.ts';
+import { clashText, countedKinds, shownUpdates, skippedLines } from '../../history/client/restore-text.ts';
 import { fieldLines, timeText } from './history-text.ts';
 
 /** Further new objects are only counted. */
 const namedMax = 20;
 
-export function restorePlanText({ object, at, revision, steps, notes, clashes = [] }: Restoration, isFull: boolean): string {
+export function restorePlanText(
+  { object, at, revision, steps, notes, clashes = [], skipped = [] }: Restoration,
+  isFull: boolean,
+): string {
   const when = `${timeText(at)} (revision ${revision})`;
   const conflicts = clashes.map((clash) => `Conflict: ${clashText(clash)}\n`);
-  const first = [...conflicts, ...notes.map((note) => `Note: ${note}\n`)].join('');
+  const omissions = skippedLines(skipped, isFull ? skipped.length : namedMax).map((line) => `${line}\n`);
+  const first = [...conflicts, ...notes.map((note) => `Note: ${note}\n`), ...omissions].join('');
   if (steps.length === 0) return `${first ? 'Nothing would be changed' : `${object} is unchanged since ${when}`}\n${first}`;
-  const changed = steps.filter(({ verb }) => verb === 'update');
+  const changed = shownUpdates(steps);
   const changes = changed.map(({ title, changes }) => `  change ${title}\n${fieldLines(changes, '    ')}`).join('');
   const created = steps.filter(({ verb }) => verb === 'create');
   return `${first}To restore ${object} as of ${when}:\n${changes}${creations(created, isFull)}`;

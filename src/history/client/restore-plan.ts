@@ -1,7 +1,7 @@
 /** The plan of a restore, as the history API returns it. */
 import type { KubeObject } from '../../machinery/types.ts';
 import type { FieldChange, HistoryMoment } from './responses.ts';
-import type { Clash } from './restore-text.ts';
+import type { Clash, Skipped } from './restore-text.ts';
 
 export interface RestoreStep {
   verb: 'create' | 'update';
@@ -17,6 +17,10 @@ export interface RestoreStep {
    * may create PVCs.
    */
   isFromTrash?: true;
+  /** It only sets the owner references of an object that was created before its owners. */
+  isAdoption?: true;
+  /** For an adoption: the current UIDs of owners that an earlier attempt has created, by former UID. */
+  ownerUids?: Record<string, string>;
   changes: FieldChange[];
 }
 
@@ -30,6 +34,8 @@ export interface Restoration extends HistoryMoment {
   clashes?: Clash[];
   /** The PVCs that do not get their former data back; the notes say why. */
   withoutData?: string[];
+  /** Deleted objects that are not recreated. Older releases omit this. */
+  skipped?: Skipped[];
   /** Changes with the steps' effect. Releases that cannot execute them omit this. */
   plan?: string;
 }

@@ -21,6 +21,19 @@ export interface Clash {
   isRefused: boolean;
 }
 
+const skipTexts = {
+  finished: 'finished, and would run again',
+  terminating: 'already being deleted',
+  generated: 'managed by controllers, which create what they need',
+  event: 'about the former objects',
+};
+export type SkipReason = keyof typeof skipTexts;
+
+export interface Skipped {
+  object: string;
+  reason: SkipReason;
+}
+
 export type RestorationFailure =
   /** An object has changed since the plan was made. */
   | { reason: 'Changed' }
@@ -66,6 +79,23 @@ export function countedKinds(steps: readonly { title: string }[]): string {
   }
   const most = [...counts].sort(([, a], [, b]) => b - a);
   return most.map(([kind, count]) => `${count} ${kind}`).join(', ');
+}
+
+/** One line for each reason. More than `namedMax` objects, and Events, are only counted. */
+export function skippedLines(skipped: readonly Skipped[], namedMax: number): string[] {
+  return Object.entries(skipTexts).flatMap(([reason, text]) => {
+    const titles = skipped.filter((one) => one.reason === reason).map(({ object }) => object);
+    if (titles.length === 0) return [];
+
+    const isCounted = reason === 'event' || titles.length > namedMax;
+    return `Not restored (${text}): ${isCounted ? countedKinds(titles.map((title) => ({ title }))) : titles.join(', ')}`;
+  });
+}
+
+/** The updates to show. The adoption of an object that the plan creates is part of that creation. */
+export function shownUpdates<T extends { verb: string; title: string }>(steps: readonly T[]): T[] {
+  const created = new Set(steps.filter(({ verb }) => verb === 'create').map(({ title }) => title));
+  return steps.filter(({ title }) => !created.has(title));
 }
 
 export function failureText(failure: RestorationFailure): string {

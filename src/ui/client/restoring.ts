@@ -2,7 +2,7 @@
 
 import type { FieldChange } from '../../history/client/responses.ts';
 import { awaitRestore } from '../../history/client/restore-progress.ts';
-import { type Clash, type RestorationRun, runText } from '../../history/client/restore-text.ts';
+import { type Clash, type RestorationRun, runText, type Skipped } from '../../history/client/restore-text.ts';
 import { call, ServerFailure } from './call.ts';
 
 export interface PlannedStep {
@@ -16,6 +16,7 @@ export interface Plan {
   at: string;
   steps: PlannedStep[];
   withoutData?: string[];
+  skipped?: Skipped[];
   notes: string[];
   clashes: Clash[];
   /** The plan that the user has reviewed; nothing else is written. */

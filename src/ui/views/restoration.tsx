@@ -1,6 +1,13 @@
 /** The preview of a restore, and the button that runs it. */
 import { useState } from 'preact/hooks';
-import { clashText, countedKinds, type RestorationRun, runText } from '../../history/client/restore-text.ts';
+import {
+  clashText,
+  countedKinds,
+  type RestorationRun,
+  runText,
+  shownUpdates,
+  skippedLines,
+} from '../../history/client/restore-text.ts';
 import { usePolled } from '../client/polling.ts';
 import { type Plan, type PlannedStep, runRestore } from '../client/restoring.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
@@ -70,8 +77,11 @@ export function Restoration({ of, then, onClose }: { of: Restored; then: Restore
           {plan.notes.map((note) => (
             <p key={note}>Note: {note}</p>
           ))}
+          {skippedLines(plan.skipped ?? [], namedMax).map((line) => (
+            <p key={line}>{line}</p>
+          ))}
           <Outcome plan={plan} />
-          <Changes steps={plan.steps.filter(({ verb }) => verb === 'update')} />
+          <Changes steps={shownUpdates(plan.steps)} />
           <Creations steps={plan.steps.filter(({ verb }) => verb === 'create')} />
         </>
       )}

@@ -291,6 +291,8 @@ const isTunnel = (port: ServicePort) => protocolOf(port) === 'UDP' && tunnelPort
 const addressKey = (address: string) => keyOf(addressKind, undefined, canonical(address));
 const portKey = (port: ServicePort) => `/claims/nodeport/${protocolOf(port)}/${port.nodePort}`;
 
+export const isAddressTaken = (store: StoreReader, address: string): boolean => store.get(addressKey(address)) !== undefined;
+
 export function nodePortHolder(store: StoreReader, port: ServicePort): { namespace: string; name: string } | undefined {
   const record = store.get(portKey(port));
   return record && decodeJson(record.value);
