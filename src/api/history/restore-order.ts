@@ -5,7 +5,7 @@
 import type { RestoreStep } from '../../history/client/restore-plan.ts';
 import { isHelmChart } from '../../machinery/helm-charts.ts';
 import type { KubeObject, OwnerReference } from '../../machinery/types.ts';
-import { awaitsOwner, builtInKind } from './restored-object.ts';
+import { awaitingOwner, builtInKind } from './restored-object.ts';
 
 const otherKinds = '*built-in';
 const customKinds = '*custom';
@@ -64,9 +64,7 @@ export function ordered(steps: readonly RestoreStep[]): RestoreStep[] {
     if (step.verb !== 'create' || existing.length === ownersOf(step).length) return step;
 
     adoptions.push(adoption(step, step.object, step.formerUid));
-    const object = withOwners(step.object, existing);
-    object.metadata.annotations = { ...object.metadata.annotations, [awaitsOwner]: step.formerUid ?? '' };
-    return { ...step, object };
+    return { ...step, object: awaitingOwner(withOwners(step.object, existing), step.formerUid) };
   });
 
   // Each adoption directly follows its last owner.

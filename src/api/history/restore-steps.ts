@@ -15,7 +15,7 @@ import type { KubeObject, ObjectMeta, Pod } from '../../machinery/types.ts';
 import { isProvisioned } from '../../machinery/volumes/local.ts';
 import { defaultTrashRetention, trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 import { restoreManager } from '../writes/field-tracking.ts';
-import { awaitsOwner, builtInKind, withNewOwners } from './restored-object.ts';
+import { awaitingOwner, awaitsOwner, builtInKind, withNewOwners } from './restored-object.ts';
 
 /** The status of a workload that just changed is written several times a second. */
 const plansMax = 10;
@@ -129,7 +129,11 @@ class Restoring {
     const { clock, signal } = this.#options;
     for (let plans = 1; ; plans++) {
       try {
-        return await this.#write(plans === 1 ? agreed : await this.#rest(agreed));
+        const steps = plans === 1 ? agreed : await this.#rest(agreed);
+        await this.#write(steps);
+        // Only a new plan has the adoptions of overwritten objects.
+        if (steps.some(({ present, formerUid }) => present && formerUid)) await this.#write(await this.#rest(agreed));
+        return;
       } catch (error) {
         const { cause = error } = error as Error;
         if (signal.aborted || plans === plansMax || !transientReasons.some((reason) => isReason(cause, reason))) throw error;
@@ -139,12 +143,17 @@ class Restoring {
   }
 
   async #rest(agreed: readonly RestoreStep[]): Promise<RestoreStep[]> {
-    const steps = (await this.#options.plan()).filter(({ title, isAdoption }) => isAdoption || !this.#written.has(title));
+    const planned = (await this.#options.plan()).filter(({ title, isAdoption }) => isAdoption || !this.#written.has(title));
     const allowed = new Set(agreed.map(shownOf));
     const creations = agreed.filter(({ verb }) => verb === 'create');
-    const overwritesGenerated = ({ title, present }: RestoreStep) =>
-      present !== undefined && this.#isSideEffect(present) && creations.some((step) => step.title === title);
-    if (!steps.every((step) => allowed.has(shownOf(step)) || overwritesGenerated(step))) throw new Refusal({ reason: 'Changed' });
+    const steps = planned.map((step) => {
+      if (allowed.has(shownOf(step))) return step;
+
+      const creation = creations.find(({ title }) => title === step.title);
+      if (creation && step.isAdoption) return step;
+      if (creation && step.present && this.#isSideEffect(step.present)) return overwriting(step, creation);
+      throw new Refusal({ reason: 'Changed' });
+    });
 
     const missing = new Set(steps.filter(({ isAdoption }) => !isAdoption).map(({ title }) => title));
     for (const title of this.#unknown) if (!missing.has(title)) this.#written.add(title);
@@ -273,6 +282,13 @@ class Restoring {
     const untilMs = clock.monotonicMs() + accountTimeoutMs;
     while (!hasAccount(namespace, accountName(object)) && clock.monotonicMs() < untilMs) await delay(clock, pauseMs, signal);
   }
+}
+
+/** The update that replaces a creation, because a controller has created the object first. It needs the same owners. */
+function overwriting(update: RestoreStep, { object, formerUid }: RestoreStep): RestoreStep {
+  const { ownerReferences, annotations } = object.metadata;
+  if (!ownerReferences && !annotations?.[awaitsOwner]) return update;
+  return { ...update, formerUid, object: awaitingOwner(update.object, formerUid) };
 }
 
 /** Other objects cannot be dry-run before their namespace exists. */

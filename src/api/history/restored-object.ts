@@ -119,3 +119,8 @@ export function withNewOwners(object: KubeObject, uids: ReadonlyMap<string, stri
   const text = JSON.stringify({ ownerReferences, managedFields }).replace(/[0-9a-f-]{36}/g, (uid) => uids.get(uid) ?? uid);
   return { ...object, metadata: { ...object.metadata, ...JSON.parse(text) } };
 }
+
+export function awaitingOwner(object: KubeObject, formerUid = ''): KubeObject {
+  const annotations = { ...object.metadata.annotations, [awaitsOwner]: formerUid };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}

@@ -21,7 +21,7 @@ interface Sample {
   skipped?: SkipReason;
 }
 
-const firstSeed = Number(process.env.RESTORE_SEED ?? 1);
+const firstSeed = Number(process.env.RESTORE_SEED ?? 12);
 const seeds = Number(process.env.RESTORE_SEEDS ?? 3);
 const managers = ['helm', 'kubectl', 'argocd'];
 
