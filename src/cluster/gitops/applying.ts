@@ -19,7 +19,7 @@ import { type AppliedSource, type InventoryObject, keyOf, nameOf, type Provenanc
 import { fieldManager, isAutoscaled, ownedBy } from './field-owners.ts';
 import { dropping, type Lineages, pruneRiskBetween } from './inventory.ts';
 import type { Files } from './manifests/files.ts';
-import { redacted } from './manifests/sops.ts';
+import { redacted } from './manifests/sops/index.ts';
 import { type Contents, ifManifestError, otherToolProblem } from './manifests/source-tree.ts';
 import { hashOf } from './saved-files.ts';
 

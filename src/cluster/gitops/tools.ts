@@ -6,7 +6,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { secrets } from '../../machinery/resources.ts';
 import { ifFound } from '../../machinery/status.ts';
 import type { Sandbox } from './linux/sandbox.ts';
-import { sopsSecret } from './manifests/sops.ts';
+import { sopsSecret } from './manifests/sops/index.ts';
 import type { Tools } from './manifests/source-tree.ts';
 
 /** A build that takes longer fails, and is retried. */

@@ -88,6 +88,28 @@ export function readYaml(
   return { value, duplicates, more, ...(locations && { location: new YamlLocation(document.contents, document, lines, start) }) };
 }
 
+export { isMap, isScalar, isSeq, type ParsedNode } from 'yaml';
+
+export type YamlComment = Pick<CST.SourceToken, 'offset' | 'source'>;
+
+/** The syntax of all documents, for writing them again. It gives no scalar a meaning. Throws YamlProblem if they are too deep. */
+export function readYamlSyntax(text: string): { documents: Document.Parsed[]; comments: YamlComment[] } {
+  try {
+    const tokens = [...new Parser().parse(text)];
+    const comments = commentsIn(tokens);
+    const composer = new Composer({ schema: 'failsafe', resolveKnownTags: false, keepSourceTokens: true, uniqueKeys: false });
+    return { documents: [...composer.compose(tokens)], comments };
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    throw new YamlProblem(`yaml: ${tooDeep}`);
+  }
+}
+
+function commentsIn(token: unknown): YamlComment[] {
+  if (typeof token !== 'object' || token === null) return [];
+  return (token as CST.Token).type === 'comment' ? [token as YamlComment] : Object.values(token).flatMap(commentsIn);
+}
+
 /** A value's source location. A value from a merge key has the line of its container. */
 export class YamlLocation {
   readonly line: number;

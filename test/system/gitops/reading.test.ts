@@ -13,7 +13,7 @@ import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { linuxGitops } from '../../../src/cluster/gitops/linux/index.ts';
 import { type SandboxJob, sandboxWith } from '../../../src/cluster/gitops/linux/sandbox.ts';
 import { filesOf } from '../../../src/cluster/gitops/manifests/files.ts';
-import { Sops } from '../../../src/cluster/gitops/manifests/sops.ts';
+import { Sops } from '../../../src/cluster/gitops/manifests/sops/index.ts';
 import { contentsAt } from '../../../src/cluster/gitops/manifests/source-tree.ts';
 import { toolsOf } from '../../../src/cluster/gitops/tools.ts';
 import { systemClock } from '../../../src/lib/clock.ts';

@@ -16,7 +16,7 @@ import { ifFound, isReason } from '../../../machinery/status.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { Reconciler, records } from '../../part.ts';
 import type { Sandbox } from '../linux/sandbox.ts';
-import { redacted } from '../manifests/sops.ts';
+import { redacted } from '../manifests/sops/index.ts';
 import { installJob, type Referenced, uninstallJob } from './commands.ts';
 import { referencesOf } from './references.ts';
 import { latestRelease, markFailed, nextLabels, requireTrustedRecords } from './releases.ts';

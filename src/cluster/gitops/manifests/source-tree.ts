@@ -6,7 +6,7 @@ import type { KindDefinition } from '../../../machinery/kind.ts';
 import { isChartPart, isManifestFile, isOtherFile, type Manifest, manifestsIn } from '../../../machinery/manifests/reading.ts';
 import { type Files, filesBelow } from './files.ts';
 import { inputsOf, kustomizationIn } from './kustomization.ts';
-import { redacted, refuseCiphertext, Sops } from './sops.ts';
+import { redacted, refuseCiphertext, Sops } from './sops/index.ts';
 
 /** A file that may be the result of an accident. `renamed`: it looks like a manifest, but its name is ignored. */
 export interface Suspect {
@@ -113,7 +113,7 @@ class Reader {
       return;
     }
     contents.suspects.push(...damageIn(content, path));
-    contents.manifests = contents.manifests.concat(manifestsIn(await this.#sops.decrypted(content, path), path));
+    contents.manifests = contents.manifests.concat(manifestsIn(await this.#sops.decrypted(content, path, 'text'), path));
   }
 
   #skipped(path: string): void {
@@ -136,7 +136,7 @@ class Reader {
         if (!content) throw new ManifestError({ file: path }, `this ${this.#files.gap(path)?.why}`);
         if (isManifestFile(path)) contents.suspects.push(...damageIn(content, path));
         const input = use === 'text' ? utf8(content, path) : content;
-        files.set(path, use === 'chart' ? input : await this.#sops.decrypted(input, path));
+        files.set(path, use === 'chart' ? input : await this.#sops.decrypted(input, path, use));
       } catch (error) {
         // Helm would render a chart without the file.
         if (!(error instanceof ManifestError) || use === 'chart' || path === file) throw error;
