@@ -1,7 +1,7 @@
 /** Names and labels of a project's objects. */
-import { composeServiceLabel } from '../machinery/pods/anonymous-volumes.ts';
+import { composeProjectLabel, composeServiceLabel } from '../machinery/pods/anonymous-volumes.ts';
 
-export const projectLabel = 'kontiki.io/compose-project';
+export const projectLabel = composeProjectLabel;
 export const serviceLabel = composeServiceLabel;
 /** Label on the PVCs of a service's anonymous volumes. All PVCs of one service share its value. */
 export const anonymousLabel = 'kontiki.io/compose-anonymous';

@@ -4,6 +4,7 @@
  */
 import { acmeController } from './acme/index.ts';
 import { admissionPolicyStatusController } from './admission-policy-status/index.ts';
+import { bindMountsController } from './bind-mounts/index.ts';
 import { bootstrapSigner } from './bootstrap-signer/index.ts';
 import { certificateSigningRequestController } from './certificate-signing-request/index.ts';
 import { podCertificateRequestCleaner } from './certificate-signing-request/pod-requests.ts';
@@ -86,6 +87,7 @@ const all = [
   ignoredOptionsController,
   tagDigestsController,
   startAfterController,
+  bindMountsController,
   acmeController,
   gatewayController,
   horizontalPodAutoscalerController,

@@ -1,5 +1,6 @@
 /** The admission plugins of every cluster, in Kubernetes' order. */
 
+import { bindMountAffinity } from './bind-mounts.ts';
 import {
   certificateApproval,
   certificateSigning,
@@ -62,6 +63,7 @@ const builtIn: readonly AdmissionPlugin[] = [
   podTopologyLabels,
   podResize,
   composePermissionCheck,
+  bindMountAffinity,
   hostOwners,
   settingsWarnings,
   dialectWarnings,

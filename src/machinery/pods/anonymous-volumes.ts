@@ -10,6 +10,7 @@ export type VolumeMount = NonNullable<Container['volumeMounts']>[number];
 
 /** The label of a Compose service's objects. On a pod, its value is also the name of the service's container. */
 export const composeServiceLabel = 'kontiki.io/compose-service';
+export const composeProjectLabel = 'kontiki.io/compose-project';
 /** The pod annotation that names the pod volume which holds the anonymous volumes. */
 export const anonymousVolumesAnnotation = 'kontiki.io/anonymous-volumes';
 /** The pod annotation that lists the subdirectories which start empty (`nocopy`), separated by commas. */

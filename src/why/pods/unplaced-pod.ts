@@ -1,5 +1,6 @@
 /** Explains why a pod is unscheduled, or waits for its PVCs. */
 
+import { bindRecordName, dataNodesOf, dataPathsOf } from '../../machinery/pods/bind-mounts.ts';
 import { awaitedBy, isHeldBack, startAfter } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Pod } from '../../machinery/types.ts';
@@ -20,6 +21,21 @@ export async function pendingClaim(pod: Pod, sources: Sources): Promise<{ why: s
     if (!awaitsPod) return { why: `PVC ${name}: ${why[0]}`, cures };
   }
   return undefined;
+}
+
+async function bindMountTie(pod: Pod, sources: Sources): Promise<Omit<Explanation, 'state'> | undefined> {
+  const paths = dataPathsOf(pod);
+  const record = paths.length > 0 ? await sources.find(r.configMaps, pod.metadata.namespace, bindRecordName(pod)) : undefined;
+  const nodes = record ? dataNodesOf(pod, record) : [];
+  if (nodes.length === 0) return undefined;
+
+  return {
+    why: [`its data in ${listed(paths)} is on ${listed(nodes)}, so it runs only there`],
+    cures: [
+      `make ${listed(nodes, 'or')} available to it`,
+      'copy the data to another node, and set deploy.placement.constraints: [node.hostname == NAME]',
+    ],
+  };
 }
 
 export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> {
@@ -67,7 +83,8 @@ export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> 
     const devices = [...lacking].flatMap((resource) => deviceText(resource, nodes ?? []) ?? []);
     devices.push(...(await deviceUsers(last.refusals, sources)));
     const placed = `${why}${asked}${claim ? `: ${claim.why}` : ''}`;
-    return { state, why: [placed, ...devices, ...preempting], cures: claim?.cures ?? cures };
+    const tie = await bindMountTie(pod, sources);
+    return { state, why: [placed, ...(tie?.why ?? []), ...devices, ...preempting], cures: claim?.cures ?? tie?.cures ?? cures };
   }
   if (last?.type === 'binding-failed') {
     return {
