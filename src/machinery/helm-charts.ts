@@ -56,6 +56,14 @@ export const isHelmChart = (object: KubeObject): object is HelmChart =>
 export const targetNamespaceOf = ({ metadata, spec }: HelmChart): string =>
   spec?.targetNamespace || metadata.namespace || 'default';
 
+/** Why the last install, upgrade or uninstall has failed, on one line. */
+export function helmFailureOf({ status }: HelmChart): string | undefined {
+  // The CRD does not validate the status.
+  const conditions = Array.isArray(status?.conditions) ? status.conditions : [];
+  const failed = conditions.find((one) => one?.type === 'Failed' && one.status === 'True');
+  return failed && String(failed.message).replace(/\s+/g, ' ');
+}
+
 /** The objects of its own namespace that a HelmChart or HelmChartConfig names, as RESOURCE/NAME. */
 export function inputsOf(spec: HelmChartSpec = {}): string[] {
   const { valuesSecrets = [], authSecret, dockerRegistrySecret, repoCAConfigMap } = spec;

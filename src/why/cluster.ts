@@ -2,6 +2,7 @@
 
 import { isFinished, timeMs } from '../controllers/pod-state.ts';
 import { conditionOf } from '../machinery/conditions.ts';
+import { helmCharts, helmFailureOf } from '../machinery/helm-charts.ts';
 import type { Job } from '../machinery/kind-types.ts';
 import * as r from '../machinery/resources.ts';
 import type { KubeObject, Node, Pod } from '../machinery/types.ts';
@@ -69,12 +70,13 @@ async function explained({ resource, object, sinceMs, pod }: Found, sources: Sou
 /** Nodes first, since they often cause the other problems. */
 async function findProblems(sources: Sources): Promise<Found[]> {
   const all = <T extends KubeObject>(resource: r.Resource<T>) => sources.list(resource).then((items = []) => items);
-  const [nodes, pods, sets, jobs, claims] = await Promise.all([
+  const [nodes, pods, sets, jobs, claims, charts] = await Promise.all([
     all(r.nodes),
     all(r.pods),
     all(r.replicaSets),
     all(r.jobs),
     all(r.persistentVolumeClaims),
+    all(helmCharts),
   ]);
   const owners = new Map<string, Found>();
   const known = new Map([...sets, ...jobs].map((object) => [object.metadata.uid, object]));
@@ -93,7 +95,8 @@ async function findProblems(sources: Sources): Promise<Found[]> {
   const lost = claims
     .filter(({ status }) => status?.phase === 'Lost')
     .map((object): Found => ({ resource: r.persistentVolumeClaims, object }));
-  return [...nodes.flatMap(sickNode), ...lost, ...owners.values()];
+  const failedCharts = charts.filter(helmFailureOf).map((object): Found => ({ resource: helmCharts, object }));
+  return [...nodes.flatMap(sickNode), ...lost, ...failedCharts, ...owners.values()];
 }
 
 function sickNode(object: Node): Found[] {

@@ -1,9 +1,11 @@
 /** The kinds that can be asked about, by kubectl's names. */
+import { helmCharts } from '../machinery/helm-charts.ts';
 import * as r from '../machinery/resources.ts';
 import { badRequest } from '../machinery/status.ts';
 import type { KubeObject } from '../machinery/types.ts';
 import { ingressRoutes } from '../routing/traefik/types.ts';
 import type { Explanation } from './explanation.ts';
+import { explainHelmChart } from './helm-chart.ts';
 import { explainIngress } from './network/ingress.ts';
 import { explainIngressRoute } from './network/ingress-route.ts';
 import { withLocalNames } from './network/local-names.ts';
@@ -57,6 +59,7 @@ const explained: readonly Explained[] = [
   kind(r.nodes, 'no', explainNode),
   kind(r.namespaces, 'ns', explainNamespace),
   kind(r.customResourceDefinitions, 'crd', explainDefinition),
+  kind(helmCharts, 'helmchart', explainHelmChart),
 ];
 
 export function explainedKind(resource: r.Resource): Explained {

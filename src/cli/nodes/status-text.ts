@@ -81,6 +81,8 @@ function nodeText(status: NodeStatus): string {
     );
   }
   if (status.manifests) lines.push(...manifestLines(status.manifests));
+  for (const { namespace, name, message } of status.failedHelmCharts ?? [])
+    lines.push(`HelmChart ${namespace}/${name} has failed: ${message}`);
   if (status.alerts) lines.push(...alertLines(status.alerts));
   if (status.backups) lines.push(...backupLines(status.backups));
   return `${lines.join('\n')}\n`;

@@ -66,7 +66,7 @@ export const statusSummary = (status: unknown): unknown =>
     consensus.{id,role,term,leader,committed,applied,firstIndex,lastIndex} consensus.membership.* consensus.progress.*.{match,active}
     backups.{nextMs,isOverdue} backups.last.{name,nodeName,savedMs,bytes} backups.makers.{nodeName,everyMs,sinceMs}
     backups.makers.problem.{message,atMs} backups.overdueVolumes.{claim,nodeName,savedMs,isUnconfigured}
-    manifests.{name,kind,on,differing,isDone,objects,isRemoved}
+    manifests.{name,kind,on,differing,isDone,objects,isRemoved} failedHelmCharts.{namespace,name}
     upgrade.{version,to,isPaused,endedMs,now,running,left} upgrade.trouble.{what,machine,detail}`,
   );
 

@@ -15,10 +15,11 @@ import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { backupReport } from '../backup/index.ts';
+import { failedHelmCharts } from '../gitops/index.ts';
 import { clonedNodes } from './clone-rules.ts';
 import { fillingUp } from './filling-up.ts';
 import { ioFaults } from './io-fault-rules.ts';
-import { failingManifests } from './manifest-rules.ts';
+import { failingHelmCharts, failingManifests } from './manifest-rules.ts';
 import type { Findings } from './plan.ts';
 import { brokenPodNetworks, mayBeUnencrypted, nodePrefix, unencryptedPodTraffic } from './pod-network-rules.ts';
 import {
@@ -96,6 +97,7 @@ export class Facts {
       'volume-io': ioFaults(volumes),
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
       manifests: failingManifests(manifests()),
+      'helm-charts': failingHelmCharts(failedHelmCharts(store)),
       backups: [...lateBackups(backups), ...unencryptedBackups(backups)],
     };
   }

@@ -1,13 +1,24 @@
 /** Alerts about GitOps sources. Pure. */
 import { listed } from '../../machinery/words.ts';
 import type { Problem } from '../../rpc/messages/alerts.ts';
-import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
+import type { FailedHelmChart, ManifestStatus } from '../../rpc/messages/gitops.ts';
 
 /** A user who has just saved a file or pushed a commit checks the result anyway. */
 const manifestsMs = 10 * 60_000;
 
 export const failingManifests = (all: readonly ManifestStatus[]): Problem[] =>
   all.flatMap((source) => [...notApplied(source), ...notPruned(source)]);
+
+/** Helm's message is left out: it may quote values, and receivers are outside the cluster. */
+export const failingHelmCharts = (charts: readonly FailedHelmChart[]): Problem[] =>
+  charts.map(({ namespace, name }) => ({
+    id: `helm-charts/${namespace}/${name}`,
+    name: 'HelmChartFailed',
+    about: `HelmChart ${namespace}/${name}`,
+    cause: `the HelmChart ${namespace}/${name} has failed`,
+    cure: `kontiki why helmchart/${name} -n ${namespace}`,
+    afterMs: manifestsMs,
+  }));
 
 function notApplied({ name, kind, problems, trouble, pause, unread }: ManifestStatus): Problem[] {
   const isHidden = pause !== undefined && pause !== 'skip';

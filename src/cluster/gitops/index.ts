@@ -20,7 +20,7 @@ import { directoryReconciler } from './node.ts';
 import { type Programs, toolsOf } from './tools.ts';
 
 export { scanDirectory } from './directory.ts';
-export { manifestStatus } from './report.ts';
+export { failedHelmCharts, manifestStatus } from './report.ts';
 
 /** The user recorded in an object's history. */
 const user: User = { name: 'system:manifests', groups: ['system:masters', authenticatedGroup] };
@@ -84,7 +84,7 @@ export function gitopsPart(
       logger,
     });
     const helm = { client: api.client(), store: store.local, sandbox: gitops.sandbox, kubeconfig, clock, logger };
-    return [repositories, manifests, new HelmController({ ...helm, events: events('kontiki-helm') })];
+    return [repositories, manifests, new HelmController({ ...helm, kinds: () => api.kinds(), events: events('kontiki-helm') })];
   });
   return { handlers: pruneHandlers(store, clock) };
 }

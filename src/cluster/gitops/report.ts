@@ -1,13 +1,25 @@
 /** The GitOps section of `kontiki status`. */
 
-import type { ManifestStatus, PendingObject } from '../../rpc/messages/gitops.ts';
+import { helmFailureOf } from '../../machinery/helm-charts.ts';
+import type { FailedHelmChart, ManifestStatus, PendingObject } from '../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { type AppliedSource, appliedSources, fileId, isRepository, nameOf, sourceName } from './applied-sources.ts';
 import { fileSources } from './file-sources.ts';
+import { unmanaged } from './helm/ownership.ts';
+import { storedCharts } from './helm/release-objects.ts';
 import { reasonText } from './pruning/reasons.ts';
 import { pruneReport } from './pruning/records.ts';
 import { savedDirectories, savedFiles } from './saved-files.ts';
 import { controlPlane } from './survey.ts';
+
+export function failedHelmCharts(store: StoreReader): FailedHelmChart[] {
+  return storedCharts(store).flatMap((chart) => {
+    const { namespace = '', name, annotations = {} } = chart.metadata;
+    const message = helmFailureOf(chart);
+    // Nothing updates the status of an unmanaged chart.
+    return message === undefined || unmanaged in annotations ? [] : { namespace, name, message };
+  });
+}
 
 /** `store` decrypts these records. */
 export function manifestStatus(store: StoreReader): ManifestStatus[] {

@@ -3,7 +3,7 @@
 import type { Api, Explain } from '../../api/types.ts';
 import { fillingText, fillingUp } from '../../cluster/alerts/index.ts';
 import { backupReport } from '../../cluster/backup/index.ts';
-import { manifestStatus } from '../../cluster/gitops/index.ts';
+import { failedHelmCharts, manifestStatus } from '../../cluster/gitops/index.ts';
 import type { OpenedCluster } from '../../cluster/membership/bootstrap.ts';
 import { rangeProblems } from '../../cluster/membership/index.ts';
 import type { PartContext } from '../../cluster/part.ts';
@@ -60,6 +60,7 @@ export function statusCallsPart(node: PartContext & Needs) {
       fillingUp: (await fillingUp(api.client(), clock)).map(fillingText),
       alerts: await node.alerts(),
       manifests: manifestStatus(encryption.store.local),
+      failedHelmCharts: failedHelmCharts(encryption.store.local),
       upgrade: upgradeReport(local),
       sharedAddress: vipStatus(state, shared, node.addressProblem()),
       consensus: await state.status(),

@@ -46,6 +46,12 @@ export interface PruneResult {
   failures: string[];
 }
 
+export interface FailedHelmChart {
+  namespace: string;
+  name: string;
+  message: string;
+}
+
 export interface ManifestStatus {
   /** The name of the file in the directory, or of the repository. */
   name: string;

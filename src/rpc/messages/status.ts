@@ -7,7 +7,7 @@ import type { AddressProblem } from '../../machinery/settings/address-problem.ts
 import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { AlertRecord } from './alerts.ts';
 import type { BackupStatus } from './backup.ts';
-import type { ManifestStatus } from './gitops.ts';
+import type { FailedHelmChart, ManifestStatus } from './gitops.ts';
 import type { RotationProgress } from './pki.ts';
 
 /** Which fields are set depends on the node's role and release. */
@@ -40,6 +40,7 @@ export interface DaemonStatus {
   fillingUp?: string[];
   alerts?: AlertRecord;
   manifests?: ManifestStatus[];
+  failedHelmCharts?: FailedHelmChart[];
   /** The number of files in a worker's manifests directory, which are ignored. */
   idleManifests?: number;
   /** The latest upgrade. */

@@ -1,7 +1,7 @@
 /** Kustomizations, SOPS files and HelmCharts in the manifests directory of a real node. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
@@ -54,6 +54,7 @@ test.before(async () => {
     ...chartFiles('demo'),
     'demo/templates/hook.yaml': slowHook,
     'demo/templates/definition.yaml': definition,
+    'demo/templates/extra.yaml': '{{ range .Values.extra }}\n---\n{{ toYaml . }}\n{{ end }}\n',
     'httpd.conf': '/private:ann:word\n',
     'registry.yml': JSON.stringify({ version: 0.1, storage, auth, http: { addr: registry, tls } }),
   });
@@ -209,7 +210,7 @@ test('an install that a crash of the leader interrupts is finished', async () =>
   const history = JSON.parse(helm('history', 'slow', '-n', 'kube-system', '-o', 'json')) as { description: string }[];
   assert.equal(
     history.map(({ description }) => description),
-    ['Interrupted', 'Upgrade complete'],
+    ['Interrupted', 'Install complete'],
   );
 });
 
@@ -224,6 +225,65 @@ test('a failed upgrade and a removed file uninstall nothing, but deleting the He
   await lab.ok(['delete', 'helmchart', 'inline', '-n', 'kube-system']);
   assert.is(await value('inline', 'kube-system'), undefined);
   assert.not.ok(releases().some((one) => one.includes('/inline')));
+});
+
+const inSystem = { namespace: 'kube-system' };
+const claim = (name: string) => {
+  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } };
+  return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name }, spec };
+};
+const claimUids = (...names: string[]) =>
+  Promise.all(names.map(async (name) => (await find(r.persistentVolumeClaims, name))?.metadata.uid));
+const remove = (name: string) => lab.ok(['delete', 'helmchart', name, '-n', 'kube-system']);
+
+/** Applies a HelmChart whose release has these further objects in the default namespace. */
+function applyChart(name: string, extra: object[], version = '1.0.0') {
+  const spec = { repo, chart: 'demo', version, targetNamespace: 'default', values: { extra } };
+  const object = { apiVersion: 'helm.cattle.io/v1', kind: 'HelmChart', metadata: { name }, spec };
+  return lab.ask((client) => client.patch(helmCharts, name, 'apply', object, { ...inSystem, fieldManager: 'test' }));
+}
+
+test('a failed install shows in status and why, and is repeated with its hooks and its PVC', async () => {
+  const metadata = { name: 'setup', namespace: 'later', annotations: { 'helm.sh/hook': 'post-install' } };
+  await applyChart('hooked', [claim('early'), { apiVersion: 'v1', kind: 'ConfigMap', metadata }]);
+  await reaches('Failed', 'hooked');
+  const [uid] = await claimUids('early');
+  assert.ok(uid);
+  for (const command of [['status'], ['why', 'cluster']])
+    assert.match(
+      await lab.on('1', resolve('kontiki'), ...command, '--config', node().configFile),
+      /hooked.*post-install/s,
+    );
+
+  await lab.ok(['create', 'namespace', 'later']);
+  await reaches('Deployed', 'hooked');
+  assert.ok(await find(r.configMaps, 'setup', 'later'));
+  assert.equal(await claimUids('early'), [uid]);
+});
+
+test('an uninstall or upgrade leaves the PVCs that another HelmChart declares, mounts or may need', async () => {
+  const volumes = [{ name: 'v', persistentVolumeClaim: { claimName: 'mounted' } }];
+  const template = { spec: { containers: [{ name: 'c', image: 'none' }], volumes } };
+  const user = { apiVersion: 'v1', kind: 'PodTemplate', metadata: { name: 'user' }, template };
+  await applyChart('old', ['data', 'mounted', 'own'].map(claim));
+  await reaches('Deployed', 'old');
+  const uids = await claimUids('data', 'mounted');
+
+  await applyChart('renamed', [claim('data'), user]);
+  await reaches('Failed', 'renamed');
+  await remove('old');
+  await reaches('Deployed', 'renamed');
+  assert.equal(await claimUids('data', 'mounted', 'own'), [...uids, undefined]);
+
+  await applyChart('split', [claim('data')]);
+  await reaches('Failed', 'split');
+  await applyChart('renamed', []);
+  await reaches('Deployed', 'split');
+  assert.not.ok((await find(r.persistentVolumeClaims, 'data'))?.metadata.annotations?.['helm.sh/resource-policy']);
+
+  await applyChart('typo', [claim('data')], '9.9.9');
+  await remove('split');
+  assert.equal(await claimUids('data', 'mounted'), uids);
 });
 
 test.run();

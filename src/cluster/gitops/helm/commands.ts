@@ -46,10 +46,25 @@ function jobOf(chart: HelmChart, kubeconfig: string, commands: string[][], files
 }
 
 export const uninstallJob = (chart: HelmChart, kubeconfig: string): SandboxJob =>
-  jobOf(chart, kubeconfig, [['uninstall', chart.metadata.name, '--ignore-not-found']]);
+  jobOf(chart, kubeconfig, [['uninstall', chart.metadata.name, '--ignore-not-found', '--wait']]);
+
+const verbOptions = {
+  // Without --reset-values, removing the last value would keep the old ones.
+  upgrade: ['--install', '--reset-values'],
+  // Repeats a failed install with its hooks, and adopts the objects that exist.
+  install: ['--replace'],
+  // Renders with the cluster's capabilities, although another release may own some objects. It changes nothing.
+  template: ['--dry-run=server', '--take-ownership'],
+};
 
 /** Credentials go into files, since every user of the host can read arguments. Throws NodeError 'InvalidConfig'. */
-export function installJob(chart: HelmChart, referenced: Referenced, kubeconfig: string, labels: string): SandboxJob {
+export function chartJob(
+  verb: keyof typeof verbOptions,
+  chart: HelmChart,
+  referenced: Referenced,
+  kubeconfig: string,
+  labels?: string,
+): SandboxJob {
   const spec = chart.spec ?? {};
   const { config, values, auth, caCertificates } = referenced;
   const files: JobFiles = new Map();
@@ -103,8 +118,7 @@ export function installJob(chart: HelmChart, referenced: Referenced, kubeconfig:
   // Helm reads a source that starts with a dash as an option.
   if (source.startsWith('-')) throw invalid('spec.chart must not start with a dash');
   commands.push([
-    // Without --reset-values, removing the last value would keep the old ones.
-    ...['upgrade', '--install', chart.metadata.name, source, '--reset-values'],
+    ...[verb, chart.metadata.name, source, ...verbOptions[verb]],
     ...Object.entries(options).flatMap(([option, value]) => (value ? [`--${option}=${value}`] : [])),
     ...values.map((text, index) => `--values=${file(`values-${index}.yaml`, text || '{}')}`),
     ...Object.entries(spec.set ?? {})

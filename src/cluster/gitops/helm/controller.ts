@@ -5,21 +5,17 @@ import { Backoff } from '../../../lib/backoff.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { cutText } from '../../../lib/cut-text.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
-import type { Logger } from '../../../lib/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { destroy } from '../../../lib/removal.ts';
-import type { Client } from '../../../machinery/client/client.ts';
-import type { EventRecorder } from '../../../machinery/client/events.ts';
 import { type HelmChart, helmCharts, helmGroup, helmWarnings, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import { ifFound, isReason } from '../../../machinery/status.ts';
-import type { StoreReader } from '../../../store/types.ts';
 import { Reconciler, records } from '../../part.ts';
-import type { Sandbox } from '../linux/sandbox.ts';
 import { redacted } from '../manifests/sops/index.ts';
-import { installJob, type Referenced, uninstallJob } from './commands.ts';
+import type { Referenced } from './commands.ts';
+import { type HelmContext, ReleaseOperations } from './operations.ts';
+import { isManaged, isSameRelease, managedBy, ownerAmong, self, unmanaged } from './ownership.ts';
 import { referencesOf } from './references.ts';
-import { latestRelease, markFailed, nextLabels, requireTrustedRecords } from './releases.ts';
+import { historyOf } from './releases.ts';
 
 /** A change of a referenced Secret is noticed after this time. */
 const roundMs = 10_000;
@@ -32,20 +28,9 @@ const messageLengthMax = 1_000;
 
 const prefix = `/registry/${helmGroup}/`;
 const finalizer = 'kontiki.io/helm-release';
-/** The real helm-controller respects these two annotations as well. */
-const managedBy = 'helmcharts.cattle.io/managed-by';
-const unmanaged = 'helmcharts.helm.cattle.io/unmanaged';
-const self = 'kontiki';
 
-export interface HelmControllerOptions {
-  client: Client;
-  store: StoreReader;
-  sandbox: Sandbox;
-  /** Returns an administrator's kubeconfig for this node's API server. */
-  kubeconfig(): Promise<string>;
-  events: Pick<EventRecorder, 'record'>;
+export interface HelmControllerOptions extends HelmContext {
   clock: Clock;
-  logger: Logger;
 }
 
 export class HelmController extends Reconciler {
@@ -106,7 +91,7 @@ export class HelmController extends Reconciler {
     if (!isClaimed) return this.#claim(chart, true, signal);
     let referenced: Referenced;
     try {
-      refuseDuplicate(chart, all);
+      await this.#refuseDuplicate(chart, all, signal);
       referenced = await referencesOf(client, chart, signal);
     } catch (error) {
       if (errorCode(error) !== 'InvalidConfig' && !isReason(error, 'NotFound')) throw error;
@@ -116,22 +101,21 @@ export class HelmController extends Reconciler {
     const state = chart.status?.configHash === configHash ? chart.status.conditions?.[0]?.reason : undefined;
     if (state === 'Deployed' || state === 'Aborted') return;
     this.#run(chart, configHash, signal, async () => {
-      const { sandbox, kubeconfig, events } = this.#options;
+      const { events } = this.#options;
       if (state === undefined) {
         for (const text of [chart.spec, config].flatMap((spec) => helmWarnings(spec)))
           events.record(chart, 'Warning', 'FieldIgnored', text);
         await this.#report(chart, 'Installing', 'Helm is running', configHash, signal);
       }
-      await requireTrustedRecords(client, chart, signal);
-      const latest = await latestRelease(client, chart, signal);
-      if (latest?.isInterrupted) await markFailed(client, chart, latest, signal);
+      const release = new ReleaseOperations(this.#options, chart, signal);
+      const history = await release.history();
       try {
-        await sandbox(installJob(chart, referenced, await kubeconfig(), nextLabels(chart, latest)), signal);
+        await release.deploy(referenced, history);
       } catch (error) {
         // A chart that cannot be downloaded leaves no failed release, and is retried with any policy.
         const isAborted =
           (config.failurePolicy ?? chart.spec?.failurePolicy) === 'abort' &&
-          (await latestRelease(client, chart, signal))?.revision !== latest?.revision;
+          (await release.history())[0]?.revision !== history[0]?.revision;
         // Users who may not read Secrets can read Events.
         const message = redacted(errorMessage(error), referenced.secretTexts());
         if (!isAborted) throw new NodeError('ProgramFailed', message);
@@ -163,15 +147,24 @@ export class HelmController extends Reconciler {
     this.#runs.set(uid, run);
   }
 
+  async #refuseDuplicate(chart: HelmChart, all: readonly HelmChart[], signal: AbortSignal): Promise<void> {
+    const rivals = all.filter((one) => isSameRelease(one, chart) && isManaged(one));
+    if (rivals.length < 2) return;
+
+    const [latest] = await historyOf(this.#options.client, chart, signal);
+    const owner = ownerAmong(rivals, latest?.owner);
+    if (owner === chart) return;
+    const fix = 'delete or prune that one, and this one takes over the release with its data';
+    throw new NodeError('InvalidConfig', `the HelmChart in ${owner?.metadata.namespace} installs the same release: ${fix}`);
+  }
+
   async #uninstall(chart: HelmChart, signal: AbortSignal): Promise<void> {
-    const { client, sandbox, kubeconfig, logger } = this.#options;
+    const { client } = this.#options;
     const { name, namespace } = chart.metadata;
-    if ((await latestRelease(client, chart, signal))?.isOwned) {
-      await requireTrustedRecords(client, chart, signal);
-      const job = uninstallJob(chart, await kubeconfig());
-      const reason = { type: 'object-deleted', kind: helmCharts.kind, name: `${namespace}/${name}` } as const;
-      await destroy(`Helm release ${targetNamespaceOf(chart)}/${name}`, { reason, logger }, () => sandbox(job, signal));
-    }
+    await new ReleaseOperations(this.#options, chart, signal).uninstall();
+    // Another chart may have failed because of this release's objects.
+    this.#failures.clear();
+
     const current = await ifFound(client.get(helmCharts, name, { namespace: namespace ?? '', signal }));
     if (current && current.metadata.uid === chart.metadata.uid) await this.#claim(current, false, signal);
   }
@@ -197,16 +190,4 @@ export class HelmController extends Reconciler {
     await ifFound(client.patch(helmCharts, name, 'merge', patch, { namespace, subresource: 'status', signal }));
     if (reason !== 'Installing') events.record(chart, reason === 'Deployed' ? 'Normal' : 'Warning', reason, message);
   }
-}
-
-const isManaged = ({ metadata: { annotations = {} } }: HelmChart) =>
-  !(unmanaged in annotations) && (annotations[managedBy] ?? self) === self;
-
-/** HelmCharts of the same name in two namespaces can refer to one release. The older one owns it. */
-function refuseDuplicate(chart: HelmChart, all: readonly HelmChart[]): void {
-  const order = ({ metadata }: HelmChart) => `${metadata.creationTimestamp} ${metadata.namespace}`;
-  const isSame = (one: HelmChart) =>
-    one.metadata.name === chart.metadata.name && targetNamespaceOf(one) === targetNamespaceOf(chart);
-  const other = all.find((one) => isSame(one) && isManaged(one) && order(one) < order(chart));
-  if (other) throw new NodeError('InvalidConfig', `the HelmChart in ${other.metadata.namespace} installs the same release`);
 }

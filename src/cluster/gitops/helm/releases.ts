@@ -1,46 +1,68 @@
-/** Reads Helm's record of a release, and repairs it after an interrupted run. */
-import { gunzipSync, gzipSync } from 'node:zlib';
+/** Reads and repairs Helm's records of a release. */
+import { stringify } from 'yaml';
 import { NodeError } from '../../../lib/node-error.ts';
-import { readJson } from '../../../machinery/bodies/exact-json.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type HelmChart, targetNamespaceOf, untrustedWriter } from '../../../machinery/helm-charts.ts';
-import { configMaps, type Resource, secrets } from '../../../machinery/resources.ts';
+import {
+  decodeRelease,
+  encodeRelease,
+  manifestDocuments,
+  manifestObjects,
+  type ReleaseContent,
+  type ReleaseRecord,
+  releaseStorageOf,
+} from '../../../machinery/helm-releases.ts';
+import { ifFound } from '../../../machinery/status.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
 
 const ownerLabel = 'kontiki.io/helm-chart';
 /** A manual `helm upgrade` inherits the labels, so only this one shows who wrote a revision. */
 const revisionLabel = 'kontiki.io/revision';
-
-type Stored = KubeObject & { data?: Record<string, string> };
+/** Older records of a repeated install are deleted. Helm limits the history only in upgrades, to the same number. */
+const historyMax = 10;
 
 export interface Release {
   revision: number;
-  /** Whether this HelmChart, and not an earlier one of the same name, has installed or upgraded it. */
-  isOwned: boolean;
+  status: string;
+  /** The UID of the HelmChart that has installed or upgraded it. */
+  owner: string | undefined;
   /** Whether a run of this controller has left it pending. Helm then refuses to touch it. */
   isInterrupted: boolean;
-  stored: Stored;
+  stored: ReleaseRecord;
 }
-
-const storageOf = ({ spec }: HelmChart) => (spec?.driver === 'configmap' ? configMaps : secrets) as Resource<Stored>;
 
 /** The value of Helm's `--labels` for the next revision. */
 export const nextLabels = ({ metadata }: HelmChart, latest: Release | undefined): string =>
   `${ownerLabel}=${metadata.uid},${revisionLabel}=${(latest?.revision ?? 0) + 1}`;
 
-async function recordsOf(client: Client, chart: HelmChart, signal: AbortSignal): Promise<Stored[]> {
-  const labelSelector = `owner=helm,name=${chart.metadata.name}`;
-  const { items } = await client.list(storageOf(chart), { namespace: targetNamespaceOf(chart), labelSelector, signal });
-  return items;
+/** The latest revision first. */
+export function historyFrom(records: readonly ReleaseRecord[]): Release[] {
+  const releases = records.map((stored): Release => {
+    const { labels = {} } = stored.metadata;
+    const { status = '', version } = labels;
+    const isInterrupted = labels[revisionLabel] === version && status.startsWith('pending-');
+    return { revision: Number(version), status, owner: labels[ownerLabel], isInterrupted, stored };
+  });
+  return releases.sort((a, b) => b.revision - a.revision);
 }
 
-/** Helm runs the hooks of a record, and deletes the objects that it lists. Rejects with NodeError 'InvalidConfig'. */
-export async function requireTrustedRecords(client: Client, chart: HelmChart, signal: AbortSignal): Promise<void> {
-  for (const { metadata } of await recordsOf(client, chart, signal)) {
+export async function historyOf(client: Client, chart: HelmChart, signal: AbortSignal): Promise<Release[]> {
+  const labelSelector = `owner=helm,name=${chart.metadata.name}`;
+  const { items } = await client.list(releaseStorageOf(chart), { namespace: targetNamespaceOf(chart), labelSelector, signal });
+  return historyFrom(items);
+}
+
+/** Whether the release exists, but was never deployed. Helm never trims the deployed revision from the history. */
+export const isFailedInstall = (history: readonly Release[]): boolean =>
+  history.length > 0 && history.every(({ status, isInterrupted }) => status === 'failed' || isInterrupted);
+
+/** Helm runs the hooks of a record, and deletes the objects that it lists. Throws NodeError 'InvalidConfig'. */
+export function requireTrustedRecords(chart: HelmChart, history: readonly Release[]): void {
+  for (const { metadata } of history.map(({ stored }) => stored)) {
     const writer = metadata.annotations?.[untrustedWriter];
     if (writer === undefined) continue;
 
-    const records = `${storageOf(chart).resource} -n ${metadata.namespace} -l owner=helm,name=${chart.metadata.name}`;
+    const records = `${releaseStorageOf(chart).resource} -n ${metadata.namespace} -l owner=helm,name=${chart.metadata.name}`;
     const fix = `review the release with helm get all, then accept it: kubectl annotate ${records} ${untrustedWriter}-`;
     throw new NodeError(
       'InvalidConfig',
@@ -49,25 +71,51 @@ export async function requireTrustedRecords(client: Client, chart: HelmChart, si
   }
 }
 
-export async function latestRelease(client: Client, chart: HelmChart, signal: AbortSignal): Promise<Release | undefined> {
-  const releases = (await recordsOf(client, chart, signal)).map((stored): Release => {
-    const { labels = {} } = stored.metadata;
-    const isInterrupted = labels[revisionLabel] === labels.version && /^pending-/.test(labels.status ?? '');
-    return { revision: Number(labels.version), isOwned: labels[ownerLabel] === chart.metadata.uid, isInterrupted, stored };
-  });
-  return releases.sort((a, b) => b.revision - a.revision)[0];
+function contentOf(chart: HelmChart, stored: ReleaseRecord): ReleaseContent {
+  const content = decodeRelease(chart, stored);
+  if (!content) throw new NodeError('InvalidConfig', `the release record ${stored.metadata.name} is damaged: delete it`);
+  return content;
 }
 
-/** An upgrade can follow a failed revision, and deletes nothing that the chart still has. Helm has no command for this. */
+/** An install or upgrade can follow a failed revision. Helm has no command for this. */
 export async function markFailed(client: Client, chart: HelmChart, { stored }: Release, signal: AbortSignal): Promise<void> {
-  const resource = storageOf(chart);
-  // A Secret adds its own base64 to Helm's.
-  const encoding = resource.kind === 'Secret' ? 'base64' : 'utf8';
-  const packed = Buffer.from(stored.data?.release ?? '', encoding).toString();
-  const record = readJson(gunzipSync(Buffer.from(packed, 'base64')).toString()) as { info: object };
-  record.info = { ...record.info, status: 'failed', description: 'Interrupted' };
-  const release = Buffer.from(gzipSync(JSON.stringify(record)).toString('base64')).toString(encoding);
-  const { name, namespace = '', resourceVersion } = stored.metadata;
+  const content = contentOf(chart, stored);
+  const release = encodeRelease(chart, { ...content, info: { ...content.info, status: 'failed', description: 'Interrupted' } });
+  const { name, namespace, resourceVersion } = stored.metadata;
   const patch = { metadata: { resourceVersion, labels: { status: 'failed' } }, data: { release } };
-  await client.patch(resource, name, 'merge', patch, { namespace, signal });
+  await client.patch(releaseStorageOf(chart), name, 'merge', patch, { namespace, signal });
+}
+
+/** Removes objects from a revision's manifest, so that an uninstall leaves them. */
+export async function forgetObjects(
+  client: Client,
+  chart: HelmChart,
+  { stored }: Release,
+  isForgotten: (object: KubeObject) => boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  const content = contentOf(chart, stored);
+  const documents = manifestDocuments(content.manifest ?? '').flatMap((text) => {
+    const objects = manifestObjects(text);
+    if (!objects.some(isForgotten)) return text;
+    // The document may be a List.
+    return objects.filter((object) => !isForgotten(object)).map((object) => `---\n${stringify(object, { version: '1.1' })}`);
+  });
+
+  const { name, namespace, resourceVersion } = stored.metadata;
+  const release = encodeRelease(chart, { ...content, manifest: documents.join('') });
+  const patch = { metadata: { resourceVersion }, data: { release } };
+  await client.patch(releaseStorageOf(chart), name, 'merge', patch, { namespace, signal });
+}
+
+export async function trimFailedInstalls(
+  client: Client,
+  chart: HelmChart,
+  history: readonly Release[],
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { stored } of history.slice(historyMax - 1)) {
+    const { name, namespace, uid = '' } = stored.metadata;
+    await ifFound(client.delete(releaseStorageOf(chart), name, { namespace, preconditions: { uid }, signal }));
+  }
 }

@@ -3,14 +3,23 @@
 import { mayBeOwned, objectOf, parseOwnership, prefixOf } from '../../../api/objects/stored-objects.ts';
 import { SetMap } from '../../../lib/set-map.ts';
 import type { CustomResourceDefinition } from '../../../machinery/custom/definition.ts';
+import { isHelmChart } from '../../../machinery/helm-charts.ts';
 import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import type { KubeObject } from '../../../machinery/types.ts';
 import type { StoreReader, StoreRecord } from '../../../store/types.ts';
-import { crdType, typeOf } from './protection.ts';
+import { keyOf } from '../applied-sources.ts';
+import { remainingBeside } from '../helm/ownership.ts';
+import { storedCharts, uninstalledWith } from '../helm/release-objects.ts';
+import { crdType, objectName, typeOf } from '../protection.ts';
+import type { SourceFacts } from '../survey.ts';
 
 /** The returned function is valid for one plan: it indexes the owners of all objects on its first call. `store` decrypts values. */
-export function cascades(store: StoreReader, kinds: readonly KindDefinition[]): (object: KubeObject) => KubeObject[] {
+export function cascades(
+  store: StoreReader,
+  kinds: readonly KindDefinition[],
+  sources: readonly SourceFacts[],
+): (object: KubeObject) => KubeObject[] {
   let owned: SetMap<StoreRecord> | undefined;
   const below = (prefix: string) => store.list(prefix).records;
 
@@ -32,11 +41,24 @@ export function cascades(store: StoreReader, kinds: readonly KindDefinition[]): 
     }
   }
 
+  function releaseOf(object: KubeObject): KubeObject[] {
+    if (!isHelmChart(object)) return [];
+
+    // A HelmChart that may be pruned too, also with its Namespace, protects nothing.
+    const dropped = new Set(sources.flatMap((source) => source.dropped.map(keyOf)));
+    const stays = (chart: KubeObject) => {
+      const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: chart.metadata.namespace ?? '' } };
+      return ![chart, namespace].some((one) => dropped.has(keyOf(objectName(one))));
+    };
+    return uninstalledWith(store, kinds, object, remainingBeside(object, storedCharts(store)).filter(stays));
+  }
+
   return (root) => {
     owned ??= byOwner(below('/registry/'));
     // The loop also visits the entries that it adds.
     const found = new Map([[root.metadata.uid, root]]);
     for (const [uid = '', object] of found) {
+      for (const part of releaseOf(object)) found.set(part.metadata.uid, part);
       for (const record of [...contentOf(object), ...owned.get(uid)]) {
         const dependent = objectOf(record);
         found.set(dependent.metadata.uid, dependent);

@@ -2,10 +2,10 @@
 
 import type { PendingObject, PruneReport } from '../../../rpc/messages/gitops.ts';
 import { nameOf } from '../applied-sources.ts';
+import { holdsData, objectName } from '../protection.ts';
 import { hashOf } from '../saved-files.ts';
 import type { Survey } from '../survey.ts';
 import { type Action, type Decision, isAction, isEmpty } from './plan.ts';
-import { holdsData, objectName } from './protection.ts';
 import type { Gate } from './settling.ts';
 
 /** Further objects of a cascade are only counted. */

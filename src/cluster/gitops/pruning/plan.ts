@@ -4,7 +4,6 @@ import type { KubeObject } from '../../../machinery/types.ts';
 import type { PendingReason } from '../../../rpc/messages/gitops.ts';
 import { type DroppedObject, isRepository, keyOf, nameOf, type ObjectName, type PruneRisk } from '../applied-sources.ts';
 import { hasOtherOwner, isBuiltIn, ownedBy, ownedSpec } from '../field-owners.ts';
-import type { SourceFacts } from '../survey.ts';
 import {
   asksForConfirmation,
   crdType,
@@ -17,7 +16,8 @@ import {
   objectName,
   settingsType,
   typeOf,
-} from './protection.ts';
+} from '../protection.ts';
+import type { SourceFacts } from '../survey.ts';
 
 export interface PruneFacts {
   sources: readonly SourceFacts[];

@@ -54,7 +54,7 @@ export class Pruner {
     this.isUrgent = isPaused || (gate.isSettling && survey.sources.some(({ dropped }) => dropped.length > 0));
     if (isPaused) return;
     const isComplete = gate.blockers.length === 0 && !gate.isSettling;
-    const cascade = cascades(store.local, cluster.kinds());
+    const cascade = cascades(store.local, cluster.kinds(), survey.sources);
     const plan = planPruning({ sources: survey.sources, isComplete, live: cluster.live, cascade });
     this.#nextPlanMs = startMs + pauseFactor * (clock.monotonicMs() - startMs);
 

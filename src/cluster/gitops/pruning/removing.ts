@@ -9,8 +9,8 @@ import { withoutPeriod } from '../../../machinery/words.ts';
 import { nameOf } from '../applied-sources.ts';
 import type { Cluster } from '../applying.ts';
 import { fieldManager } from '../field-owners.ts';
+import { isKept } from '../protection.ts';
 import type { Action } from './plan.ts';
-import { isKept } from './protection.ts';
 
 /** The action fails after this many write conflicts, and a later plan retries it. */
 const attemptsMax = 5;

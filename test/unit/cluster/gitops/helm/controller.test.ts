@@ -1,7 +1,10 @@
 /** Who may write a HelmChart, and when Helm runs. test/system/gitops runs the real Helm. */
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { failingHelmCharts } from '../../../../../src/cluster/alerts/manifest-rules.ts';
 import { HelmController } from '../../../../../src/cluster/gitops/helm/controller.ts';
+import { failedHelmCharts } from '../../../../../src/cluster/gitops/report.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { type HelmChartSpec, helmChartConfigs, helmCharts, untrustedWriter } from '../../../../../src/machinery/helm-charts.ts';
@@ -28,13 +31,15 @@ const withController = (run: (world: World) => Promise<void>) =>
     const helm = { fails: false };
     const controller = new HelmController({
       ...{ client, store, clock, logger: silentLogger, events: { record() {} }, kubeconfig: async () => '' },
+      kinds: () => cluster.api.kinds(),
       async sandbox({ commands }) {
         const [, verb = '', ...args] = commands.at(-1)!;
         runs.push(verb);
         const given = args.find((one) => one.startsWith('--labels='))?.slice('--labels='.length);
         if (given) {
           const own = Object.fromEntries(given.split(',').map((pair) => pair.split('=')));
-          const labels = { ...own, owner: 'helm', name: args[1], version: own['kontiki.io/revision'] };
+          const status = helm.fails ? 'failed' : 'deployed';
+          const labels = { ...own, status, owner: 'helm', name: args[0], version: own['kontiki.io/revision'] };
           await client.create(r.secrets, { metadata: { name: `release-${runs.length}`, labels } }, { namespace });
         }
         if (helm.fails) throw new Error('a hook has failed: hunter2');
@@ -105,7 +110,64 @@ test('a failed release is retried or left, and never uninstalled', async () => {
     await create('left', { failurePolicy: 'abort' });
     await create('retried', { failurePolicy: 'reinstall' });
     await clock.advance(45_000);
-    assert.equal([runs, await state('left'), await state('retried')], [Array(4).fill('upgrade'), 'Aborted', 'Failed']);
+    assert.equal(
+      [runs, await state('left'), await state('retried')],
+      [['upgrade', 'upgrade', 'install', 'install'], 'Aborted', 'Failed'],
+    );
+  });
+});
+
+test('an install is repeated with a bounded history, and a failed upgrade is retried as an upgrade', async () => {
+  await withController(async ({ client, clock, runs, helm, create }) => {
+    const change = async (version: number) => {
+      await client.patch(helmCharts, 'a', 'merge', { spec: { version: `${version}` } }, { namespace });
+      await clock.advance(1_000);
+    };
+    helm.fails = true;
+    await create('a');
+    for (let version = 1; version <= 12; version++) await change(version);
+    helm.fails = false;
+    await change(13);
+    assert.equal(runs.slice(1), Array(13).fill('install'));
+    assert.is((await client.list(r.secrets, { namespace })).items.length, 10);
+
+    helm.fails = true;
+    await change(14);
+    await change(15);
+    assert.equal(runs.slice(14), ['upgrade', 'upgrade']);
+  });
+});
+
+test('a release stays with its HelmChart, and then goes to another one that describes it', async () => {
+  await withController(async ({ client, clock, runs, create, state }) => {
+    const other = { namespace: 'kube-system' };
+    await client.create(helmCharts, { metadata: { name: 'a' }, spec: {} }, other);
+    await clock.advance(2_000);
+    await create('a');
+    await client.patch(helmCharts, 'a', 'merge', { spec: { chart: 'oci://a/c', targetNamespace: namespace } }, other);
+    await clock.advance(1_000);
+    assert.equal([runs, await state('a')], [['upgrade'], 'Deployed']);
+
+    await client.delete(helmCharts, 'a', { namespace });
+    await clock.advance(1_000);
+    assert.equal([runs, await state('a')], [['upgrade', 'upgrade'], 'gone']);
+  });
+});
+
+test('an install waits for a terminating PVC of its release, with an alert', async () => {
+  await withController(async ({ client, store, clock, runs, create, state }) => {
+    const annotations = { 'meta.helm.sh/release-name': 'a', 'meta.helm.sh/release-namespace': namespace };
+    const metadata = { name: 'data', annotations, finalizers: ['example.com/hold'] };
+    const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } };
+    const alerts = () => failingHelmCharts(failedHelmCharts(store)).map(({ id }) => id);
+    await client.create(r.persistentVolumeClaims, { metadata, spec }, { namespace });
+    await client.delete(r.persistentVolumeClaims, 'data', { namespace });
+    await create('a');
+    assert.equal([runs, alerts()], [[], ['helm-charts/default/a']]);
+
+    await client.patch(r.persistentVolumeClaims, 'data', 'merge', { metadata: { finalizers: [] } }, { namespace });
+    await clock.advance(30_000);
+    assert.equal([await state('a'), alerts()], ['Deployed', []]);
   });
 });
 

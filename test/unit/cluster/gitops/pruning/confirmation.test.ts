@@ -1,9 +1,12 @@
 /** What waits for `kontiki manifests prune`, what is kept, and that exactly the confirmed list is deleted. */
+
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { pruneListLines } from '../../../../../src/cli/manifests/manifests-commands.ts';
 import { confirmationRecord, pruneReport } from '../../../../../src/cluster/gitops/pruning/records.ts';
 import { errorCode } from '../../../../../src/lib/errors.ts';
+import { helmCharts } from '../../../../../src/machinery/helm-charts.ts';
+import { encodeRelease, manifestObjects } from '../../../../../src/machinery/helm-releases.ts';
 import * as r from '../../../../../src/machinery/resources.ts';
 import { rings } from '../../../controllers/whole-cluster.ts';
 import { commitOf, map, maps, namespace, type World, withGitOps } from '../gitops-world.ts';
@@ -221,6 +224,38 @@ test('a confirmation counts only for the list that was shown, and only once', as
     await world.settle();
     assert.ok(await world.find(r.namespaces, 'app'), 'a new leader does not act on an old confirmation');
     assert.equal(await world.confirm(shown), { pruned: 1, failures: [] });
+  });
+});
+
+test('a HelmChart is listed with what its uninstall deletes', async () => {
+  await withGitOps(async (world) => {
+    const { client } = world;
+    const chart = (home: string) =>
+      `apiVersion: helm.cattle.io/v1\nkind: HelmChart\nmetadata: {name: db, namespace: ${home}}\nspec: {targetNamespace: ${namespace}}\n`;
+    const kept = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kept, annotations: {helm.sh/resource-policy: keep}}\n';
+    const manifest = map('settings') + claim(namespace) + kept;
+    const listed = () => pruneReport(world.store).pending.flatMap(({ cascade }) => cascade?.objects ?? []);
+    const deleted = ['PersistentVolumeClaim shop/data', 'ConfigMap shop/settings'];
+
+    await dropFile(world, chart('default'), async () => {
+      const live = await client.get(helmCharts, 'db', { namespace: 'default' });
+      const labels = { owner: 'helm', name: 'db', version: '1', 'kontiki.io/helm-chart': live.metadata.uid! };
+      const data = { release: encodeRelease(live, { manifest }) };
+      await client.create(r.secrets, { metadata: { name: 'release', labels }, data }, { namespace });
+      for (const object of manifestObjects(manifest)) {
+        const resource: r.Resource = object.kind === 'ConfigMap' ? r.configMaps : r.persistentVolumeClaims;
+        await client.create(resource, object, { namespace });
+      }
+    });
+    assert.equal(listed(), deleted);
+
+    world.nodes.a.write('moved.yaml', chart(namespace));
+    await world.settle();
+    assert.equal(listed(), []);
+
+    world.nodes.a.remove('moved.yaml');
+    await world.settle();
+    assert.equal(listed(), deleted);
   });
 });
 

@@ -1,8 +1,8 @@
 /** Which objects are protected from pruning: by a mark, or because they hold data. Pure. */
 
-import type { StatefulSet } from '../../../machinery/kind-types.ts';
-import type { KubeObject } from '../../../machinery/types.ts';
-import type { ObjectName } from '../applied-sources.ts';
+import type { StatefulSet } from '../../machinery/kind-types.ts';
+import type { KubeObject } from '../../machinery/types.ts';
+import type { ObjectName } from './applied-sources.ts';
 
 /** Annotations and labels, each with the values that keep an object. Argo CD's value is a list. */
 const keepMarks: Record<string, readonly string[]> = {

@@ -1,0 +1,72 @@
+/** Finds the objects of a release in the store. */
+import { storedList } from '../../../api/objects/lookups.ts';
+import { keyOf, objectOf } from '../../../api/objects/stored-objects.ts';
+import { type HelmChart, helmCharts, helmGroup, releaseNameOf, targetNamespaceOf } from '../../../machinery/helm-charts.ts';
+import { decodeRelease, manifestObjects, releaseStorageOf } from '../../../machinery/helm-releases.ts';
+import { groupOf, type KindDefinition } from '../../../machinery/kind.ts';
+import type { KubeObject } from '../../../machinery/types.ts';
+import type { StoreReader } from '../../../store/types.ts';
+import { objectName } from '../protection.ts';
+import { isManaged, isSameRelease } from './ownership.ts';
+import { historyFrom, type Release } from './releases.ts';
+import { needs, takesData } from './shared-data.ts';
+
+export const resourcePolicy = 'helm.sh/resource-policy';
+
+export const storedCharts = (store: StoreReader): HelmChart[] => storedList(store, `${helmGroup}/${helmCharts.resource}`);
+
+export function kindOf(kinds: readonly KindDefinition[], object: KubeObject): KindDefinition | undefined {
+  const { group, kind } = objectName(object).resource;
+  return kinds.find((one) => one.kind === kind && one.versions.some((version) => groupOf(one, version) === group));
+}
+
+/** Those objects of a manifest that exist, each once. */
+export function liveObjects(
+  store: StoreReader,
+  kinds: readonly KindDefinition[],
+  chart: HelmChart,
+  objects: readonly KubeObject[],
+): KubeObject[] {
+  const keys = objects.flatMap((object) => {
+    const kind = kindOf(kinds, object);
+    return kind ? keyOf(kind, object.metadata.namespace || targetNamespaceOf(chart), object.metadata.name) : [];
+  });
+  return [...new Set(keys)].flatMap((key) => store.get(key) ?? []).map((record) => objectOf(record));
+}
+
+/** The objects of the latest revision and of the deployed one, which differ after a failure. */
+export const recordedObjects = (chart: HelmChart, history: readonly Release[]): KubeObject[] =>
+  history
+    .filter(({ status }, index) => index === 0 || status === 'deployed')
+    .flatMap(({ stored }) => manifestObjects(decodeRelease(chart, stored)?.manifest ?? ''));
+
+function storedHistory(store: StoreReader, chart: HelmChart): Release[] {
+  const all = storedList(store, `core/${releaseStorageOf(chart).resource}`, targetNamespaceOf(chart));
+  return historyFrom(all.filter((record) => releaseNameOf(record) === chart.metadata.name));
+}
+
+/**
+ * What deleting the HelmChart uninstalls, if `remaining` stay. It renders no chart, so it also lists data that is kept for a chart
+ * which is not installed yet. `store` decrypts values.
+ */
+export function uninstalledWith(
+  store: StoreReader,
+  kinds: readonly KindDefinition[],
+  chart: HelmChart,
+  remaining: readonly HelmChart[],
+): KubeObject[] {
+  const [latest] = storedHistory(store, chart);
+  if (!latest || latest.owner !== chart.metadata.uid || !isManaged(chart)) return [];
+  if (remaining.some((other) => isSameRelease(other, chart))) return [];
+
+  const objects = recordedObjects(chart, [latest]).filter(({ metadata }) => metadata.annotations?.[resourcePolicy] !== 'keep');
+  const live = liveObjects(store, kinds, chart, objects);
+  if (!live.some(takesData)) return live;
+
+  const others = remaining.map((one) => ({
+    chart: one,
+    objects: recordedObjects(one, storedHistory(store, one)),
+    isComplete: true,
+  }));
+  return live.filter((one) => !takesData(one) || !others.some((wants) => needs(wants, one)));
+}

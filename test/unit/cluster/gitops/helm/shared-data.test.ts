@@ -1,0 +1,31 @@
+/** Which data a HelmChart needs. */
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { needs } from '../../../../../src/cluster/gitops/helm/shared-data.ts';
+import type { KubeObject } from '../../../../../src/machinery/types.ts';
+
+function object(kind: string, name: string, namespace?: string, spec = {}) {
+  return { apiVersion: kind === 'StatefulSet' ? 'apps/v1' : 'v1', kind, metadata: { name, namespace }, spec };
+}
+
+const chart = object('HelmChart', 'a', 'charts', { targetNamespace: 'shop' });
+const claim = (namespace?: string) => object('PersistentVolumeClaim', 'data-db-0', namespace, { volumeName: 'disk' });
+const set = (namespace?: string) =>
+  object('StatefulSet', 'db', namespace, { volumeClaimTemplates: [{ metadata: { name: 'data' } }] });
+const pod = object('Pod', 'p', undefined, { volumes: [{ persistentVolumeClaim: { claimName: 'data-db-0' } }] });
+const isNeeded = (live: KubeObject, objects: KubeObject[], isComplete = true) => needs({ chart, objects, isComplete }, live);
+
+test('a PVC is needed by its name and namespace', () => {
+  for (const user of [claim(), pod, set()])
+    assert.equal([isNeeded(claim('shop'), [user]), isNeeded(claim('other'), [user])], [true, false]);
+  assert.equal([isNeeded(claim('shop'), [], false), isNeeded(claim('other'), [], false)], [true, false]);
+});
+
+test('so is what would take that PVC with it', () => {
+  for (const name of ['shop', 'charts', 'other']) assert.ok(isNeeded(object('Namespace', name), [claim('other')]), name);
+  assert.not.ok(isNeeded(object('Namespace', 'other'), [claim()]));
+  assert.ok(isNeeded(object('PersistentVolume', 'disk'), [claim()]));
+  assert.ok(isNeeded(set('shop'), [pod]));
+});
+
+test.run();
