@@ -29,7 +29,7 @@ async function compare(name: string, type: string, plain: string | Buffer, ...op
   const file = Buffer.from(encrypted(scratch, key.recipient, name, plain, ...types, ...options));
   writeTree(scratch, { [name]: file });
   const env = { PATH: process.env.PATH, SOPS_AGE_KEY: key.secret };
-  const { stdout } = spawnSync('sops', ['decrypt', ...types, name], { cwd: scratch, env });
+  const { stdout } = spawnSync('sops', ['--config=/dev/null', 'decrypt', ...types, name], { cwd: scratch, env });
 
   const output = await ours.decrypted(file, name, 'data').catch(ifManifestError);
   if (output instanceof Error) return 'refused';
@@ -160,6 +160,12 @@ test('generated YAML with comments is written as by sops, or refused', async () 
   for (const [lines, chosen] of fc.sample(fc.tuple(collections(3, false), options), { seed, numRuns }))
     if ((await compare('a.yaml', 'yaml', `${lines.join('\n')}\n`, ...chosen)) === 'same') same++;
   assert.ok(same >= numRuns / 2, `only ${same} of ${numRuns} files were accepted`);
+});
+
+test('the indentation of the encrypted file does not matter', async () => {
+  writeTree(scratch, { '.sops.yaml': 'stores: {yaml: {indent: 2}}\n' });
+  const plain = '# a\nk0:\n  # b\n  c: "  d\\ne"\n  # f\nk1:\n- g:\n    h: 1 # i\n    # j\n- k\n';
+  for (const options of [[], [partly]]) assert.is(await compare('a.yaml', 'yaml', plain, ...options), 'same');
 });
 
 test.run();
