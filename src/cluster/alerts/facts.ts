@@ -96,7 +96,7 @@ export class Facts {
       copies: [...degradedVolumes(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...unresolvedReplicas(mirrored)],
       'volume-io': ioFaults(volumes),
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
-      manifests: failingManifests(manifests()),
+      ...failingManifests(manifests()),
       'helm-charts': failingHelmCharts(failedHelmCharts(store)),
       backups: [...lateBackups(backups), ...unencryptedBackups(backups)],
     };

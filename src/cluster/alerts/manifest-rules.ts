@@ -6,8 +6,11 @@ import type { FailedHelmChart, ManifestStatus } from '../../rpc/messages/gitops.
 /** A user who has just saved a file or pushed a commit checks the result anyway. */
 const manifestsMs = 10 * 60_000;
 
-export const failingManifests = (all: readonly ManifestStatus[]): Problem[] =>
-  all.flatMap((source) => [...notApplied(source), ...notPruned(source)]);
+/** By the first part of their IDs: an alert ends only if that key is present. */
+export const failingManifests = (all: readonly ManifestStatus[]) => ({
+  manifests: all.flatMap(notApplied),
+  'manifests-pruning': all.flatMap(notPruned),
+});
 
 /** Helm's message is left out: it may quote values, and receivers are outside the cluster. */
 export const failingHelmCharts = (charts: readonly FailedHelmChart[]): Problem[] =>

@@ -250,10 +250,7 @@ test('a failed install shows in status and why, and is repeated with its hooks a
   const [uid] = await claimUids('early');
   assert.ok(uid);
   for (const command of [['status'], ['why', 'cluster']])
-    assert.match(
-      await lab.on('1', resolve('kontiki'), ...command, '--config', node().configFile),
-      /hooked.*post-install/s,
-    );
+    assert.match(await lab.on('1', resolve('kontiki'), ...command, '--config', node().configFile), /hooked.*post-install/s);
 
   await lab.ok(['create', 'namespace', 'later']);
   await reaches('Deployed', 'hooked');

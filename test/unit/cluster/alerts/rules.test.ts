@@ -1,9 +1,11 @@
 /** Which conditions raise an alert. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KnownCertificate } from '../../../../src/api/access/certificates/records.ts';
 import type { Filling } from '../../../../src/cluster/alerts/filling-up.ts';
 import { failingManifests } from '../../../../src/cluster/alerts/manifest-rules.ts';
+import { AlertTracker } from '../../../../src/cluster/alerts/plan.ts';
 import * as rules from '../../../../src/cluster/alerts/rules.ts';
 import { degradedVolumes } from '../../../../src/cluster/alerts/volume-rules.ts';
 import type { ManifestStatus } from '../../../../src/rpc/messages/gitops.ts';
@@ -66,7 +68,7 @@ test('rejected or unreadable manifests alert; those deliberately set aside do no
     ...{ name, kind: 'file', isDone: true, objects: 1, problems: [], changed: [] },
     ...more,
   });
-  const found = failingManifests([
+  const { manifests: found } = failingManifests([
     of('good.yaml', {}),
     of('off.yaml', { pause: 'skip' }),
     of('bad.yaml', { isDone: false, problems: ['bad.yaml:3: no', 'bad.yaml:4: no'] }),
@@ -78,6 +80,21 @@ test('rejected or unreadable manifests alert; those deliberately set aside do no
     'failed to apply the manifests of away.yaml: its file is unreadable or missing',
     'failed to apply the manifests of home: no answer',
   ]);
+});
+
+test('the alert about pending prunes ends when they are done', () => {
+  const source: ManifestStatus = { name: 'a.yaml', kind: 'file', isDone: true, objects: 1, problems: [], changed: [] };
+  const waiting: ManifestStatus = { ...source, pending: [{ object: 'Namespace a', action: 'delete', reason: 'data', why: '' }] };
+  const tracker = new AlertTracker();
+  const hourMs = 3_600_000;
+
+  let alerts: ReturnType<AlertTracker['after']> = [];
+  for (const [hour, status] of [waiting, waiting, source, source].entries())
+    alerts = tracker.after(alerts, failingManifests([status]), { wallMs: hour * hourMs, monotonicMs: hour * hourMs });
+  assert.equal(
+    alerts.map(({ name, endedMs }) => [name, endedMs]),
+    [['ManifestsNotPruned', 3 * hourMs]],
+  );
 });
 
 test('a mirrored volume with a single usable replica', () => {

@@ -30,7 +30,10 @@ function withSources(run: (world: World, home: Remote) => Promise<void>): Promis
 }
 
 const all = 'a b db g h i';
-const alerts = ({ store }: World) => failingManifests(manifestStatus(store)).map(({ name, id }) => `${name} ${id}`);
+const alerts = ({ store }: World) =>
+  Object.values(failingManifests(manifestStatus(store)))
+    .flat()
+    .map(({ name, id }) => `${name} ${id}`);
 
 test('a file that is renamed and gets a typo loses nothing, and its objects move once it is fixed', async () => {
   await withSources(async (world) => {
