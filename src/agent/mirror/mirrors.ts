@@ -186,6 +186,15 @@ export class Mirrors {
     return isAsRecorded(state, record) && !isReplaced(state, record);
   }
 
+  /** The replica on this node's disk, whatever the record says. Undefined if there is none. */
+  async replicaKind(handle: string): Promise<'complete' | 'incomplete' | undefined> {
+    const file = volumeFileName(handle);
+    if (!(await this.#replicas.hasData(file))) return undefined;
+
+    const state = await this.#serial.run(file, () => this.#replicas.stateOf(file));
+    return state?.history && isUsable(state) ? 'complete' : 'incomplete';
+  }
+
   /**
    * Takes this node's replica out of replication. `dispose` gets the path of its file, which may be missing, and must move or delete it. False
    * while the replica is in use.

@@ -17,6 +17,8 @@ import { failingDisks, replicationProcessOf } from '../../simulator/volumes/repl
 import { claimOf, VolumeUsers } from '../../simulator/volumes/users.ts';
 import { dataFilesOn } from '../../simulator/volumes/volume-files.ts';
 import { eventually, isolate, withCluster } from './story.ts';
+import { operators } from '../../simulator/aspects/operators.ts';
+import { moveOf } from '../../../src/machinery/volumes/moving.ts';
 
 interface LocalVolume {
   node: SimNode;
@@ -225,6 +227,23 @@ test('a volume moves back to a node whose disk image is from before the volume w
     await cluster.sleep(10_000);
     await eventually(cluster, () => users.move(random, volume(), node.name));
     await eventually(cluster, () => runningContainers(cluster.world).some(({ host }) => host === node.host));
+  }));
+
+test('a record from before the volume was replicated: no pod starts on the empty mount point, and both replicas are kept', () =>
+  withLocalVolume(async (cluster, { others, users, volume }) => {
+    const random = seededRandom(1);
+    const orphans = () => cluster.nodes.flatMap(({ host }) => dataFilesOn(host)).filter(({ kind }) => kind === 'orphan');
+    const { actions } = operators.create(cluster);
+
+    await actions['back up'](random);
+    await users.mirror(random, volume(), 2);
+    await eventually(cluster, () => replicaRecordOf(volume())?.current.length === 2);
+    await actions.restore(random);
+
+    await eventually(cluster, () => isMissing(volume()) && orphans().length === 2);
+    await users.move(random, volume(), others[0]!.name);
+    await eventually(cluster, () => !moveOf(volume()));
+    assert.equal(runningContainers(cluster.world), []);
   }));
 
 test('writes go on when a paused agent wakes up after its daemon was replaced', () =>

@@ -5,6 +5,7 @@
  * one of the next agent.
  */
 
+import { type FileFacts } from './disposal.ts';
 import { mkdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
@@ -23,7 +24,7 @@ import { DiskSnapshots } from './disk-snapshots.ts';
 import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
 import { initialAllocation, isSparse, ThinProvisioner } from './thin-provisioner.ts';
-import { fullDisk, ignoreMissing, outgrowsFileSystem, sizeOf, unfinishedGrowth } from './volume-files.ts';
+import { fullDisk, hasContent, wasNeverMounted, ignoreMissing, outgrowsFileSystem, sizeOf, unfinishedGrowth } from './volume-files.ts';
 import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
 export interface LocalDiskOptions {
@@ -35,7 +36,7 @@ export interface LocalDiskOptions {
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree: (capacity: number) => number;
   /** If unset, no volume is replicated. */
-  mirrors?: Pick<Mirrors, 'copyFile' | 'using' | 'has' | 'remove'>;
+  mirrors?: Pick<Mirrors, 'copyFile' | 'using' | 'has' | 'replicaKind' | 'remove'>;
   /** The default threshold is `keepFree`. */
   trash?: Partial<Pick<VolumeTrashOptions, 'threshold' | 'onYield'>>;
   clock?: Clock;
@@ -152,7 +153,7 @@ export class LocalDisk {
     const made = await sizeOf(file);
     if (made !== undefined) return made;
     const copy = await this.#using(original, async () => {
-      if ((await sizeOf(this.#file(original))) === undefined) throw missing(original);
+      await this.#sizeOf(original);
       return this.snapshots.take(original, signal);
     });
     try {
@@ -177,7 +178,7 @@ export class LocalDisk {
   restore(trashed: string, handle: string, bytes: number): Promise<number> {
     const file = this.#file(handle);
     return this.#serialized(async () => {
-      const isThere = (await sizeOf(file)) !== undefined || (await this.trash.take(validHandle(trashed), file));
+      const isThere = (await hasContent(file)) || (await this.trash.take(validHandle(trashed), file));
       if (!isThere) throw new AgentError('Volume', 'its data is no longer in the trash');
       const size = Math.max(sizeFor(bytes), (await stat(file)).size);
       // This also reallocates the space that the trash took from raw and small volumes.
@@ -195,8 +196,7 @@ export class LocalDisk {
   async #grow(handle: string, bytes: number): Promise<number> {
     const { executor } = this.#options;
     const file = this.#file(handle);
-    const before = await sizeOf(file);
-    if (before === undefined) throw missing(handle);
+    const before = await this.#sizeOf(handle);
     const size = Math.max(sizeFor(bytes), before);
     if (size > before) {
       try {
@@ -245,7 +245,17 @@ export class LocalDisk {
     const isMirrored = await this.#options.mirrors?.has(handle);
     if (isMirrored !== undefined) return isMirrored;
     await this.copies.adopt(handle);
-    return (await sizeOf(this.#file(handle))) !== undefined || this.copies.isResting(handle);
+    return (await hasContent(this.#file(handle))) || this.copies.isResting(handle);
+  }
+
+  /** What the disk proves about this node's file of the volume. */
+  async inspect(handle: string): Promise<FileFacts> {
+    const file = this.#file(handle);
+    const replica = await this.#options.mirrors?.replicaKind(handle);
+    if (replica) return { isBlank: false, isCompleteReplica: replica === 'complete' };
+
+    const isPlain = !isRaw(file) && (await hasContent(file)) && !(await this.copies.hasCopy(handle));
+    return { isBlank: isPlain && (await wasNeverMounted(file)), isCompleteReplica: false };
   }
 
   /** Erases this node's file of the volume. False while it is mounted anywhere. */
@@ -262,11 +272,7 @@ export class LocalDisk {
     await this.copies.adopt(handle);
     if (await this.copies.isResting(handle)) await this.copies.wake(handle);
     return this.#dispose(handle, reason, (file) =>
-      this.trash.put(handle, deleted, async (target) => {
-        const move = () => this.#unlessMounted(giveScript, file, target);
-        if ((await sizeOf(target)) === undefined) return move();
-        return destroy(target, { reason: { type: 'superseded', by: file }, logger: this.#logger }, move);
-      }),
+      this.trash.put(handle, deleted, (target) => this.#unlessMounted(giveScript, file, target)),
     );
   }
 
@@ -327,9 +333,17 @@ export class LocalDisk {
   async #ready(handle: string, isReadOnly = false): Promise<string> {
     const file = this.#file(handle);
     await this.copies.adopt(handle);
-    if ((await sizeOf(file)) === undefined) throw missing(handle);
+    await this.#sizeOf(handle);
     if (!isReadOnly && (await this.#isUnfinished(handle))) await this.#growToFile(file);
     return file;
+  }
+
+  /** Call inside `#using`, which mounts a replicated volume. AgentError 'Volume' when the volume is not here. */
+  async #sizeOf(handle: string): Promise<number> {
+    const size = await sizeOf(this.#file(handle));
+    const isBareMountPoint = size === 0 && this.#options.mirrors?.copyFile(handle) === undefined;
+    if (size === undefined || isBareMountPoint) throw missing(handle);
+    return size;
   }
 
   #file(handle: string): string {

@@ -314,12 +314,14 @@ export class LocalVolumes {
   }
 
   /** Returns the size. */
-  #makeFile(volume: PersistentVolume, signal: AbortSignal): Promise<number> {
+  async #makeFile(volume: PersistentVolume, signal: AbortSignal): Promise<number> {
     const { disk } = this.#options;
     const { handle } = localVolumeOf(volume)!;
     const bytes = quantityValue(volume.spec?.capacity?.storage ?? '0');
     const { [copyOf]: original, [fromTrash]: trashed } = volume.metadata.annotations ?? {};
     if (trashed) return disk.restore(trashed, handle, bytes);
+    // The handle has the PVC's UID. After a cluster restore, the same PVC can be provisioned a second time.
+    if (await disk.trash.has(handle)) return disk.restore(handle, handle, bytes);
     return original ? disk.clone(this.#handleOf(original), handle, bytes, signal) : disk.make(handle, bytes);
   }
 
@@ -360,9 +362,10 @@ export class LocalVolumes {
   /** False while the file is in use. */
   async #dispose(volume: PersistentVolume): Promise<boolean> {
     const { disk, nodeName } = this.#options;
-    const disposal = disposalOf(volume, nodeName, this.volumes.list());
-    if (disposal === 'keep') return true;
     const { handle } = localVolumeOf(volume)!;
+    const file = await disk.inspect(handle);
+    const disposal = disposalOf(volume, nodeName, this.volumes.list(), file);
+    if (disposal === 'keep') return true;
     const { namespace, name } = volume.spec?.claimRef ?? {};
     const claim = name === undefined ? {} : { claim: `${namespace}/${name}` };
     const isDone =

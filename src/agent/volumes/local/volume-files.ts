@@ -24,6 +24,18 @@ export async function sizeOf(file: string): Promise<number | undefined> {
   return (await stat(file).catch(ignoreMissing))?.size;
 }
 
+/** An empty file is not a volume: it is the mount point that a replicated volume leaves. */
+export const hasContent = async (file: string): Promise<boolean> => Boolean(await sizeOf(file));
+
+/** Whether the file has an ext4 superblock without a mount. e2fsck resets the mount count, but not the time. */
+export async function wasNeverMounted(file: string): Promise<boolean> {
+  await using handle = await open(file);
+  const { buffer: block } = await handle.read(Buffer.alloc(1_024), 0, 1_024, 1_024);
+  const mountedAt = block.readUInt32LE(0x2c);
+  const mounts = block.readUInt16LE(0x34);
+  return block.readUInt16LE(0x38) === 0xef53 && mountedAt === 0 && mounts === 0;
+}
+
 export const ignoreMissing = ignoring('ENOENT');
 
 /** strerror(ENOSPC), as commands print it. */

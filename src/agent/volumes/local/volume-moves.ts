@@ -152,6 +152,8 @@ export class VolumeMoves {
     const { copies, client } = this.#options;
     const { handle, node } = localVolumeOf(volume)!;
     await copies.dropUnfinished(handle);
+    // A volume that was never bound cannot have moved, so its record is older than the copy.
+    if (volume.status?.phase === 'Pending') return;
     if (!(await copies.hasCopy(handle)) || isMissing(volume) || !(await ifFound(client.get(nodes, node)))) return;
     await copies.forget(handle, { type: 'object-deleted', kind: 'PersistentVolume', name: volume.metadata.name });
   }

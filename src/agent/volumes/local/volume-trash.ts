@@ -3,6 +3,8 @@
  * src/machinery/volumes/trash.ts.
  */
 
+import { ignoreMissing } from './volume-files.ts';
+import { randomUUID } from 'node:crypto';
 import { mkdir, rename, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeAtomic } from '../../../host/linux/durable-file.ts';
@@ -111,6 +113,7 @@ export class VolumeTrash {
     const file = this.#fileOf(handle);
     await mkdir(dir, { recursive: true, mode: 0o700 });
     return this.#serialized(async () => {
+      if (await this.has(handle)) await this.#setAside(file);
       await this.#writeRecord(file, deleted);
       if (!(await move(file))) {
         if (!(await this.has(handle))) await removeScratch(recordFile(file));
@@ -125,6 +128,13 @@ export class VolumeTrash {
       this.#filled.abort();
       return true;
     });
+  }
+
+  /** After a cluster restore, one handle can have had two files, and either may be the one with the data. */
+  async #setAside(file: string): Promise<void> {
+    const other = file.replace(/\.[^.]+$/, `-earlier-${randomUUID().slice(0, 8)}$&`);
+    await rename(file, other);
+    await rename(recordFile(file), recordFile(other)).catch(ignoreMissing);
   }
 
   async #writeRecord(file: string, deleted: DeletedVolume): Promise<void> {

@@ -17,8 +17,9 @@ const volume = (annotations = {}, spec = {}, phase = 'Released', uid = 'v') =>
     spec: { csi: localSource('pvc-1', 'one'), persistentVolumeReclaimPolicy: 'Delete', claimRef: { uid: '1' }, ...spec },
     status: { phase },
   }) as unknown as PersistentVolume;
-const of = (deleted: PersistentVolume, node = 'one', others: PersistentVolume[] = []) =>
-  disposalOf(deleted, node, [deleted, ...others]);
+const used = { isBlank: false, isCompleteReplica: false };
+const of = (deleted: PersistentVolume, node = 'one', others: PersistentVolume[] = [], file = used) =>
+  disposalOf(deleted, node, [deleted, ...others], file);
 
 test('data goes to the trash unless its retention is exactly 0', () => {
   const retained = (text: string) => of(volume({ [trashRetentionAnnotation]: text }));
@@ -32,12 +33,13 @@ test('retained and shared files stay; snapshots and volumes that were never boun
   assert.is(of(volume({}, { persistentVolumeReclaimPolicy: 'Retain' })), 'keep');
   assert.is(of(volume(), 'one', [volume({}, {}, 'Bound', 'other')]), 'keep');
   assert.is(of(volume({}, { claimRef: { kind: 'VolumeSnapshot' } })), 'erase');
-  assert.is(of(volume({ [localSize]: '1024' }, {}, 'Pending')), 'erase');
+  assert.is(of(volume({ [localSize]: '1024' }, {}, 'Pending'), 'one', [], { ...used, isBlank: true }), 'erase');
   assert.is(of(volume({}, { claimRef: { name: 'restored' } }, 'Pending')), 'trash');
 });
 
-test('a file goes to the trash if a restored volume is from before it was provisioned', () => {
+test('a file goes to the trash if a restored volume is from before it was provisioned or bound', () => {
   assert.is(of(volume({}, {}, 'Pending')), 'trash');
+  assert.is(of(volume({ [localSize]: '1024' }, {}, 'Pending')), 'trash');
 });
 
 test('in-sync replicas go to the trash, outdated ones stay, and incomplete ones are erased', () => {
@@ -52,6 +54,7 @@ test('in-sync replicas go to the trash, outdated ones stay, and incomplete ones 
     ['one', 'two', 'three', 'four'].map((node) => of(mirrored, node)),
     ['trash', 'trash', 'keep', 'erase'],
   );
+  assert.is(of(mirrored, 'four', [], { ...used, isCompleteReplica: true }), 'keep');
 });
 
 test('replicas stay out of the trash while the newest one is unknown', () => {

@@ -48,6 +48,7 @@ async function withVolumes(
     clone,
     remove: async (handle: string) => removed.push(handle) > 0,
     moveToTrash: async (handle: string) => removed.push(`${handle} to the trash`) > 0,
+    inspect: async () => ({ isBlank: false, isCompleteReplica: false }),
     freeSpaceForReplica: async () => {},
     trash: { run: async () => {}, erase: async () => false, bytes: () => 0, has: async (handle: string) => handle === 'trashed' },
     restore: async (handle: string) => removed.push(`${handle} from the trash`),
