@@ -314,6 +314,8 @@ backup:
   # Allow a target directory on the root disk. By default it is rejected, so that backups do not fill that disk when the NAS is
   # not mounted.
   #onRootDisk: false
+  # Do not upload imported images to the target.
+  #skipImages: false
   # S3 connection settings.
   s3:
     # S3 endpoint URL. Default: AWS_ENDPOINT_URL in the daemon's environment, or Amazon S3.

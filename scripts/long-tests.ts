@@ -26,6 +26,11 @@ export const longTests: Record<string, LongTest> = {
   },
   'lost-quorum': { setup: [install('postgresql-15', 'curl'), build], command: nodeScript('test/system/postgres/lost-quorum.ts') },
   undelete: { setup: [install('postgresql-15'), build], command: nodeScript('test/system/postgres/undelete.ts') },
+  disaster: {
+    setup: [install('postgresql-15'), build],
+    command: nodeScript('test/system/disaster/main.ts'),
+    directory: 'test/system/disaster',
+  },
   applications: {
     setup: [install('debootstrap', 'skopeo', 'wireguard-tools', 'git', 'openssh-client', 'curl', 'openssl'), build],
     command: nodeScript('test/system/applications/main.ts'),

@@ -32,6 +32,8 @@ export const checklist: readonly Step[] = [
     command: 'POWER_SEED=$SEED POWER_ROUNDS=20 npm run test:system -- test/system/replicas/power-loss.test.ts',
   },
   { name: 'undelete', command: long('undelete') },
+  { name: 'disaster', command: long('disaster --rehearse') },
+  { name: 'disaster-s3', command: long('disaster --s3') },
   { name: 'random-objects', command: long('random-objects --seed $SEED --seeds 100') },
   { name: 'random-workloads', command: long('random-workloads --seed $SEED --seeds 300') },
   { name: 'chaos-3', command: long('chaos --minutes 10 --seed $SEED --peers 3') },

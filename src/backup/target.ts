@@ -35,6 +35,7 @@ export interface TargetSettings {
 }
 
 export interface BackupSettings {
+  skipImages?: boolean;
   place: TargetSettings;
   everyMs: number;
   keep: number;

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { addAccessCommands } from './access/access-commands.ts';
 import { addComposeCommands } from './compose/compose-commands.ts';
 import { addDevCommands } from './dev/dev-commands.ts';
+import { addRestoreAction } from './full-restore/command.ts';
 import { addHistoryCommands } from './history/history-commands.ts';
 import { addImageCommands } from './images/image-commands.ts';
 import { addInstallCommands } from './install/install-commands.ts';
@@ -34,7 +35,7 @@ export function kontikiProgram(): Command {
   addLogCommands(program);
   addImageCommands(program);
   addVolumeCommands(program);
-  addRecoveryCommands(program);
+  addRestoreAction(addRecoveryCommands(program).restore);
   addMemberCommands(program);
   addUpgradeCommand(program);
   addAccessCommands(program);

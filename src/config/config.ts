@@ -101,7 +101,7 @@ export interface NodeConfig {
   scheduler: SchedulerSettings;
   loadBalancer: { addresses: string[] };
   encryption: { resources: string[] };
-  backup: Omit<TargetSettings, 'to'> & { to?: string; every: string; keep: number };
+  backup: Omit<TargetSettings, 'to'> & { to?: string; every: string; keep: number; skipImages?: boolean };
   alerts: { receivers: ReceiverConfig[]; heartbeat: HeartbeatConfig };
   manifestsPath: string;
   manifests: ManifestsConfig;

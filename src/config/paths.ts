@@ -5,6 +5,7 @@ export function pathsOf(dataDir: string) {
     members: `${dataDir}/members.json`,
     audit: `${dataDir}/audit/audit.log`,
     clusterKey: `${dataDir}/cluster.key`,
+    restorePlan: `${dataDir}/restore.json`,
     history: `${dataDir}/past`,
     repositories: `${dataDir}/repositories`,
     upgrade: `${dataDir}/upgrade`,

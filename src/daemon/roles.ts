@@ -2,7 +2,7 @@
 
 import type { Api } from '../api/types.ts';
 import { alertsPart } from '../cluster/alerts/index.ts';
-import { backupPart, snapshotsPart, workerBackupPart } from '../cluster/backup/index.ts';
+import { backupPart, formerNodesPart, snapshotsPart, workerBackupPart } from '../cluster/backup/index.ts';
 import { gitopsPart } from '../cluster/gitops/index.ts';
 import { closeHistoryPart, historyPart, openHistoryPart } from '../cluster/history/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
@@ -87,6 +87,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(keyRotationPart)
   .add(gitopsPart)
   .add(upgradePart)
+  .add(formerNodesPart)
   .add(leadershipPart)
   .add(agentPart)
   .add(backupPart)

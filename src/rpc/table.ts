@@ -14,7 +14,7 @@ import type { CertificateQuestion } from '../records/node-certificate.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
 import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';
 import type { Alert, AlertReport } from './messages/alerts.ts';
-import type { BackupRecordRequest, BackupState, BackupStatus, LastBackup } from './messages/backup.ts';
+import type { BackupRecordRequest, BackupState, BackupStatus, FormerNodes, LastBackup } from './messages/backup.ts';
 import type { PruneReport, PruneResult } from './messages/gitops.ts';
 import type {
   ClusterFacts,
@@ -155,6 +155,9 @@ export const calls = {
   'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),
 
   // Backup
+  'POST /backup/resume': call<undefined, { wasPaused: boolean }>(admins),
+  /** `awaited` changes how many nodes a full restore waits for. */
+  'POST /restore/nodes': call<{ awaited?: number }, FormerNodes>(localRoot),
   'POST /backup': call<undefined, LastBackup>(localRoot),
   /** The agent calls it. */
   'GET /backup-settings': call<undefined, { settings?: BackupSettings }>(localRoot),

@@ -3,6 +3,7 @@
  * node's name to the PVC. Remembers for a while which nodes failed to provision.
  */
 
+import { timeoutSignal } from '../lib/clock.ts';
 import { abortable } from '../lib/deferred.ts';
 import { SetMap } from '../lib/set-map.ts';
 import { Informer, keyOf } from '../machinery/client/informer.ts';
@@ -13,6 +14,8 @@ import type { Node, Pod } from '../machinery/types.ts';
 import { boundByController, claimReference, isBound, isReachable, selectedNode } from '../machinery/volumes/binding.ts';
 import { volumesFor } from '../machinery/volumes/by-claim.ts';
 import { localProvisioner, madeWith } from '../machinery/volumes/local.ts';
+import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
+import { restoreNodeOf, restoreOn } from '../machinery/volumes/restoring.ts';
 import { DriverStorage, type WatchOptions } from './driver-storage.ts';
 import { offerFor, type Provision, provisionsOn, type Storage, waitingClaims } from './storage.ts';
 
@@ -28,7 +31,7 @@ export class VolumeBinder extends DriverStorage implements Storage {
   readonly #classes;
   /** When each refusal expires, by PVC uid and node. Removed when the PVC is deleted or bound. */
   readonly #refusals = new Map<string, Map<string, number>>();
-  /** Waiters, by PVC key. */
+  /** Waiters, by PVC key or volume name. */
   readonly #waiting = new SetMap<() => void>();
   /** Assumed bindings of free volumes, by name. Without them, concurrent pods would all choose the same volume. */
   readonly #taken = new Map<string, PersistentVolume>();
@@ -48,6 +51,7 @@ export class VolumeBinder extends DriverStorage implements Storage {
     });
     this.#volumes.onChange(({ object }) => {
       this.#taken.delete(object.metadata.name);
+      for (const wake of this.#waiting.get(object.metadata.name)) wake();
       onChange();
     });
     this.#classes.onChange(onChange);
@@ -76,7 +80,32 @@ export class VolumeBinder extends DriverStorage implements Storage {
   /** Undefined when the pod already has all its volumes. Rejects when one is not available, or with the signal's reason. */
   bind(pod: Pod, node: Node, signal: AbortSignal): Promise<void> | undefined {
     const claims = waitingClaims(pod, this);
+    const restoring = [...new Set(claimNamesOf(pod))]
+      .flatMap((name) => this.volume(this.claim(pod.metadata.namespace ?? '', name)?.spec?.volumeName ?? '') ?? [])
+      .filter((volume) => restoreNodeOf(volume) !== undefined);
+    if (restoring.length > 0) return this.#restore(restoring, node, signal).then(() => this.bind(pod, node, signal));
     return claims.length === 0 ? undefined : this.#bind(claims, node, signal);
+  }
+
+  /** See machinery/volumes/restoring.ts. The pod stays assumed meanwhile, so other pods are placed with it in mind. */
+  async #restore(volumes: readonly PersistentVolume[], node: Node, signal: AbortSignal): Promise<void> {
+    const { client, clock } = this.#options;
+    for (const { metadata } of volumes.filter((volume) => restoreNodeOf(volume) === '')) {
+      const patch = { metadata: { resourceVersion: metadata.resourceVersion, annotations: { [restoreOn]: node.metadata.name } } };
+      await client.patch(r.persistentVolumes, metadata.name, 'merge', patch, { signal });
+    }
+
+    const limited = timeoutSignal(clock, bindMsMax, signal);
+    for (const name of volumes.map(({ metadata }) => metadata.name)) {
+      while (restoreNodeOf(this.volume(name)) !== undefined) {
+        const { promise: changed, resolve: wake } = Promise.withResolvers<void>();
+        this.#waiting.add(name, wake);
+        await abortable(changed, limited).finally(() => this.#waiting.remove(name, wake));
+      }
+
+      const restored = this.volume(name);
+      if (!restored || !isReachable(restored, node)) throw new Error(`binding volumes: volume "${name}" is on another node`);
+    }
   }
 
   async #bind(claims: readonly PersistentVolumeClaim[], node: Node, signal: AbortSignal): Promise<void> {

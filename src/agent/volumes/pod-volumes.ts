@@ -16,6 +16,7 @@ import type { PodPaths } from '../pod-facts/record.ts';
 import { expandKnownVariables } from '../runtime/expand.ts';
 import { deviceNumbers } from '../runtime/host-devices.ts';
 import { bindMount, type OciMount, type VolumeDevice } from '../runtime/spec.ts';
+import { hostAccessOf, refuseInRehearsal } from './host-access.ts';
 import { pluginOf } from './plugin-name.ts';
 import { bindSubPath, checkSubPath, readInVolume } from './sub-path.ts';
 import { type VolumeTypesOptions, volumeTypes } from './types/index.ts';
@@ -39,6 +40,7 @@ export class PodVolumes {
 
   /** AgentError 'Volume' with the reason for the first volume that cannot be set up. */
   async setUp(pod: Pod, signal: AbortSignal): Promise<void> {
+    refuseInRehearsal(hostAccessOf(pod));
     const { volumes, mapped } = this.#options.paths;
     const mounted = new Set(await mountsBelow(volumes, mapped));
     const contexts = (pod.spec?.volumes ?? []).map((volume) => this.#contextOf(volume, pod, mounted));

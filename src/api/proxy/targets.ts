@@ -77,6 +77,12 @@ export async function proxyTarget(
 /** StatusError 403 or 405 when the user may not request it. */
 function pathAtAgent({ context }: Registry, { user, name }: NamedTarget, method: string, rest: string): string {
   const path = normalizedPath(rest);
+  // An imported image can replace that of any pod, so only a cluster administrator may restore one.
+  if (method === 'POST' && /^\/restore\/images(\/pin)?$/.test(path)) {
+    requireAccess(context.access.authorizer, { user, verb: '*', group: '*', resource: '*' });
+    return path.slice('/restore'.length);
+  }
+
   if (!isAllowedAgentRequest(method, path)) throw methodNotAllowed();
   // `get` permission is for monitoring only. Reading volumes and images requires the same permission as writing them.
   if (!isMonitoringPath(path)) {

@@ -13,7 +13,7 @@ import type { Node } from '../../machinery/types.ts';
 import { labClient } from '../lab/api.ts';
 import { diskMiBMax, diskMiBMin } from '../lab/disk.ts';
 import { startForwarder } from '../lab/forwarder.ts';
-import { createLab, destroyLab, repairLab } from '../lab/lab.ts';
+import { destroyLab, prepareLab, repairLab, startLab } from '../lab/lab.ts';
 import { areSet, readSettings } from '../lab/settings.ts';
 import { readOwnLab } from '../lab-state/ownership.ts';
 import { kubeconfigOf, type LabPeer, type LabState, labExists } from '../lab-state/state.ts';
@@ -69,7 +69,8 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
       report('cleaning up after an interrupted command');
       await destroyLab(found);
     }
-    const made = await createLab(dir, count, report, settings, diskMiB, options.witness);
+    const made = await prepareLab(dir, count, report, settings, diskMiB, options.witness);
+    await startLab(made, report);
     await waitForNodes(made, made.peers, report);
     return made;
   });

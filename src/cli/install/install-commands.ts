@@ -32,7 +32,7 @@ interface InstallOptions extends GivenToken, NodeOptions {
 }
 
 /** `member add` sets the two variables: see remote-install.ts. */
-async function checkAndInstall(join: Joined | undefined, keys: NodeKeys): Promise<Installed> {
+export async function checkAndInstall(join: Joined | undefined, keys: NodeKeys): Promise<Installed> {
   demandNode();
   const { KONTIKI_REACHED_AT: reachedAt, KONTIKI_FIRST_UNPACK: isFirstUnpack } = process.env;
   // The service has its own configuration.

@@ -31,6 +31,8 @@ export interface LabState {
   balancerPid?: number;
   /** True during creation and removal. If found later, that was interrupted and the remains are unusable. */
   unfinished?: boolean;
+  /** Environment variables for all daemons. */
+  env?: Record<string, string>;
   peers: LabPeer[];
 }
 

@@ -33,10 +33,10 @@ type Report = (line: string) => void;
 const ownFiles = ['kubeconfig', 'ports.json', 'balancer.log', 'lab.json'];
 
 /**
- * Creates everything and starts the peers. Resolves when all are members. `diskMiB` gives each peer a fillable disk of that size.
+ * Creates everything but the daemons, which `startLab` starts. `diskMiB` gives each peer a fillable disk of that size.
  * `settings` apply to all peers. With `hasWitness` the last peer is a witness.
  */
-export async function createLab(
+export async function prepareLab(
   dir: string,
   peerCount: number,
   report: Report,
@@ -58,7 +58,11 @@ export async function createLab(
   for (const { disk } of state.peers) if (disk !== undefined && diskMiB !== undefined) await mountDisk(disk, diskMiB);
   const network = new LabNetwork(id);
   for (const peer of state.peers) writePeerConfig(state, peer, network.peer(peer.number).address, settings);
+  return state;
+}
 
+/** Resolves when all peers are members. */
+export async function startLab(state: LabState, report: Report): Promise<void> {
   const [first, ...others] = state.peers as [LabPeer, ...LabPeer[]];
   report(`bootstrapping the cluster on ${first.name}`);
   startPeer(state, first);
@@ -67,7 +71,6 @@ export async function createLab(
   await writeKubeconfig(state, first);
   delete state.unfinished;
   saveLab(state);
-  return state;
 }
 
 async function makeNetwork(state: LabState, report: Report): Promise<void> {

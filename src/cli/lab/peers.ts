@@ -70,14 +70,14 @@ export function onPeer(state: LabState, { name, number }: LabPeer, command: read
 }
 
 /** The command line that runs `kontiki` like this process. */
-const ownProgram = () => [process.execPath, ...process.execArgv, process.argv[1] as string];
+export const ownProgram = () => [process.execPath, ...process.execArgv, process.argv[1] as string];
 
 /** Starts the daemon detached. `join` is for the first start of a joining node. */
 export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining> = {}, program = ownProgram()): void {
   const log = openSync(peer.logFile, 'a', 0o600);
   const { address, token } = join;
   const daemon = [...program, 'up', '--config', peer.configFile, ...(address ? ['--join', address] : [])];
-  const env = { ...process.env, ...(token ? { [tokenVariable]: token } : {}) };
+  const env = { ...process.env, ...state.env, ...(token ? { [tokenVariable]: token } : {}) };
   const child = spawn('nsenter', onPeer(state, peer, daemon), { detached: true, stdio: ['ignore', log, log], cwd: '/', env });
   closeSync(log);
   child.on('error', (error) => {

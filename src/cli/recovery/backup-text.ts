@@ -10,6 +10,7 @@ const volumesShown = 10;
 const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 
 export function backupLines(status: BackupStatus): string[] {
+  if (status.isPaused) return ['backups: PAUSED since the restore; if this cluster replaces the original: kontiki backup resume'];
   return [...stateLines(status), ...volumeLines(status.overdueVolumes ?? [])];
 }
 
@@ -34,7 +35,10 @@ function stateLines({ makers, last, key, nextMs, isOverdue }: BackupStatus): str
   );
   const next = isOverdue ? `OVERDUE since ${timeOf(nextMs)}` : `next due ${timeOf(nextMs)}`;
   const open = isKeyMissing({ makers, key }) ? ['  NOT ENCRYPTED: to encrypt them, run kontiki backup key create'] : [];
-  return [`backups: ${next}; ${latest}`, ...open, ...problems];
+  const images = makers.flatMap(({ nodeName, imageProblem }) =>
+    imageProblem ? `  imported images of ${nodeName} are not backed up: ${imageProblem}` : [],
+  );
+  return [`backups: ${next}; ${latest}`, ...open, ...problems, ...images];
 }
 
 export interface ListedBackup extends Stored {

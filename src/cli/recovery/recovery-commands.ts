@@ -16,7 +16,7 @@ import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/output.ts';
 import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-access.ts';
-import { streamFromCluster } from '../client/cluster-call.ts';
+import { callCluster, streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { usageError } from '../terminal/errors.ts';
@@ -28,16 +28,11 @@ import { backupTable, listedBackup } from './backup-text.ts';
 import { dirsShown, planShown } from './recovery-json.ts';
 import { type RecoveryKeyOptions, recoveryKeys, unlock, withRecoveryKey } from './recovery-key.ts';
 import { aliveLines, encryptedText, inspectionText, lonePeerText, planText, snapshotText } from './recovery-text.ts';
+import { type ClusterKeyOptions, encryptedValuesOptions, type StateRestoreOptions } from './state-options.ts';
 
-interface ClusterKeyOptions {
-  clusterKey?: string;
-  discardSecrets?: boolean;
-}
-
-interface SnapshotOptions extends ClusterKeyOptions, RecoveryKeyOptions {
+interface SnapshotOptions extends RecoveryKeyOptions {
   config?: string;
   output?: string;
-  yes?: boolean;
 }
 
 interface SaveOptions extends AccessOptions {
@@ -63,7 +58,8 @@ FILE may also be:
   s3://BUCKET/PREFIX       the latest backup under that prefix
   s3://BUCKET/PREFIX/NAME  that backup`;
 
-export function addRecoveryCommands(program: Command): void {
+/** The caller gives `restore` its action. */
+export function addRecoveryCommands(program: Command): { restore: Command } {
   const clusterKey = [
     '--cluster-key <file>',
     'cluster.key from the data directory of a control-plane node of that cluster',
@@ -82,13 +78,14 @@ export function addRecoveryCommands(program: Command): void {
   withRecoveryKey(withOutput(withConfig(command('verify <file>', verifying))))
     .addHelpText('after', sourceHelp)
     .action(verify);
-  const restoring = `restore the whole cluster from a backup. Bootstraps a new cluster on this node; the other nodes join it afterwards. - is standard input. ${otherRestores('backup restore')}`;
-  withRecoveryKey(withOutput(withConfig(command('restore <file>', restoring))))
+  const restoring = `restore the whole cluster from a backup. Bootstraps a new cluster on this node; the other nodes join it afterwards. Without --full, only the state is restored. - is standard input. ${otherRestores('backup restore')}`;
+  const restore = withRecoveryKey(withOutput(withConfig(command('restore <file>', restoring))))
     .option(...clusterKey)
     .option(...discardSecrets)
     .option('--yes', 'do not ask')
-    .addHelpText('after', sourceHelp)
-    .action(restore);
+    .addHelpText('after', sourceHelp);
+  const resuming = 'resume scheduled backups after a restore. Run it only if this cluster replaces the original';
+  withAccess(command('resume', resuming)).action(resume);
   addBackupKeyCommands(backup);
   const quorum = program.command('quorum').description('recover a cluster that has lost quorum');
   const recovering = `recover from permanent loss of quorum, without a backup. Makes this node a single-node cluster, from the most recent Raft log available. Stop the daemon first. ${otherRestores('quorum recover')}`;
@@ -98,6 +95,7 @@ export function addRecoveryCommands(program: Command): void {
     .option(...discardSecrets)
     .option('--yes', 'do not ask')
     .action(recoverHere);
+  return { restore };
 }
 
 async function save(file: string, options: SaveOptions): Promise<void> {
@@ -166,7 +164,12 @@ function show(snapshot: VerifiedSnapshot | EncryptedSnapshot, what: string, isJs
   say(isJson ? JSON.stringify({ valid: true, ...snapshot }, null, 2) : text(), to);
 }
 
-async function restore(named: string, options: SnapshotOptions): Promise<void> {
+async function resume(options: AccessOptions): Promise<void> {
+  const { wasPaused } = await callCluster(options, 'POST /backup/resume');
+  say(wasPaused ? 'backups are resumed' : 'backups were not paused');
+}
+
+export async function restoreState(named: string, options: StateRestoreOptions): Promise<void> {
   await showOutcome(options, async (found, report, confirm) => {
     const config = loadConfig(options.config);
     const { verifySnapshotFile } = await loadSnapshotFiles();
@@ -188,6 +191,7 @@ async function restore(named: string, options: SnapshotOptions): Promise<void> {
       report(
         'Nodes of the old cluster must be reset before they can join. Make sure that they are powered off: their pods may still be running.',
       );
+      report('Only the cluster state is restored. To restore volumes and imported images too, add --full.');
       const probing = reachableMembers(linuxHost().network, snapshot.header.members);
       const alive = await withProgress('checking whether the old nodes are still reachable', probing);
       found.alive = alive;
@@ -256,8 +260,3 @@ async function showOutcome(
     process.exitCode = 1;
   }
 }
-
-const encryptedValuesOptions = ({ clusterKey, discardSecrets }: ClusterKeyOptions) => ({
-  keyFiles: clusterKey === undefined ? [] : [clusterKey],
-  discard: discardSecrets === true,
-});

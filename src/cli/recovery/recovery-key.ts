@@ -14,12 +14,12 @@ export interface RecoveryKeyOptions {
   recoveryKey?: string;
 }
 
-const variable = 'KONTIKI_RECOVERY_KEY';
+export const recoveryKeyVariable = 'KONTIKI_RECOVERY_KEY';
 
 export const withRecoveryKey = (command: Command): Command =>
   command.option(
     '--recovery-key <file>',
-    `file with the recovery key of an encrypted backup; or set ${variable} to the key itself`,
+    `file with the recovery key of an encrypted backup; or set ${recoveryKeyVariable} to the key itself`,
   );
 
 /** Prompts at most once, and only for encrypted data. CliError 'RecoveryKeyMissing' when no prompt is possible. */
@@ -32,14 +32,14 @@ export function recoveryKeys({ recoveryKey }: RecoveryKeyOptions): Secrets {
 }
 
 async function find(file: string | undefined): Promise<readonly string[]> {
-  const given = process.env[variable];
+  const given = process.env[recoveryKeyVariable];
   if (file !== undefined) return keysIn(textOf(file), file);
-  if (given) return keysIn(given, variable);
+  if (given) return keysIn(given, recoveryKeyVariable);
   if (process.stdin.isTTY && process.stderr.isTTY)
     return keysIn(await askHidden('The backup is encrypted. Recovery key: '), 'your input');
   throw new CliError(
     'RecoveryKeyMissing',
-    `the backup is encrypted: pass its recovery key file with --recovery-key, or set ${variable}`,
+    `the backup is encrypted: pass its recovery key file with --recovery-key, or set ${recoveryKeyVariable}`,
   );
 }
 
@@ -61,6 +61,6 @@ function textOf(file: string): string {
 export async function unlock({ name, read }: SnapshotSource, secrets: Secrets, { recoveryKey }: RecoveryKeyOptions) {
   if (!read && !statSync(name, { throwIfNoEntry: false })?.isFile()) return;
   if (await beginsEncrypted(read ? read() : (await loadSnapshotFiles()).bytesOf(name))) await secrets();
-  else if (recoveryKey !== undefined || process.env[variable])
+  else if (recoveryKey !== undefined || process.env[recoveryKeyVariable])
     process.stderr.write(`NOTE: ${name} is not encrypted: anyone with write access to its location could have created it\n`);
 }

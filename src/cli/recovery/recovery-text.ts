@@ -148,5 +148,8 @@ export function lonePeerText(outcome: SingleMember, config: string | undefined):
     'Next:',
     `  kontiki up${option}                # or, for the service: systemctl start kontiki`,
     `  kontiki member add${option}        # prints the join command for each additional node, new or reset`,
+    ...(outcome.backupsPaused
+      ? [`  kontiki backup resume${option}     # backups are PAUSED; resume them if this cluster replaces the original`]
+      : []),
   ].join('\n');
 }

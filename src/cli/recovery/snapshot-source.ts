@@ -3,13 +3,15 @@
 import { statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { type BackupTarget, isBucket, openTarget } from '../../backup/targets/index.ts';
-import { backupOf, targetAt } from '../../cluster/backup/cli.ts';
+import { backupOf, loadSuccession, targetAt } from '../../cluster/backup/cli.ts';
 import { knownBackup } from '../../cluster/settings/cli.ts';
 import type { NodeConfig } from '../../config/config.ts';
+import { pathsOf } from '../../config/paths.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { trustSystemCas } from '../../lib/system-trust.ts';
-import { commandFailed, usageError } from '../terminal/errors.ts';
+import { callDaemon } from '../client/control-client.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 
 export interface SnapshotSource {
   /** A file path, `-`, or an object URL. */
@@ -36,7 +38,7 @@ export async function openBackupTarget(
 export async function backupsAt(named: string | undefined, config: NodeConfig) {
   const { to, target } = await openBackupTarget(named, config);
   const stored = (await target.list('')).filter(({ name }) => name.endsWith('.snapshot'));
-  return { to, stored };
+  return { to, target, stored };
 }
 
 /** A path that is not a file is returned unchanged, so that its reader reports the error. */
@@ -54,12 +56,26 @@ export async function snapshotSource(named: string, config: NodeConfig): Promise
 }
 
 async function latestAt(asked: string | undefined, config: NodeConfig): Promise<SnapshotSource> {
-  const { to, stored } = await backupsAt(asked, config);
-  const latest = stored.filter(({ name }) => backupOf(name)).at(-1);
-  if (latest) return one(to, latest.name, config);
+  const { to, target, stored } = await backupsAt(asked, config);
+  const candidates = await (await loadSuccession()).latestOfEachCluster(target);
+  const latest = candidates.length > 1 ? await ofRunningCluster(candidates, config) : candidates[0];
+  if (latest) return one(to, latest, config);
+
+  if (candidates.length > 1) {
+    const choices = candidates.map((name) => `\n  ${to}/${name}`).join('');
+    const message = `${to} has backups of ${candidates.length} clusters; pass the one that you want. The latest of each:${choices}`;
+    throw new CliError('AmbiguousBackup', message, { candidates });
+  }
   const others =
     stored.length > 0 ? `; pass one of its files: ${stored.map(({ name }) => name).join(', ')}` : '; is its disk mounted?';
   throw commandFailed(`no backups in ${to}${isBucket(to) && stored.length === 0 ? '' : others}`);
+}
+
+async function ofRunningCluster(names: readonly string[], { dataDir }: NodeConfig): Promise<string | undefined> {
+  // Without an answer, the user is asked to choose.
+  const status = await callDaemon(pathsOf(dataDir).controlSocket, 'GET /status').catch(() => undefined);
+  const own = backupOf(status?.backups?.last?.name ?? '')?.id;
+  return names.find((name) => backupOf(name)?.id === own);
 }
 
 async function one(named: string, name: string, config: NodeConfig): Promise<SnapshotSource> {

@@ -16,6 +16,8 @@ export type CliErrorCode =
   | 'NotReady'
   /** A backup is encrypted, and no prompt for its key is possible. */
   | 'RecoveryKeyMissing'
+  /** A backup target has backups of several clusters. */
+  | 'AmbiguousBackup'
   | 'CommandFailed';
 
 export class CliError extends KontikiError<CliErrorCode> {}

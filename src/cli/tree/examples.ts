@@ -86,7 +86,10 @@ export const examples: Record<string, readonly string[]> = {
   'backup create': ['kontiki backup create', 'kontiki backup create cluster.snapshot'],
   'backup list': ['kontiki backup list', 'kontiki backup list s3://backups/kontiki'],
   'backup verify': ['kontiki backup verify latest'],
+  'backup resume': ['kontiki backup resume'],
   'backup restore': [
+    'kontiki backup restore /mnt/nas/kontiki --full --recovery-key recovery.key',
+    'kontiki backup restore s3://backups/kontiki --rehearse --recovery-key recovery.key',
     'kontiki backup restore latest --recovery-key recovery.key',
     'kontiki backup restore cluster.snapshot --cluster-key cluster.key',
   ],

@@ -26,6 +26,7 @@ import {
   replicaRecordOf,
   replicaRecordText,
 } from '../../machinery/volumes/replica-record.ts';
+import { restoreNodeOf, restoreOn } from '../../machinery/volumes/restoring.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { commandFailed } from '../terminal/errors.ts';
@@ -151,17 +152,28 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const before = localVolumeOf(volume)?.node ?? '';
     const node = to ?? (isNode(before) ? before : config.nodeName);
     if (!isNode(node)) throw commandFailed(`node ${node} not found: choose one from kubectl get nodes with --to`);
-    const record = replicaRecordOf(volume);
-    const imported = record && replicaRecordText(importedReplica(record, node, new Date().toISOString()));
-    // A move that the loss has interrupted would resume with other data.
-    const annotations = { ...noMove, ...(imported && { [replicaRecordAnnotation]: imported }) };
-    if (node !== before || record) {
-      const patch = { metadata: { annotations }, spec: { nodeAffinity: onNode(node) } };
-      await client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);
-    }
-    await sendVolume(api, node, volume.metadata.name, source);
+    await fillLost(api, volume, node, source);
     say(`PVC ${claim} has its volume again, on ${node}`);
     return true;
   });
   if (!isLost) await restore(claim, file, options);
+}
+
+/** Assigns a lost volume to a node, and sends the content there. */
+export async function fillLost(api: Api, volume: PersistentVolume, node: string, source: VolumeContent): Promise<void> {
+  const record = replicaRecordOf(volume);
+  const imported = record && replicaRecordText(importedReplica(record, node, new Date().toISOString()));
+  // A move that the loss has interrupted would resume with other data.
+  const annotations = { ...noMove, ...(imported && { [replicaRecordAnnotation]: imported }) };
+  if (node !== localVolumeOf(volume)?.node || record) {
+    const patch = { metadata: { annotations }, spec: { nodeAffinity: onNode(node) } };
+    await api.client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);
+  }
+  await sendVolume(api, node, volume.metadata.name, source);
+
+  // Its pod waits for this.
+  if (restoreNodeOf(volume) !== undefined)
+    await api.client.patch(persistentVolumes, volume.metadata.name, 'merge', {
+      metadata: { annotations: { [restoreOn]: null } },
+    });
 }

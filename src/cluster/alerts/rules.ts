@@ -74,7 +74,7 @@ export function failingWorkloads(workloads: readonly Workload[], crashing: Reado
   });
 }
 
-export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: BackupStatus): Problem[] {
+export function lateBackups({ isPaused, isOverdue, makers, last, overdueVolumes = [] }: BackupStatus): Problem[] {
   const fault = (id: string, about: string, cause: string): Problem => ({
     id: `backups/${id}`,
     name: 'BackupOverdue',
@@ -83,6 +83,11 @@ export function lateBackups({ isOverdue, makers, last, overdueVolumes = [] }: Ba
     cure: 'see kontiki status for the cause; to back up now: kontiki backup create',
     afterMs: 0,
   });
+  if (isPaused) {
+    const cure = 'if this cluster replaces the original: kontiki backup resume';
+    return [{ ...fault('state', 'the cluster', 'backups are paused since the restore'), cure, afterMs: 10 * minute }];
+  }
+
   const problem = makers.find((maker) => (maker.problem?.atMs ?? 0) > (last?.savedMs ?? 0))?.problem?.message;
   const state = `the cluster backup is overdue${problem ? `: ${problem}` : ''}`;
   return [

@@ -1,7 +1,9 @@
 /** What the CLI may import from here. It loads with the command, so keep it light. */
+export type { ArchivedImage } from './image-archive.ts';
 export { backupOf } from './names.ts';
 export { isKeyMissing } from './plan.ts';
 export { RecoveryError } from './recovery/errors.ts';
+export type { Inventory } from './recovery/linux/restore.ts';
 export type { SingleMember } from './recovery/linux/single-member.ts';
 export type { EncryptedSnapshot, VerifiedSnapshot } from './recovery/linux/snapshot-files.ts';
 export type { Inspected, RecoveryPlan, UncertainEntry } from './recovery/recovery-plan.ts';
@@ -10,3 +12,5 @@ export { targetAt } from './settings.ts';
 export const loadRecover = () => import('./recovery/linux/recover.ts');
 export const loadRestore = () => import('./recovery/linux/restore.ts');
 export const loadSnapshotFiles = () => import('./recovery/linux/snapshot-files.ts');
+export const loadImageArchive = () => import('./image-archive.ts');
+export const loadSuccession = () => import('./succession.ts');

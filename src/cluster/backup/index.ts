@@ -1,6 +1,7 @@
 /** Scheduled backups of the cluster state. Targets, formats and encryption are in src/backup; restores are in recovery/. */
 import type { Api } from '../../api/types.ts';
 import type { NodeConfig } from '../../config/config.ts';
+import { pathsOf } from '../../config/paths.ts';
 import type { SettingsRecord } from '../../records/cluster-records.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterKeys } from '../../store/index.ts';
@@ -13,18 +14,24 @@ import { showBackups } from '../state/metrics.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { recordHandlers, remoteBackupRecords } from './calls.ts';
 import { backupFailureEvents } from './events.ts';
+import type { ImageSource } from './image-archive.ts';
+import { imageBackups } from './image-backups.ts';
 import { BackupScheduler, type BackupSchedulerOptions } from './node.ts';
-import { StoredBackupRecords } from './record.ts';
+import { refuseIfPaused, resumeBackups } from './pause.ts';
+import { originRecord, StoredBackupRecords } from './record.ts';
 import { backupReport } from './report.ts';
 import { backupSettings, savesVolumes } from './settings.ts';
 import { SnapshotSource } from './snapshot-source.ts';
 
 export { backupKeyRoute } from './key.ts';
 export { isKeyMissing } from './plan.ts';
-export { type BackupScheduler, backupReport, backupSettings, type SnapshotSource };
+export { formerNodesPart } from './recovery/former-nodes-part.ts';
+export { type BackupScheduler, backupReport, backupSettings, refuseIfPaused, remoteBackupRecords, type SnapshotSource };
 
 export interface BackupPlatform {
   createBackupRunner(): Pick<BackupSchedulerOptions, 'run'>;
+  /** If unset, images are not backed up. */
+  createImageSource?(): ImageSource;
 }
 
 type Node = PartContext & BackupPlatform;
@@ -49,11 +56,20 @@ export function backupPart(
   const report = () => backupReport(state.local, client, clock);
   showBackups(report);
   node.run(backups);
+  const images = startImageBackups(node, cluster, backups);
+  shared.onChange(() => images?.task.now());
   const handlers = {
     ...recordHandlers(records, clock),
-    'POST /backup': () => backups.now(),
+    'POST /backup': async () => {
+      await images?.now(signal);
+      return backups.now();
+    },
+    'POST /backup/resume': (_body, signal) => resumeBackups(state.cluster, signal),
     'POST /snapshot': ({ encrypted }) => snapshots.open({ mustBeEncrypted: encrypted === true }),
-    'GET /backup-settings': async () => ({ settings: backupSettings(shared.now) }),
+    'GET /backup-settings': async () => {
+      refuseIfPaused({ origin: originRecord.get(state.local) });
+      return { settings: backupSettings(shared.now) };
+    },
     'GET /cluster/backups': report,
     'POST /cluster/backup-settings': async ({ nodeName }) =>
       shared.backup && nodeName && (await savesVolumes(client, nodeName)) ? { backup: shared.backup } : {},
@@ -75,7 +91,20 @@ export function workerBackupPart(node: Node & { relay: RpcClient; updates: Updat
     const { backup } = workerReport(config, settings).now;
     backups.follow(backup && backupSettings({ backup }));
   });
+  startImageBackups(node, cluster, backups);
   return { backups: node.run(backups) };
+}
+
+function startImageBackups(node: Node, cluster: Pick<BackupSchedulerOptions, 'records' | 'clusterId'>, backups: BackupScheduler) {
+  const { config, clock, logger } = node;
+  const source = node.createImageSource?.();
+  // The agent cannot export the images of a CRI runtime.
+  if (!source || config.agent.runtimeEndpoint) return undefined;
+
+  const { agentSocket } = pathsOf(config.dataDir);
+  const images = imageBackups({ ...cluster, source, agentSocket, scheduler: backups, nodeName: config.nodeName, clock, logger });
+  node.run(images.task);
+  return images;
 }
 
 function scheduler(

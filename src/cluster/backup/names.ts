@@ -2,7 +2,7 @@
 import { backupsToPrune, readTimedName, timedName } from '../../backup/timed-name.ts';
 
 const kind = 'snapshot';
-const shortId = (clusterId: string) => clusterId.slice(0, 8);
+export const shortId = (clusterId: string) => clusterId.slice(0, 8);
 
 export const backupName = (savedMs: number, clusterId: string) => timedName(savedMs, shortId(clusterId), kind);
 

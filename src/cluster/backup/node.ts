@@ -14,6 +14,7 @@ import { Reconciler } from '../part.ts';
 import { BackupLease } from './lease.ts';
 import type { BackupTask, SavedBackup } from './linux/tasks.ts';
 import { backupName } from './names.ts';
+import { refuseRehearsal } from './pause.ts';
 import { dueInMs } from './plan.ts';
 import type { BackupRecords } from './record.ts';
 
@@ -103,13 +104,29 @@ export class BackupScheduler {
     const isFree = await Promise.race([this.#inFlight.then(() => true), late]);
     if (!isFree) throw new NodeError('BackupFailed', 'a backup is already running on this node: try again when it has finished');
     return this.#exclusively(async () => {
-      const { turn } = await records.read(signal);
+      const { turn, origin } = await records.read(signal);
+      refuseRehearsal({ origin });
       const made = this.#lease.isFree(turn)
         ? await this.#lease.hold(turn, (lost, confirm) => this.#make(settings, lost, confirm), signal)
         : undefined;
       if (made) return made.result;
       throw new NodeError('BackupFailed', `a backup is already running on ${turn?.nodeName ?? 'another node'}`);
     });
+  }
+
+  /** The settings that apply now. */
+  get settings(): BackupSettings | undefined {
+    return this.#settings;
+  }
+
+  async reportImageProblem(imageProblem: string | undefined, signal: AbortSignal): Promise<void> {
+    const { nodeName, records } = this.#options;
+    const known = this.#maker;
+    if (!known || known.imageProblem === imageProblem) return;
+
+    const maker = { ...known, imageProblem };
+    await records.setMaker({ nodeName, maker }, signal);
+    if (this.#maker === known) this.#maker = maker;
   }
 
   /** Serializes local work: the lease excludes only other nodes. */
@@ -129,6 +146,7 @@ export class BackupScheduler {
     }
     const backupState = await records.read(signal);
     await this.#register(settings, backupState, signal);
+    if (backupState.origin?.pause) return pollMs.due;
     const isNext = (backupState.last?.nodeName ?? nodeName) === nodeName;
     const everyMs = settings.everyMs + (isNext ? 0 : othersWaitMs);
     const dueMs = Math.max(dueInMs(backupState.last, everyMs, clock.wallMs()), this.#pausedUntilMs - clock.monotonicMs());
@@ -165,10 +183,11 @@ export class BackupScheduler {
       const clusterId = await this.#options.clusterId(limited);
       const steps = attempts();
       const save = async () => {
-        const { key } = await this.#options.records.read(limited);
+        const { key, origin } = await this.#options.records.read(limited);
         const savedMs = clock.wallMs();
         const task: BackupTask & { name: string } = { place, clusterId, keep, name: backupName(savedMs, clusterId) };
         if (!key) task.isUndecided = true;
+        if (origin && !origin.pause) task.origin = origin;
         saved = await this.#save(task, savedMs, limited);
       };
       await steps.attempt(save());

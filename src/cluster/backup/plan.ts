@@ -11,9 +11,10 @@ export function dueInMs(last: LastBackup | undefined, everyMs: number, nowMs: nu
   return last ? periodLeftMs(last.savedMs, everyMs, nowMs) : 0;
 }
 
-export function backupStatus({ makers, last, key }: BackupState, nowMs: number): BackupStatus {
+export function backupStatus({ makers, last, key, origin }: BackupState, nowMs: number): BackupStatus {
   const known = { makers, ...(last ? { last } : {}), ...(key ? { key } : {}) };
   if (makers.length === 0) return { ...known, isOverdue: false };
+  if (origin?.pause) return { ...known, isPaused: true, isOverdue: true };
   const everyMs = Math.min(...makers.map((maker) => maker.everyMs));
   const sinceMs = Math.min(...makers.map((maker) => maker.sinceMs));
   // The first backup is due at once.

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RecordSet, TypedRecord } from '../../records/record.ts';
 import { membersIn } from '../../records/recorded-members.ts';
-import type { BackupLeaseRecord, BackupNode, BackupState, LastBackup } from '../../rpc/messages/backup.ts';
+import type { BackupLeaseRecord, BackupNode, BackupState, ClusterOrigin, LastBackup } from '../../rpc/messages/backup.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 import { backupKeyRecord } from './key.ts';
 
@@ -16,16 +16,18 @@ export interface BackupRecords {
   setLast(last: LastBackup, signal: AbortSignal): Promise<void>;
 }
 
-const leaseRecord = new TypedRecord<BackupLeaseRecord>('/kontiki/backups/turn');
-const lastRecord = new TypedRecord<LastBackup>('/kontiki/backups/last');
-const makerRecords = new RecordSet<BackupNode>('/kontiki/backups/makers/');
+export const originRecord = new TypedRecord<ClusterOrigin>('/kontiki/backups/origin');
+export const leaseRecord = new TypedRecord<BackupLeaseRecord>('/kontiki/backups/turn');
+export const lastRecord = new TypedRecord<LastBackup>('/kontiki/backups/last');
+export const makerRecords = new RecordSet<BackupNode>('/kontiki/backups/makers/');
 
 export function backupStateIn(store: StoreReader): BackupState {
   const [turn, last, key] = [leaseRecord.get(store), lastRecord.get(store), backupKeyRecord.get(store)];
   const members = new Set(membersIn(store).map(({ nodeName }) => nodeName));
   // The record of a removed node stays behind.
   const makers = makerRecords.list(store).filter(({ nodeName }) => members.has(nodeName));
-  return { makers, ...(turn && { turn }), ...(last && { last }), ...(key && { key }) };
+  const origin = originRecord.get(store);
+  return { makers, ...(origin && { origin }), ...(turn && { turn }), ...(last && { last }), ...(key && { key }) };
 }
 
 export class StoredBackupRecords implements BackupRecords {

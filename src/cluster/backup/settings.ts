@@ -10,8 +10,10 @@ import { localVolumeOf } from '../../machinery/volumes/local.ts';
 
 /** Undefined when this node makes no backups. */
 export function backupSettings({ backup }: Pick<NodeConfig, 'backup'>): BackupSettings | undefined {
-  const { to, every, keep } = backup;
-  return to === undefined ? undefined : { place: targetAt(to, backup), everyMs: periodMs(every)!, keep };
+  const { to, every, keep, skipImages } = backup;
+  return to === undefined
+    ? undefined
+    : { place: targetAt(to, backup), everyMs: periodMs(every)!, keep, ...(skipImages && { skipImages }) };
 }
 
 export const targetAt = (to: string, { onRootDisk, s3 }: NodeConfig['backup']): TargetSettings => ({ to, onRootDisk, s3 });

@@ -1,6 +1,6 @@
 /** The control socket's calls on a worker. `workerRoot` in src/rpc/table.ts says which it serves, relays or refuses. */
 
-import { type BackupScheduler, backupSettings } from '../../cluster/backup/index.ts';
+import { type BackupScheduler, backupSettings, refuseIfPaused, remoteBackupRecords } from '../../cluster/backup/index.ts';
 import { type GitopsPlatform, scanDirectory } from '../../cluster/gitops/index.ts';
 import { rangeProblems } from '../../cluster/membership/index.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
@@ -102,6 +102,7 @@ export function workerRoutes({
     },
     'GET /settings': async () => workerReport(config, shared()),
     'GET /backup-settings': async (_body, signal) => {
+      refuseIfPaused(await remoteBackupRecords(relay).read(signal));
       const known = workerReport(config, shared()).now;
       const received = known.backup ? known : await relay.call('POST /cluster/backup-settings', undefined, signal);
       return { settings: received.backup && backupSettings({ backup: received.backup }) };

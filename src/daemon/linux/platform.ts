@@ -1,7 +1,7 @@
 /** The composition root: the real implementations that the parts are given. */
 
 import { receiverIo } from '../../cluster/alerts/linux/index.ts';
-import { BackupRunner } from '../../cluster/backup/linux/backup-runner.ts';
+import { BackupRunner, linuxImageSource } from '../../cluster/backup/linux/backup-runner.ts';
 import { linuxGitops } from '../../cluster/gitops/linux/index.ts';
 import { endContainers } from '../../cluster/membership/linux/reset.ts';
 import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
@@ -48,6 +48,7 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     endContainers: (config) => endContainers(config, host.clock),
     receiverIo,
     createBackupRunner: () => new BackupRunner(),
+    createImageSource: linuxImageSource,
     gitops: linuxGitops(host.clock),
     openHistoryDirectory: (path) => new DiskDirectory(path),
     readOfflineLog,

@@ -17,6 +17,8 @@ export interface BackupNode {
   sinceMs: number;
   /** Why its last attempt failed, and when. */
   problem?: { message: string; atMs: number };
+  /** Why its imported images are not backed up. */
+  imageProblem?: string;
 }
 
 export interface LastBackup {
@@ -38,7 +40,33 @@ export interface BackupLeaseRecord {
   beat: number;
 }
 
+/** Where a restored or recovered cluster comes from. */
+export interface ClusterOrigin {
+  /** The clusters that it continues, newest first. `untilMs`: when the next one was created from it. */
+  predecessors: { clusterId: string; untilMs: number }[];
+  /** Why it does not write to the backup target: the original may still do so. */
+  pause?: 'restored' | 'rehearsal';
+}
+
+/** What an operator had set on a Node that a restore or recovery has deleted. */
+export interface FormerNode {
+  name: string;
+  labels: Record<string, string>;
+  annotations: Record<string, string>;
+  taints: { key: string; value?: string; effect: string }[];
+}
+
+export interface FormerNodes {
+  /** Those that have not joined again. */
+  absent: FormerNode[];
+  /** By node name: the former node whose metadata it has. */
+  successors: Record<string, string>;
+  /** In a full restore, no pod is scheduled until this many nodes are Ready. */
+  awaited?: number;
+}
+
 export interface BackupState {
+  origin?: ClusterOrigin;
   makers: BackupNode[];
   turn?: BackupLeaseRecord;
   last?: LastBackup;
@@ -58,6 +86,8 @@ export interface OverdueVolume {
 }
 
 export interface BackupStatus {
+  /** Scheduled backups wait for `kontiki backup resume`. */
+  isPaused?: true;
   /** Missing if it was not checked. */
   overdueVolumes?: OverdueVolume[];
   makers: BackupNode[];

@@ -1,12 +1,13 @@
 import type { RefusalCause } from '../../machinery/decisions.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kind-types.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
-import type { Pod, Volume } from '../../machinery/types.ts';
+import type { Node, Pod, Volume } from '../../machinery/types.ts';
 import { isBound, isReachable } from '../../machinery/volumes/binding.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { moveOf } from '../../machinery/volumes/moving.ts';
 import { claimNameOf, ephemeralOwnershipProblem } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { restoreNodeOf } from '../../machinery/volumes/restoring.ts';
 import type { NodeState } from '../node-state.ts';
 import { isWaiting, offerFor, provisionsOn, type Storage } from '../storage.ts';
 import type { Failure, Filter } from '../types.ts';
@@ -46,6 +47,7 @@ export const volumeBinding: Filter = {
       else if (claim) waiting.push(claim);
     }
     for (const volume of volumes) {
+      if (restoreNodeOf(volume) !== undefined) continue;
       const record = replicaRecordOf(volume);
       const awaited = record && awaitedReplica(volume, record, (node) => stateOf(findNode(nodes, node), pod) !== undefined);
       if (awaited) return awaited;
@@ -64,13 +66,18 @@ export const volumeBinding: Filter = {
     const offers = waiting.map((claim) => offerFor(claim, storage));
     return {
       test({ node }) {
-        if (!volumes.every((volume) => isReachable(volume, node))) return unreachable;
+        if (!volumes.every((volume) => isUsableOn(volume, node))) return unreachable;
         const provisions = provisionsOn(node, offers, storage);
         return typeof provisions === 'string' ? refusals[provisions] : undefined;
       },
     };
   },
 };
+
+function isUsableOn(volume: PersistentVolume, node: Node): boolean {
+  const chosen = restoreNodeOf(volume);
+  return chosen === undefined ? isReachable(volume, node) : chosen === '' || chosen === node.metadata.name;
+}
 
 const findNode = (nodes: readonly NodeState[], wanted: string) => nodes.find(({ name }) => name === wanted);
 

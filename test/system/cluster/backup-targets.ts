@@ -19,7 +19,14 @@ export function addBackupTargetTests(test: AddTest, lab: Lab): void {
     const isRefused = (why: string) =>
       lab.eventually(`"${why}"`, async () => ((await save()).stderr.includes(why) ? true : undefined));
     const setTarget = (to: string | null) =>
-      lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup: { to } } })]);
+      lab.ok([
+        'patch',
+        'clustersettings',
+        'cluster',
+        '--type=merge',
+        '-p',
+        JSON.stringify({ spec: { backup: { to, skipImages: true } } }),
+      ]);
     const run = (program: string, ...words: string[]) => execFileSync(program, words, { stdio: ['ignore', 'ignore', 'inherit'] });
 
     writeFileSync(disk, '');

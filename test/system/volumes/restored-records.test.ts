@@ -28,7 +28,7 @@ import { silentLogger as logger } from '../../../src/lib/logger.ts';
 import { systemRandom as random } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import { nodes, persistentVolumes } from '../../../src/machinery/resources.ts';
-import { forbidden } from '../../../src/machinery/status.ts';
+import { forbidden, ifFound } from '../../../src/machinery/status.ts';
 import { backupSeries } from '../../../src/machinery/volumes/backups.ts';
 import { localFinalizer, localSize, localSource, onNode, usedSize } from '../../../src/machinery/volumes/local.ts';
 import { isMissing } from '../../../src/machinery/volumes/lost.ts';
@@ -139,6 +139,49 @@ async function putInTrash(node: string, handle: string, content: Buffer): Promis
   writeFileSync(fileOn(node, `${handle}.ext4`), content);
   assert.ok(await agent(node).disk.moveToTrash(handle, { volume: handle, retentionMs: 3_600_000 }));
 }
+
+test('a file that was mounted goes to the trash although its volume is recorded as never bound, and its PVC gets it again', async () => {
+  const { disk } = agent('one');
+  const name = 'pvc-unbound';
+  const file = fileOn('one', `${name}.ext4`);
+  const provision = async () => {
+    await client.create<PersistentVolume>(persistentVolumes, {
+      metadata: { name, finalizers: [localFinalizer] },
+      spec: {
+        ...{ capacity: { storage: '4Mi' }, accessModes: ['ReadWriteOnce'], persistentVolumeReclaimPolicy: 'Delete' },
+        ...{ csi: localSource(name, 'one'), claimRef: { namespace: 'default', name: 'data', uid: 'unbound' } },
+      },
+    });
+    await until('it is provisioned', async () => (await get(name)).metadata.annotations?.[localSize]);
+  };
+  const abandon = async () => {
+    await client.patch(persistentVolumes, name, 'merge', { metadata: { finalizers: [localFinalizer] } });
+    await client.delete(persistentVolumes, name);
+    await until('it is gone', async () => !(await ifFound(get(name))));
+  };
+
+  await provision();
+  await abandon();
+  assert.not(existsSync(file) || (await disk.trash.has(name)));
+
+  await provision();
+  const point = mkdtempSync(join(root, 'mount-'));
+  execFileSync('sh', ['-ec', 'mount -o loop "$0" "$1"; echo the-only-copy > "$1/mark"; umount "$1"', file, point]);
+  await abandon();
+  assert.ok(await disk.trash.has(name));
+
+  await provision();
+  assert.ok(readFileSync(file).includes('the-only-copy'));
+});
+
+test('a second file with the same handle does not replace the first in the trash', async () => {
+  for (const content of ['first', 'second']) await putInTrash('one', 'twice', Buffer.from(content));
+  const entries = agent('one')
+    .disk.trash.list()
+    .filter(({ volume }) => volume === 'twice');
+  assert.equal(entries.map(({ file }) => readFileSync(file, 'utf8')).sort(), ['first', 'second']);
+  for (const { handle } of entries) await agent('one').volumes.purge(handle, signal);
+});
 
 for (const kind of ['resting', 'copied']) {
   test(`a ${kind} file stays until the volume's node confirms that it has the volume`, async () => {

@@ -44,6 +44,7 @@ POST /access/add                yes  refuse  yes  yes  -    yes  -
 POST /access/renew              yes  refuse  yes  yes  -    yes  -
 POST /access/revoke             yes  refuse  yes  yes  -    yes  -
 POST /backup                    yes  local   -    yes  -    yes  -
+POST /backup/resume             yes  refuse  yes  yes  -    yes  -
 POST /cluster/ask               yes  -       -    yes  own  yes  own
 POST /cluster/away              yes  -       -    yes  own  yes  -
 POST /cluster/backup-settings   yes  -       -    yes  own  yes  -
@@ -61,6 +62,7 @@ POST /members/demote            yes  refuse  yes  yes  -    yes  -
 POST /members/promote           yes  refuse  yes  yes  -    yes  -
 POST /members/remove            yes  refuse  yes  yes  -    yes  -
 POST /past/file                 yes  -       -    yes  -    yes  -
+POST /restore/nodes             yes  -       -    yes  -    yes  -
 POST /rotation                  yes  refuse  yes  yes  -    yes  -
 POST /sealing-keys              yes  refuse  yes  yes  -    yes  -
 POST /service-account-keys      yes  refuse  yes  yes  -    yes  -

@@ -8,8 +8,10 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import type { PersistentVolume } from '../../../src/machinery/kind-types.ts';
 import { events, persistentVolumes } from '../../../src/machinery/resources.ts';
 import { isMissing } from '../../../src/machinery/volumes/lost.ts';
+import { moveOf } from '../../../src/machinery/volumes/moving.ts';
 import { changedReplicaRecord, replicaRecordOf, replicaRecordPatch } from '../../../src/machinery/volumes/replica-record.ts';
 import { containerHooks, runningContainers } from '../../simulator/agent/index.ts';
+import { operators } from '../../simulator/aspects/operators.ts';
 import type { SimCluster } from '../../simulator/cluster/cluster.ts';
 import type { SimNode } from '../../simulator/cluster/node.ts';
 import { volumes } from '../../simulator/volumes/index.ts';
@@ -17,8 +19,6 @@ import { failingDisks, replicationProcessOf } from '../../simulator/volumes/repl
 import { claimOf, VolumeUsers } from '../../simulator/volumes/users.ts';
 import { dataFilesOn } from '../../simulator/volumes/volume-files.ts';
 import { eventually, isolate, withCluster } from './story.ts';
-import { operators } from '../../simulator/aspects/operators.ts';
-import { moveOf } from '../../../src/machinery/volumes/moving.ts';
 
 interface LocalVolume {
   node: SimNode;

@@ -5,6 +5,7 @@
 import { createSecureContext, getCACertificates } from 'node:tls';
 import { Agent, type Dispatcher, ProxyAgent } from 'undici';
 import { isLoopback, proxyFor } from '../../../lib/proxy.ts';
+import { rehearsalVariable } from '../../../lib/rehearsal.ts';
 
 interface TlsOptions {
   ca: string | undefined;
@@ -24,9 +25,13 @@ export function openDispatcher(tls?: TlsOptions): Dispatcher {
     rejectUnauthorized: tls.rejectUnauthorized,
   };
   const own = new Agent({ connect: connect ?? { rejectUnauthorized: false } });
+  const socketPath = process.env[rehearsalVariable];
+  const tunnel =
+    socketPath && new ProxyAgent({ uri: 'http://localhost', proxyTls: { socketPath }, proxyTunnel: true, requestTls: connect });
   return new Agent({ connect }).compose((direct) => (options, handler) => {
     const target = new URL(String(options.origin));
     if (isLoopback(target)) return own.dispatch(options, handler);
+    if (tunnel) return tunnel.dispatch(options, handler);
     const proxy = proxyFor(target, process.env)?.href;
     if (proxy === undefined) return direct(options, handler);
     const known = proxies.get(proxy) ?? new ProxyAgent({ uri: proxy, requestTls: connect });

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { Dispatcher } from 'undici';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { hasProxy, isLoopback } from '../../../lib/proxy.ts';
+import { rehearsalVariable } from '../../../lib/rehearsal.ts';
 import { trustSystemCas } from '../../../lib/system-trust.ts';
 
 /** TLS settings of one registry. They also apply to its token service and its redirects, as in containerd. */
@@ -53,7 +54,8 @@ export class Unreachable extends TransientError {}
 export async function registryFetch(url: string | URL, init: RequestInit, tls?: RegistryTls): Promise<Response> {
   trustSystemCas();
   try {
-    if (!tls && !hasProxy(process.env) && !isLoopback(new URL(url))) return await fetch(url, init);
+    const isProxied = hasProxy(process.env) || rehearsalVariable in process.env;
+    if (!tls && !isProxied && !isLoopback(new URL(url))) return await fetch(url, init);
     return await fetch(url, { ...init, dispatcher: await dispatcherFor(tls) } as RequestInit);
   } catch (error) {
     const cause = causeOf(error);

@@ -20,7 +20,12 @@ export interface FileFacts {
 }
 
 /** `all`: the volumes of the cluster, of which another one may use the same file. */
-export function disposalOf(volume: PersistentVolume, node: string, all: readonly PersistentVolume[], file: FileFacts): 'keep' | 'trash' | 'erase' {
+export function disposalOf(
+  volume: PersistentVolume,
+  node: string,
+  all: readonly PersistentVolume[],
+  file: FileFacts,
+): 'keep' | 'trash' | 'erase' {
   const { metadata, spec, status } = volume;
   const isShared = all.some(
     (other) =>

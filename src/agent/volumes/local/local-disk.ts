@@ -5,7 +5,6 @@
  * one of the next agent.
  */
 
-import { type FileFacts } from './disposal.ts';
 import { mkdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
@@ -21,10 +20,19 @@ import type { Mirrors } from '../../mirror/mirrors.ts';
 import { BlankFileSystems } from './blank-file-systems.ts';
 import { DiskCopies } from './disk-copies.ts';
 import { DiskSnapshots } from './disk-snapshots.ts';
+import type { FileFacts } from './disposal.ts';
 import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
 import { initialAllocation, isSparse, ThinProvisioner } from './thin-provisioner.ts';
-import { fullDisk, hasContent, wasNeverMounted, ignoreMissing, outgrowsFileSystem, sizeOf, unfinishedGrowth } from './volume-files.ts';
+import {
+  fullDisk,
+  hasContent,
+  ignoreMissing,
+  outgrowsFileSystem,
+  sizeOf,
+  unfinishedGrowth,
+  wasNeverMounted,
+} from './volume-files.ts';
 import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
 export interface LocalDiskOptions {

@@ -117,7 +117,9 @@ export class VolumeBackups {
     await disk.copies.complete(handle);
     await disk.copies.adopt(handle);
     const series = isProvisioned(volume) && newSeries(volume);
-    await annotate(volume, { [localSize]: String(bytes), [missingFile]: null, ...series });
+    // The data is here, whatever has changed during the transfer. A conflict would leave the volume in the original's series.
+    const anyVersion = { ...volume, metadata: { ...volume.metadata, resourceVersion: undefined } };
+    await annotate(anyVersion, { [localSize]: String(bytes), [missingFile]: null, ...series });
   }
 
   #find(name: string) {

@@ -3,7 +3,6 @@
  * src/machinery/volumes/trash.ts.
  */
 
-import { ignoreMissing } from './volume-files.ts';
 import { randomUUID } from 'node:crypto';
 import { mkdir, rename, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -30,7 +29,7 @@ import {
   trashSuffix,
 } from './trash-files.ts';
 import { trashFloor, trashPollMs } from './trash-space.ts';
-import { sizeOf } from './volume-files.ts';
+import { ignoreMissing, sizeOf } from './volume-files.ts';
 
 export interface VolumeTrashOptions {
   /** The volumes directory. */
@@ -113,7 +112,7 @@ export class VolumeTrash {
     const file = this.#fileOf(handle);
     await mkdir(dir, { recursive: true, mode: 0o700 });
     return this.#serialized(async () => {
-      if (await this.has(handle)) await this.#setAside(file);
+      if (await this.has(handle)) await this.#setAside(handle);
       await this.#writeRecord(file, deleted);
       if (!(await move(file))) {
         if (!(await this.has(handle))) await removeScratch(recordFile(file));
@@ -131,8 +130,9 @@ export class VolumeTrash {
   }
 
   /** After a cluster restore, one handle can have had two files, and either may be the one with the data. */
-  async #setAside(file: string): Promise<void> {
-    const other = file.replace(/\.[^.]+$/, `-earlier-${randomUUID().slice(0, 8)}$&`);
+  async #setAside(handle: string): Promise<void> {
+    const file = this.#fileOf(handle);
+    const other = this.#fileOf(`earlier-${randomUUID().slice(0, 8)}-${handle}`);
     await rename(file, other);
     await rename(recordFile(file), recordFile(other)).catch(ignoreMissing);
   }

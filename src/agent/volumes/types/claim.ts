@@ -23,6 +23,7 @@ import type { PodPaths } from '../../pod-facts/record.ts';
 import type { DriverVolumes } from '../csi/driver-volumes.ts';
 import { persistentRequest } from '../csi/volume-request.ts';
 import { takeIfExclusive } from '../exclusive-use.ts';
+import { refuseInRehearsal } from '../host-access.ts';
 import type { LocalDisk } from '../local/local-disk.ts';
 import { applyFsGroup } from '../ownership.ts';
 import type { VolumeContext, VolumeType } from '../volume-type.ts';
@@ -103,6 +104,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       if (volume.spec?.csi) return mountByDriver(volumeContext, volume, signal);
       if (isBlock(volume) && !local) throw new AgentError('Volume', 'this volume type does not support volumeMode Block');
       if (volume.spec?.nfs) return mountNfs(executor, { source: volume.spec.nfs, dir, mountOptions, signal });
+      refuseInRehearsal('a PersistentVolume in a path of the host');
       const path = hostPath?.path ?? local?.path ?? '';
       if (hostPath) await checkHostPath(path, hostPath.type ?? '');
       else await checkLocalPath(path, isBlock(volume));

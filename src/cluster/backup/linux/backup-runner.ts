@@ -8,6 +8,8 @@ import { abortable } from '../../../lib/deferred.ts';
 import { entryFile } from '../../../lib/entry-points.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import type { ImageSource, ImageTask } from '../image-archive.ts';
+import { importedImages } from './agent-images.ts';
 import { marked } from './end-marker.ts';
 import type { BackupTask } from './tasks.ts';
 
@@ -18,7 +20,7 @@ export class BackupRunner {
   #running = false;
 
   /** Rejects with the task's error or the signal's reason. */
-  async run<T>(task: BackupTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<T> {
+  async run<T>(task: BackupTask | ImageTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<T> {
     const { to } = task.place;
     if (this.#running) throw new NodeError('BackupFailed', `${to} is not responding: an earlier attempt is still blocked on it`);
     const flags = ['--max-semi-space-size=2', '--disable-warning=ExperimentalWarning'];
@@ -61,4 +63,10 @@ export class BackupRunner {
     const why = isOwn ? errorMessage(cause) : output.stderr.trim();
     throw new NodeError('BackupFailed', why || `the backup process exited with ${code}`, {}, cause);
   }
+}
+
+/** It has a runner of its own, so that a long upload delays no backup of the state. */
+export function linuxImageSource(): ImageSource {
+  const runner = new BackupRunner();
+  return { list: importedImages, save: (task, signal) => runner.run(task, undefined, signal) };
 }

@@ -5,8 +5,11 @@ import { requireEncryptionChoice } from '../../../backup/encryption-choice.ts';
 import { sameBytes } from '../../../backup/read-back.ts';
 import { type BackupTarget, openTarget, type TargetSettings } from '../../../backup/targets/index.ts';
 import { systemClock } from '../../../lib/clock.ts';
+import type { ClusterOrigin } from '../../../rpc/messages/backup.ts';
+import { pruneImages } from '../image-archive.ts';
 import { isOfCluster, oldBackups } from '../names.ts';
 import { verifySnapshot } from '../recovery/linux/snapshot-files.ts';
+import { recordSuccession } from '../succession.ts';
 
 export interface BackupTask {
   place: TargetSettings;
@@ -16,6 +19,8 @@ export interface BackupTask {
   keep: number;
   /** The operator has not yet chosen whether backups are encrypted. */
   isUndecided?: true;
+  /** Recorded in the target with the backup. */
+  origin?: ClusterOrigin;
 }
 
 export async function runTask(task: BackupTask, content: AsyncIterable<Uint8Array>) {
@@ -24,7 +29,9 @@ export async function runTask(task: BackupTask, content: AsyncIterable<Uint8Arra
   if (name === undefined) return removeOld(target, clusterId, keep);
   // Without a decision there is no key, so the content is not encrypted.
   if (isUndecided) await requireEncryptionChoice(settings, target);
-  return saveBackup(target, name, content);
+  const saved = await saveBackup(target, name, content);
+  if (task.origin) await recordSuccession(target, clusterId, task.origin);
+  return saved;
 }
 
 export interface SavedBackup {
@@ -48,5 +55,6 @@ export async function removeOld(target: BackupTarget, clusterId: string, keep: n
   const names = (await target.list('')).map(({ name }) => name);
   const removed = oldBackups(names, clusterId, keep, systemClock.wallMs());
   for (const name of removed) await target.remove(name);
+  await pruneImages(target, clusterId);
   return { removed };
 }

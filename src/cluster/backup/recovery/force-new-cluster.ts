@@ -38,7 +38,7 @@ export function initialRevision(known: number, nowMs: number): number {
 }
 
 const droppedPrefixes = [memberPrefix, nodeNameRecords.prefix, tokenPrefix, pagePrefix];
-const nodePrefix = '/registry/core/nodes/';
+export const nodePrefix = '/registry/core/nodes/';
 
 export interface NewClusterResult extends StoreRevision {
   /** The nodes whose records are deleted. They never return under their old identity. */

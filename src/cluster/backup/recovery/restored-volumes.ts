@@ -17,7 +17,7 @@ import type { StoreImage } from '../../../store/index.ts';
  */
 export type Freshness = { type: 'complete' } | { type: 'minority'; node: string } | { type: 'snapshot' };
 
-const volumePrefix = '/registry/core/persistentvolumes/';
+export const volumePrefix = '/registry/core/persistentvolumes/';
 
 export interface UnverifiedVolume {
   key: string;

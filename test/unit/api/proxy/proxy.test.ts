@@ -297,6 +297,21 @@ test('the `get` permission reads a node’s state, but none of its volumes and i
   assert.is((await ask('/volumes', world.agents.admin)).text, '[]');
 });
 
+test('only a cluster administrator may restore an image on a node', async () => {
+  const client = world.api.client();
+  const rules = [{ apiGroups: [''], resources: ['nodes/proxy'], verbs: ['*'] }];
+  const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'proxy' };
+  const subjects = [{ apiGroup: roleRef.apiGroup, kind: 'User', name: 'operator' }];
+  await client.create(clusterRoles, { metadata: { name: 'proxy' }, rules });
+  await client.create(clusterRoleBindings, { metadata: { name: 'proxy' }, roleRef, subjects });
+  const post = (agent = world.agents.admin) =>
+    world.request('/api/v1/nodes/node-2/proxy/restore/images', { method: 'POST', body: 'x' }, agent);
+
+  agents.answers.set('/images', '[]');
+  assert.is((await post()).text, '[]');
+  assert.is((await post(world.as(await world.issuer.issue('CN=operator')))).code, 403);
+});
+
 test('an upgrade becomes a connection to the pod; a refused one is an ordinary answer', async () => {
   const open = (upgrade: string) =>
     https.request({

@@ -6,16 +6,24 @@ import { join } from 'node:path';
 import { noSecrets, readable, type Secrets } from '../../../../backup/encryption.ts';
 import { type NodeConfig, pathsOf } from '../../../../config/config.ts';
 import { readIdentity } from '../../../../data-dir/identity.ts';
+import { readIfExists, writeDurably } from '../../../../host/linux/durable-file.ts';
 import { linuxFiles } from '../../../../host/linux/index.ts';
 import { type Clock, systemClock } from '../../../../lib/clock.ts';
 import { replaceFile } from '../../../../lib/output.ts';
+import type { PersistentVolume } from '../../../../machinery/kind-types.ts';
+import type { Node, Pod, Service } from '../../../../machinery/types.ts';
+import type { ClusterOrigin } from '../../../../rpc/messages/backup.ts';
 import { readImage } from '../../../../store/index.ts';
+import { originRecord } from '../../record.ts';
 import { RecoveryError } from '../errors.ts';
+import { nodePrefix } from '../force-new-cluster.ts';
+import { type Handover, podPrefix, valuesIn } from '../handover.ts';
+import { volumePrefix } from '../restored-volumes.ts';
 import { readSnapshotFile } from '../snapshot-file.ts';
 import { type Progress, silently } from './recover.ts';
 import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './single-member.ts';
 import { bytesOf } from './snapshot-files.ts';
-import { withStaging } from './staging.ts';
+import { isStaged, withStaging } from './staging.ts';
 
 /** Throws RecoveryError 'AlreadyMember' when this node belongs to a cluster. */
 export function checkRestorable(config: NodeConfig): void {
@@ -48,13 +56,14 @@ export async function withSnapshotFile<T>(
 
 /**
  * Atomic: after a crash, the node is unchanged or belongs to the complete new cluster. Throws RecoveryError, NodeError
- * 'AlreadyRunning', or the disk's error.
+ * 'AlreadyRunning', or the disk's error. The `plan` of a full restore is stored with the state, so that the command can resume.
  */
 export async function restoreSnapshot(
   config: NodeConfig,
   file: string,
   encrypted: EncryptedValuesOptions & { secrets?: Secrets } = { keyFiles: [], discard: false },
   clock: Clock = systemClock,
+  { plan, ...handover }: Handover & { plan?: object } = {},
 ): Promise<SingleMember> {
   mkdirSync(config.dataDir, { recursive: true, mode: 0o700 });
   return withStaging(config.dataDir, async (staging) => {
@@ -63,7 +72,9 @@ export async function restoreSnapshot(
     const { header, clusterKey, result: image } = await readSnapshotFile(content, (_, chunks) => readImage(chunks));
     const identity = await newIdentity(config.nodeName);
     const saved = { image, currency: { type: 'snapshot' } as const, term: image.term + 1, passedMs: Date.parse(header.savedAt) };
+    if (plan) writeDurably(pathsOf(staging).restorePlan, JSON.stringify(plan));
     return becomeSingleMember({
+      handover: { pause: 'restored', ...handover },
       ...saved,
       config,
       identity,
@@ -72,4 +83,26 @@ export async function restoreSnapshot(
       encrypted: { ...encrypted, ...(clusterKey && { clusterKey }) },
     });
   });
+}
+
+/** The plan of a full restore that has begun in this directory, and not ended. */
+export async function unfinishedPlan<Plan>(dataDir: string): Promise<Plan | undefined> {
+  if (isStaged(dataDir)) await withStaging(dataDir, async () => undefined);
+  const text = readIfExists(pathsOf(dataDir).restorePlan);
+  return text === undefined ? undefined : (JSON.parse(text) as Plan);
+}
+
+export type Inventory = Awaited<ReturnType<typeof readInventory>>;
+
+/** What a full restore plans with. */
+export async function readInventory(file: string, secrets: Secrets) {
+  const { header, result: image } = await readSnapshotFile(readable(bytesOf(file), secrets), (_, chunks) => readImage(chunks));
+  return {
+    header,
+    predecessors: valuesIn<ClusterOrigin>(image, originRecord.key)[0]?.predecessors ?? [],
+    nodes: valuesIn<Node>(image, nodePrefix),
+    pods: valuesIn<Pod>(image, podPrefix),
+    services: valuesIn<Service>(image, '/registry/core/services/'),
+    volumes: valuesIn<PersistentVolume>(image, volumePrefix),
+  };
 }

@@ -25,6 +25,7 @@ import {
 import { stampOf } from '../../../membership/replace/log-damage.ts';
 import { RecoveryError } from '../errors.ts';
 import { forceNewCluster } from '../force-new-cluster.ts';
+import { type Handover, handoverRecords, isFormerBackupRecord } from '../handover.ts';
 import { type Freshness, unverifiedVolumes } from '../restored-volumes.ts';
 import { commitStaging } from './staging.ts';
 
@@ -41,6 +42,8 @@ export interface SingleMember {
   unverifiedVolumes: string[];
   /** The directory with the replaced files. */
   replaced: string | undefined;
+  /** Until `kontiki backup resume`. */
+  backupsPaused?: true;
 }
 
 /** How to treat encrypted values. */
@@ -92,6 +95,7 @@ export async function becomeSingleMember(options: {
   /** A wall time that has certainly passed, for a node whose clock is behind. */
   passedMs?: number;
   encrypted: EncryptedValuesOptions;
+  handover?: Handover;
 }): Promise<SingleMember> {
   const { config, identity, image, term, staging, clock, passedMs = 0, encrypted } = options;
   const { id, privateKey, incarnation, nodeName } = identity;
@@ -109,8 +113,10 @@ export async function becomeSingleMember(options: {
   const nowMs = Math.max(clock.wallMs(), passedMs);
   const refounding = forceNewCluster(image, self, clusterId, nowMs, { discardEncrypted: encrypted.discard, ca });
   const unverified = unverifiedVolumes(image, options.currency);
-  const puts = new Map([...refounding.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);
-  await writeImage(join(staging, 'store'), reviseImage(image, { ...refounding, puts }));
+  const handover = handoverRecords(image, refounding, options.handover ?? {}, nowMs);
+  const drops = (key: string) => refounding.drops(key) || isFormerBackupRecord(key);
+  const puts = new Map([...refounding.puts, ...handover.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);
+  await writeImage(join(staging, 'store'), reviseImage(image, { ...refounding, drops, puts }));
   await writeFreshLog(join(staging, 'raft'), { peer: id, applied: { index: image.index, term: image.term }, term });
   writeDurably(join(staging, 'members.json'), JSON.stringify([{ id, addresses: self.addresses, nodeName }]));
   // Never a founder: if this log is lost later, an empty one must not bootstrap a second cluster under this identity.
@@ -127,5 +133,6 @@ export async function becomeSingleMember(options: {
     nodes,
     unverifiedVolumes: unverified.map(({ name }) => name),
     replaced,
+    ...(handover.origin.pause && { backupsPaused: true }),
   };
 }

@@ -16,7 +16,7 @@ import { RecoveryError } from '../errors.ts';
 /** All of these are replaced, in this order. */
 export const stagedPieces = ['raft', 'store', 'members.json', 'identity.json'] as const;
 /** Replaced only when there is a new one. */
-const optionalPieces = ['cluster.key'] as const;
+const optionalPieces = ['cluster.key', 'restore.json'] as const;
 
 const building = (dataDir: string) => join(dataDir, 'recovery.new');
 const ready = (dataDir: string) => join(dataDir, 'recovery.ready');

@@ -103,7 +103,14 @@ test('recover: this node continues alone with its whole log, above every term an
       const keys = store.list('').records.map(({ key }) => key);
       assert.equal(
         keys.filter((key) => key.startsWith('/kontiki/')),
-        ['/kontiki/authority', '/kontiki/members/id-one', '/kontiki/node-names/one', '/kontiki/settings'],
+        [
+          '/kontiki/authority',
+          '/kontiki/backups/origin',
+          '/kontiki/former-nodes',
+          '/kontiki/members/id-one',
+          '/kontiki/node-names/one',
+          '/kontiki/settings',
+        ],
       );
       assert.equal(
         keys.filter((key) => key.startsWith('/registry/')),

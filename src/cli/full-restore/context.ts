@@ -1,0 +1,29 @@
+/** What the steps of a full restore share. */
+import type { Secrets } from '../../backup/encryption.ts';
+import type { BackupTarget } from '../../backup/target.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import type { Api } from '../client/api-access.ts';
+import type { RestorePlan } from './plan.ts';
+
+export interface Restore {
+  plan: RestorePlan;
+  target: BackupTarget;
+  secrets: Secrets;
+  /** Of the host that runs the command. */
+  config: NodeConfig;
+  /** How long to wait without progress. */
+  timeoutMs: number;
+  progress(line: string): void;
+  signal: AbortSignal;
+}
+
+/** Once all nodes have joined. */
+export interface RunningRestore extends Restore {
+  api: Api;
+  /** By node name: the former node that it replaces. */
+  successors: Readonly<Record<string, string>>;
+}
+
+export const pollMs = 1_000;
+/** Then a volume or an image counts as failed, until the command is run again. */
+export const attemptsMax = 3;

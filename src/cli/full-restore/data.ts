@@ -1,0 +1,89 @@
+/** The steps that a full restore and a rehearsal share once the cluster runs: images, volumes, and the report. */
+import { delay, systemClock } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import { pods } from '../../machinery/resources.ts';
+import type { FormerNodes } from '../../rpc/messages/backup.ts';
+import { callDaemon } from '../client/control-client.ts';
+import { pollMs, type RunningRestore } from './context.ts';
+import { type ImageResult, restoreImages } from './images.ts';
+import { VolumeRestore, type VolumeResult } from './volumes.ts';
+import { readWorkloads, type Workload, whyUnready } from './workloads.ts';
+
+export interface WorkloadResult extends Pick<Workload, 'kind' | 'name' | 'ready' | 'desired'> {
+  /** The time of its oldest restored volume. */
+  dataSavedAt?: string;
+  problem?: string;
+}
+
+export interface RestoreReport {
+  /** No volume or image is missing, and every workload is Ready. */
+  isComplete: boolean;
+  seconds: number;
+  images: ImageResult[];
+  volumes: VolumeResult[];
+  workloads: WorkloadResult[];
+}
+
+const isUp = ({ ready, desired }: Pick<Workload, 'ready' | 'desired'>) => ready >= desired;
+
+export async function untilNodesJoined(controlSocket: string, signal: AbortSignal): Promise<FormerNodes> {
+  for (;;) {
+    const former = await callDaemon(controlSocket, 'POST /restore/nodes', {});
+    if (former.awaited === undefined) return former;
+    await delay(systemClock, pollMs, signal);
+  }
+}
+
+export async function restoreData(restore: RunningRestore): Promise<RestoreReport> {
+  const { api, plan } = restore;
+  const images = await restoreImages(restore);
+  const transfers = new VolumeRestore(restore);
+  const observed = await converge(restore, transfers);
+  const volumes = transfers.results;
+
+  const workloads: WorkloadResult[] = [];
+  for (const { claims, unready, ...workload } of observed) {
+    const [dataSavedAt] = volumes.flatMap(({ claim, savedAt }) => (savedAt && claims.includes(claim) ? savedAt : [])).sort();
+    workloads.push({ ...workload, dataSavedAt, problem: isUp(workload) ? undefined : await whyUnready(api.client, unready) });
+  }
+
+  const isComplete =
+    !hasFailures({ images, volumes }) && volumes.every(({ state }) => state !== 'no-backup') && workloads.every(isUp);
+  return { isComplete, seconds: Math.round((systemClock.wallMs() - plan.startedMs) / 1_000), images, volumes, workloads };
+}
+
+/** Whether the target has data that another attempt could still bring back. */
+export const hasFailures = ({ images, volumes }: Pick<RestoreReport, 'images' | 'volumes'>): boolean =>
+  [...images, ...volumes].some(({ problem }) => problem !== undefined);
+
+/** Runs until all is back, or nothing has advanced for the timeout. */
+async function converge({ api, plan, timeoutMs, progress, signal }: RunningRestore, volumes: VolumeRestore): Promise<Workload[]> {
+  let advancedMs = systemClock.monotonicMs();
+  const isStalled = () => systemClock.monotonicMs() - advancedMs > timeoutMs;
+  // Only a new maximum is progress, or a crashing pod would keep this running.
+  let readyMax = 0;
+  let isSettled = false;
+
+  for (;;) {
+    try {
+      const { items } = await api.client.list(pods);
+      const workloads = await readWorkloads(api.client, items, plan.startedMs);
+      const leftBefore = volumes.left;
+      await volumes.pass(items, isSettled);
+
+      const ready = workloads.reduce((sum, workload) => sum + workload.ready, 0);
+      if (ready > readyMax) progress(`${ready} of ${workloads.reduce((sum, { desired }) => sum + desired, 0)} pods are Ready`);
+      if (ready > readyMax || volumes.left < leftBefore || volumes.isTransferring) advancedMs = systemClock.monotonicMs();
+      readyMax = Math.max(readyMax, ready);
+
+      if (workloads.every(isUp) || isStalled()) {
+        if (volumes.left === 0 || (isSettled && isStalled())) return workloads;
+        isSettled = true;
+      }
+    } catch (error) {
+      if (isStalled()) throw error;
+      progress(`retrying: ${errorMessage(error)}`);
+    }
+    await delay(systemClock, pollMs, signal);
+  }
+}

@@ -1,0 +1,181 @@
+/** `kontiki backup restore --full` and `--rehearse`. The recovery key never leaves this command: see docs/adr/0066-full-restore.md. */
+import { basename, dirname, resolve } from 'node:path';
+import { beginsEncrypted, type Secrets } from '../../backup/encryption.ts';
+import { isBucket } from '../../backup/target.ts';
+import { type Inventory, loadRestore, loadSnapshotFiles } from '../../cluster/backup/cli.ts';
+import { loadReachable } from '../../cluster/membership/cli.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import { loadConfig } from '../../config/linux/load.ts';
+import { chooseNodeIp } from '../../config/linux/node-ip.ts';
+import { linuxHost } from '../../host/linux/index.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { counted } from '../../machinery/words.ts';
+import { peersMax, peersOf } from '../dev/peer-count.ts';
+import { nodesOf } from '../nodes/member-commands.ts';
+import { nodeKeysOf } from '../nodes/node-options.ts';
+import { recoveryKeys, recoveryKeyVariable, unlock } from '../recovery/recovery-key.ts';
+import { aliveLines } from '../recovery/recovery-text.ts';
+import { openBackupTarget, snapshotSource } from '../recovery/snapshot-source.ts';
+import { encryptedValuesOptions } from '../recovery/state-options.ts';
+import { confirmed } from '../terminal/confirmation.ts';
+import { CliError, usageError } from '../terminal/errors.ts';
+import { spanOf } from '../terminal/moment.ts';
+import { print, say, wantsJson } from '../terminal/output.ts';
+import { withProgress } from '../terminal/progress.ts';
+import type { Restore } from './context.ts';
+import type { RestoreReport } from './data.ts';
+import type { RestoreOptions } from './options.ts';
+import { planRestore, type RestorePlan } from './plan.ts';
+import { rehearsalDir, rehearse } from './rehearsal.ts';
+import { fullPlanText, reportText } from './text.ts';
+import { completeRestore } from './this-host.ts';
+
+interface Backup {
+  restore: Restore;
+  inventory: Inventory;
+  /** The backup of the state, on this host. */
+  file: string;
+}
+
+export async function restoreFully(named: string, options: RestoreOptions): Promise<void> {
+  const isJson = wantsJson(options);
+  const command = new FullRestore(options, isJson);
+  try {
+    const report = await command.run(named);
+    if (!report) return say('Nothing was changed.');
+
+    if (isJson) print({ done: true, plan: command.plan, report });
+    else say(reportText(report, command.plan!));
+    if (!report.isComplete) process.exitCode = 1;
+  } catch (error) {
+    if (!isJson) throw error;
+    print({ done: false, plan: command.plan, problem: errorCode(error) ?? 'Unknown', message: errorMessage(error) });
+    process.exitCode = 1;
+  }
+}
+
+/** A resumed command may run in another directory. */
+const absolute = (location: string) => (isBucket(location) ? location.replace(/\/+$/, '') : resolve(location));
+
+class FullRestore {
+  plan: RestorePlan | undefined;
+  readonly #options: RestoreOptions;
+  readonly #isJson: boolean;
+  readonly #config: NodeConfig;
+  readonly #secrets: Secrets;
+  readonly #timeoutMs: number;
+  readonly #nodeCount: number | undefined;
+
+  constructor(options: RestoreOptions, isJson: boolean) {
+    const timeoutMs = spanOf(options.timeout ?? '5m');
+    if (!timeoutMs) throw usageError('--timeout must be a duration, such as 90s or 10m');
+    const parseCount = options.rehearse ? peersOf : nodesOf;
+
+    this.#options = options;
+    this.#isJson = isJson;
+    this.#config = loadConfig(options.config, nodeKeysOf(options));
+    this.#secrets = recoveryKeys(options);
+    this.#timeoutMs = timeoutMs;
+    this.#nodeCount = options.nodes === undefined ? undefined : parseCount(options.nodes);
+  }
+
+  /** Undefined if the user declines. */
+  async run(named: string): Promise<RestoreReport | undefined> {
+    if (named === '-') throw usageError('volumes and images are in the backup target: pass it instead of standard input');
+    if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'a restore starts a cluster: run this as root');
+    if (this.#options.rehearse) return this.#withBackup(named, rehearsalDir(this.#config), (backup) => this.#rehearse(backup));
+
+    const { dataDir } = this.#config;
+    const { checkRestorable, unfinishedPlan } = await loadRestore();
+    const unfinished = await unfinishedPlan<RestorePlan>(dataDir);
+    if (!unfinished) checkRestorable(this.#config);
+    const restore = await (unfinished
+      ? this.#resume(named, unfinished)
+      : this.#withBackup(named, dataDir, (backup) => this.#begin(backup)));
+
+    const keys = nodeKeysOf(this.#options);
+    return restore && completeRestore(restore, { configFile: this.#options.config, keys, awaited: this.#nodeCount });
+  }
+
+  async #resume(named: string, plan: RestorePlan): Promise<Restore> {
+    const isSame = ['latest', basename(plan.source)].includes(named) || [plan.to, plan.source].includes(absolute(named));
+    if (!isSame)
+      throw usageError(`this node is being restored from ${plan.source}: pass that to resume, or start over with kontiki reset`);
+
+    if (plan.isEncrypted) await this.#secrets();
+    this.#show(`Resuming the restore of ${plan.source}`);
+    return this.#contextOf(plan, (await openBackupTarget(plan.to, this.#config)).target);
+  }
+
+  async #begin({ restore, inventory, file }: Backup): Promise<Restore | undefined> {
+    const { plan, config, progress } = restore;
+    const awaitedNodes = this.#nodeCount ?? Math.max(1, plan.nodes.length);
+    await chooseNodeIp(config);
+    const alive = await (await loadReachable()).reachableMembers(linuxHost().network, inventory.header.members);
+    plan.alive = alive.map(({ nodeName }) => nodeName);
+
+    this.#show(
+      `\nThis host becomes node ${config.nodeName} of a new cluster. Workloads start when it has ${counted(awaitedNodes, 'node')}.`,
+      'Nodes get their labels and taints back by name (--node-name). Nodes with new names replace the rest, in alphabetical order.',
+      'The new cluster takes over the backup target. Make sure that the original nodes are powered off; for a drill, use --rehearse.',
+      ...aliveLines(alive),
+    );
+    if (!(await confirmed(this.#options.yes, 'Restore it?', this.#isJson ? false : undefined))) return undefined;
+
+    plan.startedMs = systemClock.wallMs();
+    progress('restoring the cluster state');
+    await this.#restoreState(config, file, { awaitedNodes, plan });
+    return restore;
+  }
+
+  #rehearse({ restore, inventory, file }: Backup): Promise<RestoreReport> {
+    const nodeCount = this.#nodeCount ?? Math.min(peersMax, Math.max(1, restore.plan.nodes.length));
+    this.#show(`\nRehearsing with ${counted(nodeCount, 'isolated node')} in ${rehearsalDir(this.#config)}`);
+
+    const restoreState = (config: NodeConfig) =>
+      this.#restoreState(config, file, { awaitedNodes: nodeCount, pause: 'rehearsal' });
+    return rehearse(restore, { nodeCount, keep: this.#options.keep === true, inventory, restoreState });
+  }
+
+  async #restoreState(config: NodeConfig, file: string, full: { awaitedNodes: number; pause?: 'rehearsal'; plan?: RestorePlan }) {
+    const { restoreSnapshot } = await loadRestore();
+    return restoreSnapshot(config, file, { ...encryptedValuesOptions(this.#options), secrets: this.#secrets }, systemClock, full);
+  }
+
+  /** Shows the plan. The backup of the state is downloaded to `dir`, unless it is a file. */
+  async #withBackup<T>(named: string, dir: string, work: (backup: Backup) => Promise<T>): Promise<T> {
+    const { readInventory, withSnapshotFile } = await loadRestore();
+    const { bytesOf } = await loadSnapshotFiles();
+    const origin = await snapshotSource(named, this.#config);
+    await unlock(origin, this.#secrets, this.#options);
+    const source = absolute(origin.name);
+    const { to, target } = await openBackupTarget(dirname(source), this.#config);
+
+    return withSnapshotFile(dir, origin.read?.() ?? source, async (file) => {
+      const known = { to, source, isEncrypted: await beginsEncrypted(bytesOf(file)), startedMs: systemClock.wallMs(), alive: [] };
+      const inventory = await withProgress(`reading ${source}`, readInventory(file, this.#secrets));
+      const plan = await withProgress('looking for volumes and images', planRestore(target, inventory, known));
+      this.#show(fullPlanText(plan));
+      return work({ restore: await this.#contextOf(plan, target), inventory, file });
+    });
+  }
+
+  async #contextOf(plan: RestorePlan, target: Restore['target']): Promise<Restore> {
+    this.plan = plan;
+    // The daemons that this command starts must not inherit the key.
+    if (process.env[recoveryKeyVariable]) await this.#secrets();
+    delete process.env[recoveryKeyVariable];
+
+    const progress = (line: string) => {
+      const seconds = Math.round((systemClock.wallMs() - plan.startedMs) / 1_000);
+      this.#show(`${String(seconds).padStart(5)} s  ${line}`);
+    };
+    const { signal } = new AbortController();
+    return { plan, target, progress, signal, secrets: this.#secrets, config: this.#config, timeoutMs: this.#timeoutMs };
+  }
+
+  #show(...lines: string[]): void {
+    say(lines.join('\n'), this.#isJson ? process.stderr : process.stdout);
+  }
+}

@@ -1,0 +1,52 @@
+/** Backs up this node's imported images when they change, since no registry has them. */
+import { timeoutSignal } from '../../lib/clock.ts';
+import { errorMessage } from '../../lib/errors.ts';
+import { mutex } from '../../lib/keyed-mutex.ts';
+import { Reconciler } from '../part.ts';
+import type { ImageSource } from './image-archive.ts';
+import type { BackupScheduler, BackupSchedulerOptions } from './node.ts';
+
+interface Options extends Pick<BackupSchedulerOptions, 'nodeName' | 'records' | 'clusterId' | 'clock' | 'logger'> {
+  source: ImageSource;
+  agentSocket: string;
+  scheduler: Pick<BackupScheduler, 'settings' | 'reportImageProblem'>;
+}
+
+const pollMs = 30_000;
+const retryMs = 300_000;
+/** How often the target is checked for missing archives. */
+const recheckMs = 6 * 3_600_000;
+/** The next attempt continues with the images that are still missing. */
+const saveMsMax = 3_600_000;
+
+export function imageBackups({ source, agentSocket, scheduler, nodeName, records, clusterId, clock, logger }: Options) {
+  const serialized = mutex();
+  let last: { input: string; untilMs: number; problem?: string } | undefined;
+
+  async function save(signal: AbortSignal, isRequested: boolean): Promise<void> {
+    const { place, skipImages } = scheduler.settings ?? {};
+    if (!place || skipImages) return scheduler.reportImageProblem(undefined, signal);
+
+    const images = await source.list(agentSocket, timeoutSignal(clock, pollMs, signal));
+    if (images.length === 0 && !last) return;
+    const { key, origin } = await records.read(signal);
+    if (origin?.pause) return;
+
+    const input = JSON.stringify([place, key, images]);
+    if (last?.input !== input || clock.monotonicMs() >= last.untilMs || (isRequested && last.problem)) {
+      const recipient = key?.recipient ?? undefined;
+      const task = { place, agentSocket, nodeName, recipient, clusterId: await clusterId(signal), isUndecided: !key };
+      const problem = await source.save(task, timeoutSignal(clock, saveMsMax, signal)).then(() => undefined, errorMessage);
+      last = { input, problem, untilMs: clock.monotonicMs() + (problem ? retryMs : recheckMs) };
+    }
+    await scheduler.reportImageProblem(last.problem, signal);
+  }
+
+  const failure = (error: unknown) => logger.debug({ error }, 'failed to check the imported images; retrying');
+  const reconcile = (signal: AbortSignal) => serialized(() => save(signal, false));
+  return {
+    task: new Reconciler({ clock, logger, intervalMs: pollMs, reconcile, failure }),
+    /** Never rejects: the backup status shows a failure. */
+    now: (signal: AbortSignal) => serialized(() => save(signal, true)).catch(failure),
+  };
+}

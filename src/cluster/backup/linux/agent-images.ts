@@ -1,0 +1,39 @@
+/** Reads imported images from this node's agent. */
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { requireEncryptionChoice } from '../../../backup/encryption-choice.ts';
+import { openTarget } from '../../../backup/targets/index.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { NodeError } from '../../../lib/node-error.ts';
+import type { ImageTask } from '../image-archive.ts';
+import { type ImportedImage, saveImages } from '../image-archive.ts';
+
+async function ask(socketPath: string, path: string, signal?: AbortSignal): Promise<IncomingMessage> {
+  const [response] = (await once(get({ socketPath, path, signal }), 'response')) as [IncomingMessage];
+  if (response.statusCode === 200) return response;
+
+  const { message } = (await json(response)) as { message: string };
+  throw new NodeError('BackupFailed', message);
+}
+
+/** An image from a registry has a digest, and can be pulled again. */
+export async function importedImages(agentSocket: string, signal: AbortSignal): Promise<ImportedImage[]> {
+  const all = (await json(await ask(agentSocket, '/images', signal))) as (ImportedImage & { digests: string[] })[];
+  return all
+    .filter(({ digests, references }) => digests.length === 0 && references.length > 0)
+    .map(({ id, references, sizeBytes, pinned, addedAtMs }) => ({ id, references, sizeBytes, pinned, addedAtMs }))
+    .sort((a, b) => a.id.localeCompare(b.id));
+}
+
+export async function runImageTask({ place, agentSocket, isUndecided, ...node }: ImageTask): Promise<{ images: number }> {
+  const target = await openTarget(place, systemClock);
+  if (isUndecided) await requireEncryptionChoice(place, target);
+
+  async function* exported(id: string): AsyncGenerator<Uint8Array> {
+    yield* await ask(agentSocket, `/images/export?name=${id}`);
+  }
+  const images = await importedImages(agentSocket, AbortSignal.timeout(60_000));
+  await saveImages(target, { ...node, images }, exported, systemClock.wallMs());
+  return { images: images.length };
+}

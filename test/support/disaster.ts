@@ -1,0 +1,71 @@
+/** Destroys a local cluster, and restores it. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
+import { callDaemon } from '../../src/cli/client/control-client.ts';
+import type { RestoreReport } from '../../src/cli/full-restore/data.ts';
+import { onPeer, stopPeer } from '../../src/cli/lab/peers.ts';
+import { resetNode } from '../../src/cluster/membership/linux/reset.ts';
+import { pathsOf } from '../../src/config/config.ts';
+import { loadConfig } from '../../src/config/linux/load.ts';
+import { silentLogger } from '../../src/lib/logger.ts';
+import { persistentVolumes } from '../../src/machinery/resources.ts';
+import { backedUpMs } from '../../src/machinery/volumes/backups.ts';
+import type { Lab } from './lab.ts';
+
+/** Runs `kontiki` on the first node. */
+export const onFirstNode = (lab: Lab, ...words: string[]) =>
+  lab.on('1', './kontiki', ...words, '--config', lab.state.peers[0]!.configFile);
+
+export async function untilVolumesBackedUp(lab: Lab, sinceMs: number): Promise<void> {
+  const areSaved = async () => {
+    const { items } = await lab.ask((client) => client.list(persistentVolumes));
+    return items.every((volume) => (backedUpMs(volume) ?? 0) >= sinceMs) || undefined;
+  };
+  await lab.eventually('a backup of every volume', areSaved, 600_000);
+}
+
+/** Leaves empty hosts with these node names. */
+export async function destroyNodes(lab: Lab, names: readonly string[]): Promise<void> {
+  const { peers } = lab.state;
+  await Promise.all(peers.map((peer) => stopPeer(peer, 'SIGKILL')));
+
+  for (const [index, { configFile }] of peers.entries()) {
+    const config = loadConfig(configFile);
+    await resetNode(config, 'delete', silentLogger);
+    rmSync(config.noteFile, { force: true });
+    writeFileSync(configFile, readFileSync(configFile, 'utf8').replace(/^nodeName: .*/m, `nodeName: ${names[index]}`));
+  }
+}
+
+/** Starts `kontiki backup restore --full` on the first node. Its progress goes to standard error. */
+export function startRestore(lab: Lab, words: readonly string[], env: NodeJS.ProcessEnv = {}) {
+  const first = lab.state.peers[0]!;
+  const command = ['./kontiki', 'backup', 'restore', ...words, '--full', '--yes', '-o', 'json', '--config', first.configFile];
+  const child = spawn('nsenter', onPeer(lab.state, first, command), {
+    env: { ...process.env, ...env },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  const ended = Promise.all([text(child.stdout), once(child, 'close')]);
+
+  return {
+    async kill(): Promise<void> {
+      child.kill('SIGKILL');
+      await ended;
+    },
+    /** Rejects unless the command succeeds. */
+    async report(): Promise<RestoreReport> {
+      const [output, [code]] = await ended;
+      if (code !== 0) throw new Error(`the restore exited with ${code}: ${output}\n${lab.logs()}`);
+      return JSON.parse(output).report;
+    },
+  };
+}
+
+/** Resolves once the first node's daemon runs. */
+export function joinOffer(lab: Lab) {
+  const { peers } = lab.state;
+  const { controlSocket } = pathsOf(peers[0]!.dataDir);
+  return lab.eventually('a join token', () => callDaemon(controlSocket, 'POST /members/add', { machines: peers.length }));
+}

@@ -1,0 +1,46 @@
+/** Imported images in a backup target. */
+
+import { writeFileSync } from 'node:fs';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { oneChunk } from '../../../../src/backup/chunks.ts';
+import { beginsEncrypted, newRecoveryKey } from '../../../../src/backup/encryption.ts';
+import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
+import { type ImportedImage, imagesAt, pruneImages, saveImages } from '../../../../src/cluster/backup/image-archive.ts';
+import { backupName } from '../../../../src/cluster/backup/names.ts';
+import { withDir } from './recovery/cluster-files.ts';
+
+const clusterId = 'aaaaaaaa';
+const image = (id: string, addedAtMs: number) => ({ id, references: ['web:1'], sizeBytes: 1, pinned: false, addedAtMs });
+
+test('nodes share encrypted archives, which stay while a backup of the state needs them', () =>
+  withDir(async (dir) => {
+    const target = new DirectoryTarget({ dir, onRootDisk: true });
+    const { recipient } = await newRecoveryKey();
+    const uploads: string[] = [];
+    const exported = (id: string) => {
+      uploads.push(id);
+      return oneChunk(Buffer.from(id));
+    };
+    const save = (nodeName: string, nowMs: number, ...images: ImportedImage[]) =>
+      saveImages(target, { clusterId, nodeName, recipient, images }, exported, nowMs);
+    const idsAt = async (atMs: number) => (await imagesAt(target, clusterId, 'one', atMs))?.map(({ id }) => id);
+    const archivesAfterPruning = async (oldestMs: number) => {
+      writeFileSync(`${dir}/${backupName(oldestMs, clusterId)}`, '');
+      await pruneImages(target, clusterId);
+      await target.remove(backupName(oldestMs, clusterId));
+      return (await target.list(`images/${clusterId}`)).length;
+    };
+
+    for (const node of ['one', 'two']) await save(node, 10_000, image('old', 0));
+    await save('one', 30_000, image('new', 20_000));
+    assert.equal(uploads, ['old', 'new']);
+    assert.equal(await Promise.all([15_000, 25_000, 35_000].map(idsAt)), [['old'], ['old', 'new'], ['new']]);
+    assert.ok(await beginsEncrypted(target.read((await imagesAt(target, clusterId, 'one', 0))![0]!.path)));
+
+    await save('two', 50_000);
+    assert.is(await archivesAfterPruning(40_000), 2);
+    assert.is(await archivesAfterPruning(60_000), 1);
+  }));
+
+test.run();
