@@ -11,8 +11,15 @@ bash scripts/install.sh crun strace
 
 [ "$1" != ui ] || bash scripts/install.sh chromium-headless-shell
 
+[ "$1" != volume-backups ] || npm run --silent build
+if [ "$1" = volume-backups ] && ! command -v restic >/dev/null; then
+  restic=$PWD/node_modules/.cache/restic
+  [ -x "$restic/bin/restic" ] || micromamba create --quiet --yes --prefix "$restic" --channel conda-forge restic
+  PATH=$restic/bin:$PATH
+fi
+
 # These do not compare with etcd.
-if [ "$1" = ui ] || [ "$1" = ingress-load ] || [ "$1" = overload ]; then
+if [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = ingress-load ] || [ "$1" = overload ]; then
   exec node_modules/.bin/node --disable-warning=ExperimentalWarning "bench/$1.ts" "${@:2}"
 fi
 

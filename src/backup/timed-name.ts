@@ -11,14 +11,3 @@ export function readTimedName(name: string, kind: string): { savedAt: string; id
   const [, day, hours, minutes, seconds, id, found] = pattern.exec(name) ?? [];
   return id === undefined || found !== kind ? undefined : { savedAt: `${day}T${hours}:${minutes}:${seconds}Z`, id };
 }
-
-/**
- * One writer's backups beyond its latest `keep`; never the last one. A backup dated after `nowMs` means that a clock is or was
- * wrong, and then the names do not show which is newer. So `keep` backups stay on each side of now.
- */
-export function backupsToPrune(names: readonly string[], id: string, kind: string, keep: number, nowMs: number): string[] {
-  const own = names.filter((name) => readTimedName(name, kind)?.id === id).sort();
-  const now = timedName(nowMs, id, kind);
-  const sides = [own.filter((name) => name <= now), own.filter((name) => name > now)];
-  return sides.flatMap((side) => side.slice(0, -Math.max(1, keep)));
-}

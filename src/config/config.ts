@@ -4,6 +4,7 @@ import { normalize, resolve } from 'node:path';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
 import type { ConfiguredDevice } from '../agent/devices/configured-devices.ts';
 import type { RuntimeName } from '../agent/host/types.ts';
+import type { Retention } from '../backup/retention.ts';
 import type { TargetSettings } from '../backup/targets/index.ts';
 import type { Files } from '../host/host.ts';
 import type { Family } from '../lib/addresses.ts';
@@ -101,7 +102,7 @@ export interface NodeConfig {
   scheduler: SchedulerSettings;
   loadBalancer: { addresses: string[] };
   encryption: { resources: string[] };
-  backup: Omit<TargetSettings, 'to'> & { to?: string; every: string; keep: number; skipImages?: boolean };
+  backup: Omit<TargetSettings, 'to'> & Retention & { to?: string; every: string; allVolumes?: boolean; verifyEvery?: string; skipImages?: boolean };
   alerts: { receivers: ReceiverConfig[]; heartbeat: HeartbeatConfig };
   manifestsPath: string;
   manifests: ManifestsConfig;

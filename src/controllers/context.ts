@@ -66,6 +66,8 @@ export interface ControllerOptions {
   readonly balancerAddresses?: readonly string[];
   /** The cluster setting `volumes.trashRetention`; its default if omitted. */
   readonly trashRetention?: string | undefined;
+  /** The cluster setting `backup.allVolumes`. */
+  readonly backsUpAllVolumes?: boolean | undefined;
   /** The cluster setting `fencing.enabled`. Default: true. */
   readonly isFencingEnabled?: boolean | undefined;
   /** Signs CertificateSigningRequests. If omitted, none are approved or signed. */

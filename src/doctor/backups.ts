@@ -1,5 +1,6 @@
 /** Checks that the configured backup target works and that backups are being made. */
 
+import { whyNoTracking } from '../agent/volumes/capture/write-tracker.ts';
 import { openTarget, TargetError } from '../backup/targets/index.ts';
 import { isKeyMissing } from '../cluster/backup/plan.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
@@ -8,7 +9,7 @@ import type { NodeConfig } from '../config/config.ts';
 import { linuxFiles } from '../host/linux/index.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { BackupStatus } from '../rpc/messages/backup.ts';
-import { type Finding, good, problem, warning } from './finding.ts';
+import { type Finding, good, hint, problem, warning } from './finding.ts';
 
 const about = 'backups';
 
@@ -29,9 +30,20 @@ export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]
   }
 }
 
+export async function examineWriteTracking(): Promise<Finding[]> {
+  // Only root can find out.
+  if (process.getuid?.() !== 0) return [];
+  const why = await whyNoTracking();
+  if (why === undefined) return [good('volume backups', 'changed blocks are tracked, so backups pause writes only briefly')];
+
+  const effect = 'without reflinks, a backup or snapshot pauses writes while it reads all used data of the volume';
+  const fix = 'use Linux 5.15 or newer with tracefs, or put dataDir on XFS or btrfs';
+  return [hint('volume backups', `changed blocks cannot be tracked (${why.split('\n').at(-1)}): ${effect}`, fix)];
+}
+
 /** `status` is the daemon's cluster-wide view. */
 export function examineBackups(status: BackupStatus): Finding[] {
-  const { isOverdue, last, overdueVolumes = [] } = status;
+  const { isOverdue, last, overdueVolumes = [], damagedVolumes = [] } = status;
   const fix = 'see kontiki status for details; to back up now: kontiki backup create';
   const latest = last ? `the last one was taken by ${last.nodeName}` : 'none has been taken yet';
   const claims = overdueVolumes.slice(0, 3).map(({ claim }) => claim);
@@ -41,6 +53,7 @@ export function examineBackups(status: BackupStatus): Finding[] {
     ...(isKeyMissing(status)
       ? [warning(about, 'backups are not encrypted', 'enable encryption: kontiki backup key create')]
       : []),
+    ...damagedVolumes.map(({ claim }) => warning(about, `backups of volume ${claim} are damaged`, 'run kontiki backup verify')),
     ...(claims.length > 0
       ? [warning(about, `volume backups of ${claims.join(', ')}${more} are overdue`, 'see kontiki status for the cause')]
       : []),

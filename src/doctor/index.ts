@@ -9,7 +9,7 @@ import { readIdentity } from '../data-dir/identity.ts';
 import { runningDaemon } from '../data-dir/linux/lock.ts';
 import { linuxFiles, linuxHost } from '../host/linux/index.ts';
 import { NodeError } from '../lib/node-error.ts';
-import { examineBackupTarget } from './backups.ts';
+import { examineBackupTarget, examineWriteTracking } from './backups.ts';
 import { examineContainerRuntime } from './container-runtime.ts';
 import { examineDevices } from './devices.ts';
 import { examineExposure } from './exposure.ts';
@@ -42,6 +42,7 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
     ...(await examinePodNetwork(config.agent)),
     ...(await examineKubeletPort(config)),
     ...(await examineBackupTarget(config)),
+    ...(await examineWriteTracking()),
     ...examineRegistries(config.agent),
     ...examineDevices(config.agent.devices),
     ...examineAppArmor(),

@@ -6,7 +6,7 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/ki
 import { compareQuantities } from '../../machinery/quantity.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { isReason } from '../../machinery/status.ts';
-import { backupSeries } from '../../machinery/volumes/backups.ts';
+import { backupSalt, backupSeries, backupUid } from '../../machinery/volumes/backups.ts';
 import { boundByController } from '../../machinery/volumes/binding.ts';
 import type { DeletedVolumes, TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import {
@@ -189,9 +189,11 @@ async function lastVersion(
 function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, node: string, trashed: string): PersistentVolume {
   const { name, labels, annotations: former = {} } = last.metadata;
   const record = replicaRecordOf(last);
-  const isKept = (key: string) => key === backupSeries || (!key.startsWith('kontiki.io/') && key !== boundByController);
+  const isKept = (key: string) =>
+    key === backupSeries || key === backupSalt || (!key.startsWith('kontiki.io/') && key !== boundByController);
   const annotations = {
     ...Object.fromEntries(Object.entries(former).filter(([key]) => isKept(key))),
+    ...(last.metadata.uid && { [backupUid]: former[backupUid] ?? last.metadata.uid }),
     [fromTrash]: trashed,
     [originalUid]: identityOf(last),
     // An agent that was rolled back to a release without the trash would make an empty volume otherwise.

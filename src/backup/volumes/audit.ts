@@ -19,6 +19,8 @@ export class Audit {
   readonly files = new Map<string, boolean>();
   /** False when a manifest or index page was unreadable, so that more files may be needed. */
   isComplete = true;
+  /** True when blocks could be checked only for their existence. */
+  needsKey = false;
   readonly #target: BackupTarget;
   readonly #options: AuditOptions;
   /** Whether each index page is intact with all its packs. */
@@ -84,7 +86,9 @@ export class Audit {
 
   async #checkBlocks(dir: string, list: BlockList): Promise<boolean> {
     const { secrets } = this.#options;
-    const digests = list.encrypted && !secrets ? [] : (await decryptManifest(list, secrets ?? noSecrets)).blocks;
+    const isLocked = list.encrypted !== undefined && !secrets;
+    this.needsKey ||= isLocked;
+    const digests = isLocked ? [] : (await decryptManifest(list, secrets ?? noSecrets)).blocks;
 
     let isIntact = true;
     for (const [index, name] of list.blocks.entries()) {

@@ -14,8 +14,10 @@ export interface SeriesOptions extends ClaimName {
   ids: readonly [string, ...string[]];
   /** If unset, the backup is not encrypted. */
   encryption?: Encryption;
-  /** Reads all stored data. Otherwise only the sizes of packs are checked. */
+  /** Reads all stored data. Otherwise only the sizes of packs are checked, and a sample. */
   verifies: boolean;
+  /** The average size of that random sample. */
+  sampleBytes?: number;
   /** The names of the backups in which an earlier verification has found damage. */
   knownDamaged: readonly string[];
 }
@@ -38,14 +40,15 @@ export class Series {
   readonly #knownDamaged: readonly string[];
   /** Only blobs that existed at the start are removed. Later ones may be those of the volume's next node. */
   readonly #removable = new Set<string>();
+  #blobBytes = 0;
   #name = '';
 
   constructor(target: BackupTarget, options: SeriesOptions) {
-    const { ids, encryption, verifies, knownDamaged } = options;
+    const { ids, encryption, verifies, sampleBytes = 0, knownDamaged } = options;
     this.#target = target;
     this.#options = options;
     this.#dir = claimDir(options);
-    this.#audit = new Audit(target, { reads: () => verifies });
+    this.#audit = new Audit(target, { reads: () => verifies || Math.random() * this.#blobBytes < sampleBytes });
     this.#knownDamaged = verifies ? [] : knownDamaged;
     const isIntact = (path: string) => this.#audit.files.get(path) === true;
     this.writer = new BackupWriter({ target, dir: `${this.#dir}/${ids[0]}`, encryption, isIntact });
@@ -56,7 +59,11 @@ export class Series {
     const { ids } = this.#options;
     for (const dir of ids.map((id) => `${this.#dir}/${id}`)) {
       await this.#target.tidy(dir, (name) => blobName.test(name));
-      for (const { name } of await this.#target.list(dir)) if (blobName.test(name)) this.#removable.add(`${dir}/${name}`);
+      for (const { name, bytes } of await this.#target.list(dir)) {
+        if (!blobName.test(name)) continue;
+        this.#removable.add(`${dir}/${name}`);
+        this.#blobBytes += bytes;
+      }
     }
 
     const backups = await this.#list();

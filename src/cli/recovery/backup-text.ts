@@ -11,7 +11,21 @@ const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 16).replac
 
 export function backupLines(status: BackupStatus): string[] {
   if (status.isPaused) return ['backups: PAUSED since the restore; if this cluster replaces the original: kontiki backup resume'];
-  return [...stateLines(status), ...volumeLines(status.overdueVolumes ?? [])];
+  return [...stateLines(status), ...volumeLines(status.overdueVolumes ?? []), ...coverageLines(status)];
+}
+
+function coverageLines({ volumesWithoutBackup = [], damagedVolumes = [] }: BackupStatus): string[] {
+  const named = (claims: readonly string[]) =>
+    claims.slice(0, volumesShown).join(', ') + (claims.length > volumesShown ? ` and ${claims.length - volumesShown} more` : '');
+
+  const lines: string[] = [];
+  if (volumesWithoutBackup.length > 0)
+    lines.push(
+      `PVCs without a scheduled backup: ${named(volumesWithoutBackup)}; backup.allVolumes covers local and replicated ones`,
+    );
+  if (damagedVolumes.length > 0)
+    lines.push(`DAMAGED volume backups: ${named(damagedVolumes.map(({ claim }) => claim))}; run kontiki backup verify`);
+  return lines;
 }
 
 function volumeLines(overdue: readonly OverdueVolume[]): string[] {

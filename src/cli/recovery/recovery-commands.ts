@@ -15,7 +15,7 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/output.ts';
-import { type AccessOptions, selectsIdentity, withAccess } from '../client/api-access.ts';
+import { type AccessOptions, selectsIdentity, withAccess, withNamespace } from '../client/api-access.ts';
 import { callCluster, streamFromCluster } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { confirmed } from '../terminal/confirmation.ts';
@@ -36,6 +36,8 @@ interface SnapshotOptions extends RecoveryKeyOptions {
 }
 
 interface SaveOptions extends AccessOptions {
+  volumes?: true;
+  pvc?: string[];
   output?: string;
 }
 
@@ -68,14 +70,17 @@ export function addRecoveryCommands(program: Command): { restore: Command } {
   const backup = program.command('backup').description('back up and restore the whole cluster state');
   const command = (usage: string, description: string) => backup.command(usage).description(description);
   const saving =
-    'back up the state of the running cluster. Writes to FILE (- is standard output), or else to the backup target (backup.to). Without a recovery key the backup is not encrypted: keep it safe. For the data of a PVC, see "volume backup create"';
-  withOutput(withAccess(command('create [file]', saving))).action((file: string | undefined, options: SaveOptions) =>
-    file === undefined ? saveBackup(options) : save(file, options),
-  );
+    'back up the state of the running cluster. Writes to FILE (- is standard output), or else to the backup target (backup.to). Without a recovery key the backup is not encrypted: keep it safe. For the data of PVCs, add --volumes';
+  withOutput(withAccess(withNamespace(command('create [file]', saving), 'PVC')))
+    .option('--volumes', 'first back up all PVCs that have scheduled backups, to the backup target')
+    .option('--pvc <names...>', 'back up only these PVCs to the backup target, and not the state')
+    .action(create);
   const listing = 'list cluster backups. TARGET is a directory or s3://BUCKET/PREFIX; the default is backup.to';
   withOutput(withConfig(command('list [target]', listing))).action(list);
-  const verifying = 'verify a cluster backup and show its contents. Needs no cluster; - is standard input';
-  withRecoveryKey(withOutput(withConfig(command('verify <file>', verifying))))
+  const verifying =
+    'verify a cluster backup, or all volume backups. With FILE it shows the contents of that cluster backup; - is standard input. Without FILE it reads all volume backups in the backup target. Needs no cluster';
+  withRecoveryKey(withOutput(withConfig(command('verify [file]', verifying))))
+    .option('--volumes', 'verify the volume backups in FILE, a directory or s3://BUCKET/PREFIX')
     .addHelpText('after', sourceHelp)
     .action(verify);
   const restoring = `restore the whole cluster from a backup. Bootstraps a new cluster on this node; the other nodes join it afterwards. Without --full, only the state is restored. - is standard input. ${otherRestores('backup restore')}`;
@@ -96,6 +101,15 @@ export function addRecoveryCommands(program: Command): { restore: Command } {
     .option('--yes', 'do not ask')
     .action(recoverHere);
   return { restore };
+}
+
+async function create(file: string | undefined, options: SaveOptions): Promise<void> {
+  const { volumes, pvc } = options;
+  if (pvc && (volumes || file !== undefined))
+    throw usageError('--pvc takes neither --volumes nor a file; for a file: kontiki volume backup create PVC FILE');
+
+  if (volumes || pvc) await (await import('./volume-backup-request.ts')).backUpVolumes(pvc, options);
+  if (!pvc) await (file === undefined ? saveBackup(options) : save(file, options));
 }
 
 async function save(file: string, options: SaveOptions): Promise<void> {
@@ -137,7 +151,10 @@ async function list(location: string | undefined, { config, ...output }: Snapsho
   stdout.write(backupTable(listed));
 }
 
-async function verify(named: string, options: SnapshotOptions): Promise<void> {
+async function verify(named: string | undefined, options: SnapshotOptions & { volumes?: true }): Promise<void> {
+  if (named === undefined || options.volumes)
+    return (await import('./volume-backup-verify.ts')).verifyVolumeBackups(named, options);
+
   const isJson = wantsJson(options);
   const secrets = recoveryKeys(options);
   const { verifySnapshot, verifySnapshotFile } = await loadSnapshotFiles();

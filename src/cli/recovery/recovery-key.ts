@@ -22,6 +22,9 @@ export const withRecoveryKey = (command: Command): Command =>
     `file with the recovery key of an encrypted backup; or set ${recoveryKeyVariable} to the key itself`,
   );
 
+export const hasRecoveryKey = ({ recoveryKey }: RecoveryKeyOptions): boolean =>
+  recoveryKey !== undefined || !!process.env[recoveryKeyVariable];
+
 /** Prompts at most once, and only for encrypted data. CliError 'RecoveryKeyMissing' when no prompt is possible. */
 export function recoveryKeys({ recoveryKey }: RecoveryKeyOptions): Secrets {
   let found: Promise<readonly string[]> | undefined;
@@ -58,9 +61,9 @@ function textOf(file: string): string {
 }
 
 /** Gets the key before any slow work. A pipe can be read only once, so its key is requested later. */
-export async function unlock({ name, read }: SnapshotSource, secrets: Secrets, { recoveryKey }: RecoveryKeyOptions) {
+export async function unlock({ name, read }: SnapshotSource, secrets: Secrets, options: RecoveryKeyOptions) {
   if (!read && !statSync(name, { throwIfNoEntry: false })?.isFile()) return;
   if (await beginsEncrypted(read ? read() : (await loadSnapshotFiles()).bytesOf(name))) await secrets();
-  else if (recoveryKey !== undefined || process.env[recoveryKeyVariable])
+  else if (hasRecoveryKey(options))
     process.stderr.write(`NOTE: ${name} is not encrypted: anyone with write access to its location could have created it\n`);
 }

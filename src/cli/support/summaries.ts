@@ -18,7 +18,7 @@ const plainSettings = new Set(
   agent.cpuManager agent.capacity.cpu agent.capacity.memory agent.allowedUnsafeSysctls agent.clusterDns agent.resolvConf
   agent.ingress.proxyProtocolFrom agent.podRoutes agent.network agent.cni.confDir agent.cni.binDirs agent.staticPodPath
   agent.lxcfs.mode agent.lxcfs.path loadBalancer.addresses encryption.resources backup.to backup.every backup.s3.endpoint
-  backup.s3.region backup.s3.addressing backup.s3.caFile manifestsPath manifests.directory.prune history.keep
+  backup.s3.region backup.s3.addressing backup.s3.caFile backup.verifyEvery manifestsPath manifests.directory.prune history.keep
   admission.composePermissions admission.sharedHosts
   volumes.trashRetention fencing.enabled audit.policyFile audit.file log.level log.format`.split(/\s+/),
 );

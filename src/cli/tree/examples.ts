@@ -83,9 +83,14 @@ export const examples: Record<string, readonly string[]> = {
     'kontiki restore pvc data',
     'kontiki restore namespace/shop --at "yesterday 14:00" --dry-run',
   ],
-  'backup create': ['kontiki backup create', 'kontiki backup create cluster.snapshot'],
+  'backup create': [
+    'kontiki backup create',
+    'kontiki backup create cluster.snapshot',
+    'kontiki backup create --volumes',
+    'kontiki backup create --pvc data wal -n shop',
+  ],
   'backup list': ['kontiki backup list', 'kontiki backup list s3://backups/kontiki'],
-  'backup verify': ['kontiki backup verify latest'],
+  'backup verify': ['kontiki backup verify latest', 'kontiki backup verify'],
   'backup resume': ['kontiki backup resume'],
   'backup restore': [
     'kontiki backup restore /mnt/nas/kontiki --full --recovery-key recovery.key',

@@ -1,12 +1,10 @@
 /** Shared by the volume commands. */
 
-import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { persistentVolumeClaims, persistentVolumes, podDisruptionBudgets, pods } from '../../machinery/resources.ts';
-import { isReason } from '../../machinery/status.ts';
-import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { podDisruptionBudgets, pods } from '../../machinery/resources.ts';
 import type { AccessOptions, Api } from '../client/api-access.ts';
-import { commandFailed } from '../terminal/errors.ts';
 import { holderOf } from './volume-holders.ts';
+
+export { found, volumeOf } from '../client/claim-volume.ts';
 
 export interface VolumeOptions extends AccessOptions {
   output?: string;
@@ -14,25 +12,6 @@ export interface VolumeOptions extends AccessOptions {
 
 export const pollIntervalMs = 250;
 export const contentPath = (node: string | undefined, volume: string) => `/api/v1/nodes/${node}/proxy/volumes/${volume}/backup`;
-
-/** CliError when it does not exist. */
-export async function found<T>(call: Promise<T>, otherwise: string): Promise<T> {
-  try {
-    return await call;
-  } catch (error) {
-    if (!isReason(error, 'NotFound')) throw error;
-    throw commandFailed(otherwise, error);
-  }
-}
-
-/** CliError when the PVC has no volume of this type. */
-export async function volumeOf({ client, namespace }: Api, name: string): Promise<PersistentVolume> {
-  const absent = `PVC ${name} not found in namespace ${namespace}: kubectl get pvc -A lists all`;
-  const claim = await found(client.get(persistentVolumeClaims, name, { namespace }), absent);
-  const volume = claim.spec?.volumeName ? await client.get(persistentVolumes, claim.spec.volumeName) : undefined;
-  if (volume && claim.status?.phase === 'Bound' && localVolumeOf(volume)) return volume;
-  throw commandFailed(`PVC ${name} is not bound to a local or replicated volume: kontiki volume list shows those that are`);
-}
 
 /** Why the PVC's pods cannot be stopped now; undefined when they can. */
 export async function waitText({ client, namespace }: Api, claim: string): Promise<string | undefined> {

@@ -36,7 +36,7 @@ import {
   wrongClocks,
 } from './rules.ts';
 import { slowDisks, slowNetwork } from './slow-network.ts';
-import { degradedVolumes, type MirroredVolume, unresolvedReplicas } from './volume-rules.ts';
+import { damagedBackups, degradedVolumes, type MirroredVolume, unresolvedReplicas } from './volume-rules.ts';
 
 export interface FactsOptions {
   store: StoreReader;
@@ -98,7 +98,7 @@ export class Facts {
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
       ...failingManifests(manifests()),
       'helm-charts': failingHelmCharts(failedHelmCharts(store)),
-      backups: [...lateBackups(backups), ...unencryptedBackups(backups)],
+      backups: [...lateBackups(backups), ...damagedBackups(backups.damagedVolumes), ...unencryptedBackups(backups)],
     };
   }
 

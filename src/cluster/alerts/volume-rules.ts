@@ -1,9 +1,10 @@
-/** Alerts about replicated volumes. Pure. */
+/** Alerts about replicated volumes and volume backups. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { ReplicaRecord } from '../../machinery/volumes/replica-record.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
 import type { Problem } from '../../rpc/messages/alerts.ts';
+import type { DamagedVolume } from '../../rpc/messages/backup.ts';
 
 /** By then a replica has resynced after a short outage of its node. */
 const resyncMs = 5 * 60_000;
@@ -47,4 +48,15 @@ export function unresolvedReplicas(volumes: readonly MirroredVolume[]): Problem[
     const differing = differingReplicas(volume);
     return differing.length > 0 ? alert('ReplicasDiffer', `${replicas(differing)} differ`) : [];
   });
+}
+
+export function damagedBackups(volumes: readonly DamagedVolume[] = []): Problem[] {
+  return volumes.map(({ claim, backups }) => ({
+    id: `backups/damaged/${claim}`,
+    name: 'BackupDamaged',
+    about: `volume ${claim}`,
+    cause: `the backups of volume ${claim} had damaged data; ${backups.length > 0 ? `${backups.length} of them cannot be restored` : 'it was uploaded again'}`,
+    cure: "check the backup target's disk, then run kontiki backup verify, and delete the backups that it names",
+    afterMs: 0,
+  }));
 }

@@ -68,11 +68,14 @@ export function backupPart(
     'POST /snapshot': ({ encrypted }) => snapshots.open({ mustBeEncrypted: encrypted === true }),
     'GET /backup-settings': async () => {
       refuseIfPaused({ origin: originRecord.get(state.local) });
-      return { settings: backupSettings(shared.now) };
+      const own = backupSettings(shared.now);
+      return { settings: own && { ...own, clusterId: settings.clusterId } };
     },
     'GET /cluster/backups': report,
     'POST /cluster/backup-settings': async ({ nodeName }) =>
-      shared.backup && nodeName && (await savesVolumes(client, nodeName)) ? { backup: shared.backup } : {},
+      shared.backup && nodeName && (await savesVolumes(client, nodeName, shared.backup.allVolumes))
+        ? { backup: shared.backup }
+        : {},
   } satisfies Partial<Handlers>;
   return { handlers };
 }

@@ -1,5 +1,7 @@
 /** The names of cluster state backups. Pure. */
-import { backupsToPrune, readTimedName, timedName } from '../../backup/timed-name.ts';
+
+import { expiredBackups, type Retention } from '../../backup/retention.ts';
+import { readTimedName, timedName } from '../../backup/timed-name.ts';
 
 const kind = 'snapshot';
 export const shortId = (clusterId: string) => clusterId.slice(0, 8);
@@ -11,5 +13,8 @@ export const backupOf = (name: string) => readTimedName(name, kind);
 
 export const isOfCluster = (clusterId: string) => (name: string) => backupOf(name)?.id === shortId(clusterId);
 
-export const oldBackups = (names: readonly string[], clusterId: string, keep: number, nowMs: number) =>
-  backupsToPrune(names, shortId(clusterId), kind, keep, nowMs);
+export function oldBackups(names: readonly string[], clusterId: string, retention: Retention, nowMs: number): string[] {
+  const own = names.filter(isOfCluster(clusterId)).sort();
+  const backups = own.map((name) => ({ name, savedAt: backupOf(name)!.savedAt }));
+  return expiredBackups(backups, retention, nowMs).map(({ name }) => name);
+}

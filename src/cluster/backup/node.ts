@@ -176,7 +176,7 @@ export class BackupScheduler {
 
   async #make(settings: BackupSettings, signal: AbortSignal, confirm: () => Promise<void>): Promise<LastBackup> {
     const { clock, logger, run } = this.#options;
-    const { place, keep } = settings;
+    const { place, keep, calendar } = settings;
     const limited = timeoutSignal(clock, saveMsMax, signal);
     let saved: LastBackup | undefined;
     try {
@@ -194,7 +194,7 @@ export class BackupScheduler {
       // Prune even after a failure: the disk may be full, and `keep` lower than before. Only the confirmed lease holder may remove
       // anything.
       const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger } as const;
-      const removeOld = () => run({ place, clusterId, keep }, undefined, limited);
+      const removeOld = () => run({ place, clusterId, keep, calendar }, undefined, limited);
       await steps.attempt(confirm().then(() => destroy(`backups in ${place.to} beyond the latest ${keep}`, removal, removeOld)));
       steps.end();
       await this.#reportProblem(undefined, signal);

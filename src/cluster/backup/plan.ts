@@ -1,8 +1,9 @@
 /** Computes when the next backup is due, and since when one is overdue. Pure; all times are wall times in milliseconds. */
 import { isInFuture, periodLeftMs } from '../../lib/stored-time.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
-import { backedUpMs, wantsBackup } from '../../machinery/volumes/backups.ts';
+import { backedUpMs, damagedBackupsOf, wantsBackup } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
+import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
 import type { BackupNode, BackupState, BackupStatus, LastBackup, OverdueVolume } from '../../rpc/messages/backup.ts';
 
 const timeoutMsMax = 3_600_000;
@@ -45,4 +46,18 @@ export function overdueVolumes(
     const overdue: OverdueVolume = { claim: `${namespace}/${name}`, nodeName, isUnconfigured: everyMs === undefined };
     return [savedMs === undefined ? overdue : { ...overdue, savedMs }];
   });
+}
+
+export function volumeCoverage(
+  volumes: readonly PersistentVolume[],
+): Pick<BackupStatus, 'volumesWithoutBackup' | 'damagedVolumes'> {
+  const claimOf = ({ spec }: PersistentVolume) => `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`;
+  const bound = volumes.filter((volume) => volume.status?.phase === 'Bound' && !isSnapshot(volume));
+
+  const withoutBackup = bound.filter((volume) => !wantsBackup(volume) || backedUpMs(volume) === undefined);
+  const damagedVolumes = bound.flatMap((volume) => {
+    const backups = damagedBackupsOf(volume);
+    return backups ? [{ claim: claimOf(volume), backups }] : [];
+  });
+  return { volumesWithoutBackup: withoutBackup.map(claimOf).sort(), damagedVolumes };
 }

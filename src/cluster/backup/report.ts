@@ -7,7 +7,7 @@ import { clusterSettings, persistentVolumes } from '../../machinery/resources.ts
 import { checkSettings } from '../../machinery/settings/cluster-settings.ts';
 import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { backupStatus, overdueVolumes } from './plan.ts';
+import { backupStatus, overdueVolumes, volumeCoverage } from './plan.ts';
 import { backupStateIn } from './record.ts';
 import { backupSettings } from './settings.ts';
 
@@ -19,5 +19,5 @@ export async function backupReport(store: StoreReader, client: Client, clock: Cl
   const { backup } = checkSettings(settings.items[0]?.spec ?? {}).value as Pick<NodeConfig, 'backup'>;
   const nowMs = clock.wallMs();
   const overdue = overdueVolumes(items, backupState.makers, nowMs, backupSettings({ backup })?.everyMs);
-  return { ...backupStatus(backupState, nowMs), overdueVolumes: overdue };
+  return { ...backupStatus(backupState, nowMs), overdueVolumes: overdue, ...volumeCoverage(items) };
 }

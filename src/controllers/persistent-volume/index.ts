@@ -196,7 +196,8 @@ export function persistentVolumeController(context: ControllerContext): Controll
     const claim = await claimOf(volume, signal);
     const storageClass = classes.get(undefined, storageClassOf(volume));
     const annotations =
-      (claim && backupChange(volume, claim)) ?? retentionChange(volume, claim, storageClass, context.options.trashRetention);
+      (claim && backupChange(volume, claim, context.options.backsUpAllVolumes)) ??
+      retentionChange(volume, claim, storageClass, context.options.trashRetention);
     if (annotations) {
       const { name, resourceVersion } = volume.metadata;
       await client.patch(r.persistentVolumes, name, 'merge', { metadata: { resourceVersion, annotations } }, { signal });

@@ -5,7 +5,7 @@ import { claimReference, modeOf, provisionedBy } from '../../machinery/volumes/b
 import { localFinalizer, localProvisioner, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
 import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
 import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../machinery/volumes/replica-record.ts';
-import { copyOf, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
+import { cloneAnnotations, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import { trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 import { ownRetention } from './trash-retention.ts';
 
@@ -61,7 +61,7 @@ export function localVolumeFor(
   const annotations = {
     ...(retention === undefined ? {} : { [trashRetentionAnnotation]: retention }),
     [provisionedBy]: localProvisioner,
-    ...(original ? { [copyOf]: original.metadata.name } : {}),
+    ...(original ? cloneAnnotations(original) : {}),
     ...(wanted > 1 ? { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, wanted)) } : {}),
   };
   return { metadata: { name, annotations, finalizers: [localFinalizer] }, spec };

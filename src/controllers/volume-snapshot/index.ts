@@ -45,7 +45,9 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const [namespace = '', name = ''] = key.split('/');
     const snapshot = kinds.get(s.volumeSnapshots, namespace, name);
-    if (!snapshot || !kinds.known) return;
+    if (!kinds.known) return;
+    await markRetained(key, snapshot, signal);
+    if (!snapshot) return;
     // The watch delivers the new class.
     if (await provideClass(signal)) return;
     const planWith = (contents: readonly s.VolumeSnapshotContent[]) =>
@@ -62,6 +64,19 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
       plan = planWith(content ? [content] : []);
     }
     await take(snapshot, plan, signal);
+  }
+
+  /** PVCs name their source, so only the volume of the snapshot that has the name now may answer to it. */
+  async function markRetained(key: string, snapshot: s.VolumeSnapshot | undefined, signal: AbortSignal): Promise<void> {
+    for (const { metadata, spec } of volumes.list().filter(s.isSnapshot)) {
+      const { namespace, name, uid } = spec?.claimRef ?? {};
+      const mark = uid === snapshot?.metadata.uid ? undefined : 'true';
+      if (`${namespace}/${name}` !== key || metadata.deletionTimestamp || metadata.annotations?.[s.snapshotDeleted] === mark)
+        continue;
+
+      const patch = { metadata: { annotations: { [s.snapshotDeleted]: mark ?? null } } };
+      await ifFound(client.patch(r.persistentVolumes, metadata.name, 'merge', patch, { signal }));
+    }
   }
 
   /** Creates a class, so that users need not name one. A no-op if a class has the driver's own name, or is its default. */

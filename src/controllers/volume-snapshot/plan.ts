@@ -12,7 +12,12 @@ import {
   localVolumeOf,
   onNode,
 } from '../../machinery/volumes/local.ts';
-import { copyOf, type VolumeSnapshot, type VolumeSnapshotContent, volumeSnapshots } from '../../machinery/volumes/snapshots.ts';
+import {
+  cloneAnnotations,
+  type VolumeSnapshot,
+  type VolumeSnapshotContent,
+  volumeSnapshots,
+} from '../../machinery/volumes/snapshots.ts';
 import { boundFinalizer, driverOf, isDefault, isNeeded, isOf, type Known, type Source, sourceOf } from './source.ts';
 
 export type Plan =
@@ -47,6 +52,10 @@ export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
   const source = sourceOf(snapshot, known);
   if ('message' in source) return { step: 'refuse', message: source.message };
   if (driverOf(source.snapshotClass) !== localDriver) return { step: 'none' };
+  // A second attempt would present other data as this snapshot.
+  if (!volume && (content?.status?.readyToUse || snapshot.status?.creationTime)) return { step: 'refuse', message: dataGone };
+  if (content && content.spec.source.volumeHandle !== localVolumeOf(source.original)?.handle)
+    return { step: 'refuse', message: sourceReplaced };
   return isProtected ? { step: 'take', ...source } : { step: 'protect' };
 }
 
@@ -60,6 +69,8 @@ function isDeletedByClass({ spec: { volumeSnapshotClassName: name } }: VolumeSna
 
 export const contentNameOf = ({ metadata }: VolumeSnapshot): string => `snapcontent-${metadata.uid}`;
 
+const dataGone = 'the PersistentVolume with the data of this snapshot was deleted';
+const sourceReplaced = 'its PVC was replaced before the snapshot was taken';
 const onlyOfClaims = 'this driver can only snapshot PVCs: set persistentVolumeClaimName';
 
 /** The snapshot's content, and the volume that holds its data. */
@@ -72,7 +83,7 @@ export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }
   const volume = {
     metadata: {
       name: held,
-      annotations: { [provisionedBy]: localProvisioner, [copyOf]: original.metadata.name },
+      annotations: { [provisionedBy]: localProvisioner, ...cloneAnnotations(original) },
       finalizers: [localFinalizer],
     },
     spec: {

@@ -50,7 +50,10 @@ export function sourceOf({ spec }: VolumeSnapshot, { classes, claims, volumes }:
   const { volumeSnapshotClassName: name, source } = spec;
   const claimName = source.persistentVolumeClaimName;
   const claim = claims.find(({ metadata }) => metadata.name === claimName);
-  const original = volumes.find(({ metadata }) => metadata.name === claim?.spec?.volumeName);
+  // A PVC may name a volume that belongs to another one.
+  const original = volumes.find(
+    (volume) => volume.metadata.name === claim?.spec?.volumeName && volume.spec?.claimRef?.uid === claim.metadata.uid,
+  );
   const named = name ? classes.find(({ metadata }) => metadata.name === name) : undefined;
   if (name && !named) return { message: `VolumeSnapshotClass "${name}" not found` };
   if (!claim || !original) {

@@ -105,7 +105,8 @@ export function workerRoutes({
       refuseIfPaused(await remoteBackupRecords(relay).read(signal));
       const known = workerReport(config, shared()).now;
       const received = known.backup ? known : await relay.call('POST /cluster/backup-settings', undefined, signal);
-      return { settings: received.backup && backupSettings({ backup: received.backup }) };
+      const own = received.backup && backupSettings({ backup: received.backup });
+      return { settings: own && { ...own, clusterId: (await relay.facts(signal)).settings.clusterId } };
     },
     'GET /authority': async (_body, signal) => ({ ca: (await relay.facts(signal)).ca }),
     'POST /backup': () => (workerReport(config, shared()).now.backup ? backups.now() : refuse()),

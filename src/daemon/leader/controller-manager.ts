@@ -66,6 +66,7 @@ export function startControllerManager(
     },
     balancerAddresses: given.balancerAddresses,
     trashRetention: given.trashRetention,
+    backsUpAllVolumes: given.backsUpAllVolumes,
     isFencingEnabled: given.isFencingEnabled,
     apiAddresses: () => ask('apiAddresses', null),
     isMember: (nodeName) => ask('isMember', nodeName),

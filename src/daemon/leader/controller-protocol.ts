@@ -35,6 +35,7 @@ export interface ControllerManagerOptions {
   /** See ControllerOptions. */
   balancerAddresses: readonly string[];
   trashRetention: string | undefined;
+  backsUpAllVolumes?: boolean;
   isFencingEnabled: boolean | undefined;
   nodeName: string;
   logLevel: LogLevel;

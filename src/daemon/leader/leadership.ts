@@ -115,6 +115,8 @@ class Leadership {
       scheduler: shared.now.scheduler,
       balancerAddresses: shared.now.loadBalancer.addresses,
       trashRetention: shared.now.volumes.trashRetention,
+      // The leader's own file may override the section, and must not turn off the backups of other nodes.
+      backsUpAllVolumes: shared.backup?.allVolumes ?? shared.now.backup.allVolumes,
       isFencingEnabled: shared.now.fencing.enabled,
     });
     while (!signal.aborted) {

@@ -26,6 +26,7 @@ export interface RunControllersOptions {
   balancerAddresses?: readonly string[];
   /** See ControllerOptions. */
   trashRetention?: string;
+  backsUpAllVolumes?: boolean;
   /** See ControllerOptions. */
   isFencingEnabled?: boolean;
   keys: { readonly credentials: Credentials; onChange(listener: () => void): () => void };
@@ -78,6 +79,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     scheduler,
     balancerAddresses,
     trashRetention: options.trashRetention,
+    backsUpAllVolumes: options.backsUpAllVolumes,
     isFencingEnabled: options.isFencingEnabled,
     nodeName,
     logLevel,

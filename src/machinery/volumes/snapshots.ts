@@ -10,6 +10,16 @@ export const snapshotGroup = 'snapshot.storage.k8s.io';
 
 /** The annotation of a PersistentVolume yet to be provisioned, with the name of the one that it clones. */
 export const copyOf = 'kontiki.io/copy-of';
+/** The UID of that volume. Earlier releases did not record it. */
+export const copyOfUid = 'kontiki.io/copy-of-uid';
+/** Marks the retained volume of a deleted VolumeSnapshot, whose name may now belong to another snapshot. */
+export const snapshotDeleted = 'kontiki.io/snapshot-deleted';
+
+/** The annotations of a volume that is to clone this one. */
+export const cloneAnnotations = ({ metadata: { name, uid } }: PersistentVolume): Record<string, string> => ({
+  [copyOf]: name,
+  ...(uid && { [copyOfUid]: uid }),
+});
 
 export interface SnapshotError {
   message?: string;
@@ -74,9 +84,13 @@ export function dataSourceOf({ spec }: PersistentVolumeClaim) {
 export function sourceVolume(claim: PersistentVolumeClaim, volumes: readonly PersistentVolume[]): PersistentVolume | undefined {
   const source = dataSourceOf(claim);
   if (!source) return undefined;
-  return volumes.find(({ metadata, spec, status }) => {
+
+  const [found, ...others] = volumes.filter(({ metadata, spec, status }) => {
     const { kind, name, namespace } = spec?.claimRef ?? {};
-    const isSame = name === source.name && namespace === claim.metadata.namespace;
-    return isSame && kind === source.kind && status?.phase === 'Bound' && !metadata.deletionTimestamp;
+    const isSame = kind === source.kind && name === source.name && namespace === claim.metadata.namespace;
+    const isFormer = status?.phase === 'Released' || status?.phase === 'Failed' || metadata.annotations?.[snapshotDeleted];
+    return isSame && status?.phase !== 'Available' && !isFormer && !metadata.deletionTimestamp;
   });
+  // Of several, one belongs to a deleted object of that name, and is about to be marked.
+  return others.length === 0 && found?.status?.phase === 'Bound' ? found : undefined;
 }

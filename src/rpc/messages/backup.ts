@@ -85,11 +85,22 @@ export interface OverdueVolume {
   isUnconfigured: boolean;
 }
 
+/** A volume in whose backups a verification has found damage. */
+export interface DamagedVolume {
+  /** NAMESPACE/CLAIM. */
+  claim: string;
+  /** Those that cannot be restored. Empty if all were repaired or have expired. */
+  backups: string[];
+}
+
 export interface BackupStatus {
   /** Scheduled backups wait for `kontiki backup resume`. */
   isPaused?: true;
   /** Missing if it was not checked. */
   overdueVolumes?: OverdueVolume[];
+  /** The bound PVCs that have no scheduled backups, or not yet their first one, as NAMESPACE/CLAIM. */
+  volumesWithoutBackup?: string[];
+  damagedVolumes?: DamagedVolume[];
   makers: BackupNode[];
   last?: LastBackup;
   /** The backup encryption key; missing until the operator has chosen. */

@@ -4,6 +4,7 @@
  */
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { trustSystemCas } from '../../../lib/system-trust.ts';
+import { ImageFile } from './image-file.ts';
 import { type CaptureRequest, type CaptureResult, runTask } from './tasks.ts';
 
 export interface CaptureProgress {
@@ -32,7 +33,9 @@ function reportProgress(volume: number, doneBytes: number, totalBytes: number): 
 async function answer(request: CaptureRequest): Promise<CaptureMessage> {
   try {
     if (request.task.type === 'backup') trustSystemCas();
-    return { result: await runTask(request, reportProgress) };
+    const result = await runTask(request, reportProgress);
+    const usage = { readBytes: ImageFile.bytesRead, memoryBytes: process.resourceUsage().maxRSS * 1_024 };
+    return { result: { ...result, usage } };
   } catch (error) {
     return { error: errorCode(error) === 'ENOSPC' ? 'the disk is full' : errorMessage(error) };
   }

@@ -5,6 +5,8 @@ import { PageSet } from './page-set.ts';
 import { ScriptProcess } from './script-process.ts';
 
 export class ImageFile implements Disposable {
+  /** By all images of this process. */
+  static bytesRead = 0;
   /** Its size when it was opened. */
   readonly bytes: number;
   readonly #descriptor: number;
@@ -21,6 +23,7 @@ export class ImageFile implements Disposable {
       const count = readSync(this.#descriptor, buffer, done, buffer.length - done, offset + done);
       if (count === 0) return buffer.fill(0, done);
       done += count;
+      ImageFile.bytesRead += count;
     }
     return buffer;
   }

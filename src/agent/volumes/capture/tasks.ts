@@ -35,6 +35,8 @@ export interface CaptureRequest {
 export interface CaptureResult extends Captured {
   /** Of a backup: one for each source. */
   backups?: BackupOutcome[];
+  /** What the process has read from the node's disk, and its peak memory. */
+  usage?: { readBytes: number; memoryBytes: number };
 }
 
 export function runTask(

@@ -12,6 +12,8 @@ import { claimKeysOf } from '../../../machinery/volumes/pod-claims.ts';
 
 /** The default of `backup.verifyEvery`. */
 const verifyEveryMsDefault = 7 * 24 * 3_600_000;
+/** Between verifications, each backup reads this much of the earlier ones. That finds a failing target early. */
+const sampleBytes = 64 << 20;
 /** These describe the PVC's binding to its current volume. */
 const bindingAnnotation = /^(pv|volume|volume\.beta)\.kubernetes\.io\//;
 
@@ -42,6 +44,7 @@ export function seriesOf(volume: PersistentVolume, settings: BackupSettings, now
     claim,
     ids: seriesHistoryOf(volume)[0],
     verifies: periodLeftMs(verifiedMs, settings.verifyEveryMs ?? verifyEveryMsDefault, nowMs) === 0,
+    sampleBytes,
     knownDamaged: damagedBackupsOf(volume) ?? [],
   };
 }

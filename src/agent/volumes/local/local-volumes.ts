@@ -26,7 +26,7 @@ import {
 import { isMissing, lossEvent, missingFile, volumeLost, wiped } from '../../../machinery/volumes/lost.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
 import { isOnHold, replicaRecordOf } from '../../../machinery/volumes/replica-record.ts';
-import { copyOf, isSnapshot } from '../../../machinery/volumes/snapshots.ts';
+import { copyOf, copyOfUid, isSnapshot } from '../../../machinery/volumes/snapshots.ts';
 import { dirToDelete } from '../../../machinery/volumes/temporary-dirs.ts';
 import { fromTrash, isDeleted, trashRetentionOf } from '../../../machinery/volumes/trash.ts';
 import type { ReadFromNode, ReadRecipient } from '../../api-queries.ts';
@@ -282,10 +282,10 @@ export class LocalVolumes {
   }
 
   /** AgentError 'Volume' when there is no such volume. */
-  #handleOf(name: string): string {
+  #handleOf(name: string, uid: string | undefined): string {
     const volume = this.volumes.get(undefined, name);
     const local = volume && localVolumeOf(volume);
-    if (local) return local.handle;
+    if (local && (uid === undefined || uid === volume.metadata.uid)) return local.handle;
     throw new AgentError('Volume', `its clone source, volume ${name}, no longer exists`);
   }
 
@@ -318,11 +318,11 @@ export class LocalVolumes {
     const { disk } = this.#options;
     const { handle } = localVolumeOf(volume)!;
     const bytes = quantityValue(volume.spec?.capacity?.storage ?? '0');
-    const { [copyOf]: original, [fromTrash]: trashed } = volume.metadata.annotations ?? {};
+    const { [copyOf]: original, [copyOfUid]: uid, [fromTrash]: trashed } = volume.metadata.annotations ?? {};
     if (trashed) return disk.restore(trashed, handle, bytes);
     // The handle has the PVC's UID. After a cluster restore, the same PVC can be provisioned a second time.
     if (await disk.trash.has(handle)) return disk.restore(handle, handle, bytes);
-    return original ? disk.clone(this.#handleOf(original), handle, bytes, signal) : disk.make(handle, bytes);
+    return original ? disk.clone(this.#handleOf(original, uid), handle, bytes, signal) : disk.make(handle, bytes);
   }
 
   async #grow(volume: PersistentVolume, bytes: number): Promise<void> {

@@ -54,6 +54,8 @@ export interface ScheduledBackupsOptions {
 }
 
 const pollIntervalMs = 30_000;
+/** Requests for the volumes of one pod arrive one by one, and should share a backup. */
+const gatherMs = 2_000;
 const retryMsMax = 300_000;
 const unconfigured = 'backup.to is not set; to set it: kubectl edit clustersettings';
 
@@ -91,6 +93,7 @@ export class ScheduledBackups {
         });
       }
       await delay(clock, pollIntervalMs, AbortSignal.any([signal, this.#wake.signal])).catch(() => undefined);
+      if (this.#wake.signal.aborted) await delay(clock, gatherMs, signal).catch(() => undefined);
     }
   }
 

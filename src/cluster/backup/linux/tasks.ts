@@ -3,6 +3,7 @@
 import { isEncrypted, peek } from '../../../backup/encryption.ts';
 import { requireEncryptionChoice } from '../../../backup/encryption-choice.ts';
 import { sameBytes } from '../../../backup/read-back.ts';
+import type { CalendarRetention } from '../../../backup/retention.ts';
 import { type BackupTarget, openTarget, type TargetSettings } from '../../../backup/targets/index.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import type { ClusterOrigin } from '../../../rpc/messages/backup.ts';
@@ -17,6 +18,7 @@ export interface BackupTask {
   /** Save the content under this name. If unset, remove all but the latest `keep`. */
   name?: string;
   keep: number;
+  calendar?: CalendarRetention;
   /** The operator has not yet chosen whether backups are encrypted. */
   isUndecided?: true;
   /** Recorded in the target with the backup. */
@@ -26,7 +28,7 @@ export interface BackupTask {
 export async function runTask(task: BackupTask, content: AsyncIterable<Uint8Array>) {
   const { place: settings, clusterId, name, keep, isUndecided } = task;
   const target = await openTarget(settings, systemClock);
-  if (name === undefined) return removeOld(target, clusterId, keep);
+  if (name === undefined) return removeOld(target, clusterId, keep, task.calendar);
   // Without a decision there is no key, so the content is not encrypted.
   if (isUndecided) await requireEncryptionChoice(settings, target);
   const saved = await saveBackup(target, name, content);
@@ -50,10 +52,15 @@ export async function saveBackup(target: BackupTarget, name: string, content: As
 }
 
 /** Never removes the latest backup, or files that are not this cluster's backups. */
-export async function removeOld(target: BackupTarget, clusterId: string, keep: number): Promise<{ removed: string[] }> {
+export async function removeOld(
+  target: BackupTarget,
+  clusterId: string,
+  keep: number,
+  calendar?: CalendarRetention,
+): Promise<{ removed: string[] }> {
   await target.tidy('', isOfCluster(clusterId));
   const names = (await target.list('')).map(({ name }) => name);
-  const removed = oldBackups(names, clusterId, keep, systemClock.wallMs());
+  const removed = oldBackups(names, clusterId, { keep, ...calendar }, systemClock.wallMs());
   for (const name of removed) await target.remove(name);
   await pruneImages(target, clusterId);
   return { removed };

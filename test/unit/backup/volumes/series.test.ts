@@ -113,14 +113,15 @@ test('encrypted data is deduplicated and pruned without the key, and stored anew
   assert.is(await failureOf(restoredImage(target, third.path, old.secret)), 'WrongKey');
 });
 
-const damages: Record<string, { harm: (manifest: string) => void; verifies?: true }> = {
+const damages: Record<string, { harm: (manifest: string) => void; verifies?: true; sampleBytes?: number }> = {
   'a truncated pack': { harm: () => writeFileSync(blobs()[0]!, '') },
   'a missing pack': { harm: () => rmSync(blobs()[0]!) },
   'a flipped bit in a pack': { harm: () => flipBit(blobs()[0]!), verifies: true },
+  'a flipped bit in a sampled pack': { harm: () => flipBit(blobs()[0]!), sampleBytes: 1 << 20 },
   'a flipped bit in an index page': { harm: () => flipBit(blobs().at(-1)!) },
   'a flipped bit in a manifest': { harm: flipBit },
 };
-for (const [name, { harm, verifies = false }] of Object.entries(damages)) {
+for (const [name, { harm, verifies = false, sampleBytes }] of Object.entries(damages)) {
   test(`${name} is reported, and spoils no later backup`, async () => {
     const { recipient, secret } = await newRecoveryKey();
     const encryption = { recipient, salt: 'salt' };
@@ -128,7 +129,7 @@ for (const [name, { harm, verifies = false }] of Object.entries(damages)) {
     harm(join(root, first.path));
     assert.match((await failureOf(restoredImage(target, first.path, secret))) ?? '', /^(Damaged|NoSuchBackup)$/);
 
-    const second = await backUp(1, 'ab', { encryption, verifies });
+    const second = await backUp(1, 'ab', { encryption, verifies, sampleBytes });
     const third = await backUp(2, 'ab', { encryption, knownDamaged: second.damaged });
     assert.equal([second.damaged, third.damaged], [[first.name], [first.name]]);
     for (const backup of [second, third]) await assertRestores(backup, 'ab', secret);

@@ -295,16 +295,16 @@ test('names sort by time; what another cluster or a person has made is never rem
   const others = [backupName(0, 'abcdef01-23'), 'monday.snapshot', `${made[1]}.old`];
   assert.is(made[0], '2030-01-03T000000Z-01234567.snapshot');
   assert.is(backupOf(made[0]!)?.savedAt, '2030-01-03T00:00:00Z');
-  assert.equal(oldBackups([...others, ...made], '01234567-89', 2, nowMs), [made[1]]);
-  assert.equal(oldBackups([...others, ...made], '01234567-89', 0, nowMs), [made[1], made[2]]);
-  assert.equal(oldBackups(others, '01234567-89', 1, nowMs), []);
+  assert.equal(oldBackups([...others, ...made], '01234567-89', { keep: 2 }, nowMs), [made[1]]);
+  assert.equal(oldBackups([...others, ...made], '01234567-89', { keep: 0 }, nowMs), [made[1], made[2]]);
+  assert.equal(oldBackups(others, '01234567-89', { keep: 1 }, nowMs), []);
 });
 
 test('after a wrong clock, retention deletes neither the backup just made nor the earlier ones', () => {
   const named = (year: number, days: number[]) => days.map((day) => backupName(Date.UTC(year, 0, day), '01234567'));
   const [ahead, behind] = [named(2030, [1, 2]), named(1970, [1, 2, 3])];
-  assert.equal(oldBackups([...ahead, ...behind], '01234567', 2, Date.UTC(1970, 0, 3)), [behind[0]]);
-  assert.equal(oldBackups([...ahead, ...behind], '01234567', 2, Date.UTC(2030, 0, 2)), behind);
+  assert.equal(oldBackups([...ahead, ...behind], '01234567', { keep: 2 }, Date.UTC(1970, 0, 3)), [behind[0]]);
+  assert.equal(oldBackups([...ahead, ...behind], '01234567', { keep: 2 }, Date.UTC(2030, 0, 2)), behind);
 });
 
 test.run();

@@ -19,6 +19,7 @@ import { moveStep, moveTarget } from '../../../../src/machinery/volumes/moving.t
 import {
   copyOf,
   isSnapshot,
+  sourceVolume,
   type VolumeSnapshot,
   type VolumeSnapshotClass,
   volumeSnapshotClasses,
@@ -594,7 +595,7 @@ test('a snapshot holds its own volume, and PVCs can be cloned from it or from ea
     { scheduler: true },
   ));
 
-test('a new leader keeps what a deleted snapshot is to retain, however late it reads that', () =>
+test('a new leader keeps what a deleted snapshot is to retain, however late it reads that, apart from its successor', () =>
   withStorage(
     async (storage) => {
       const { client } = storage;
@@ -630,6 +631,14 @@ test('a new leader keeps what a deleted snapshot is to retain, however late it r
         left.map(({ length }) => length),
         [1, 1],
       );
+
+      const dataSource = { apiGroup: 'snapshot.storage.k8s.io', kind: 'VolumeSnapshot', name: 'monday' };
+      const source = () =>
+        sourceVolume({ metadata: { name: 'copy', namespace }, spec: { dataSource } } as never, client.all(r.persistentVolumes));
+      assert.is(source(), undefined);
+      await client.create<VolumeSnapshot>(volumeSnapshots, { metadata: { name: 'monday' }, spec }, { namespace });
+      await storage.shows(() => found()?.status?.readyToUse === true, 'its successor is ready');
+      assert.is(source()?.spec?.claimRef?.uid, found()?.metadata.uid);
     },
     { scheduler: true },
   ));

@@ -208,7 +208,7 @@ test("each request gets one backup at once, with the PVC's metadata, and an answ
     await client.create<PersistentVolume>(persistentVolumes, volume);
     const current = () => client.get(persistentVolumes, 'a');
 
-    await clock.advance(1_000);
+    await clock.advance(3_000);
     assert.is((await current()).metadata.annotations?.[backupProgress], '0%');
     await clock.advance(2 * hour);
     assert.equal(backupAnswerOf(await current()), { request: '1', name: 'x', storedBytes: 1 });

@@ -342,7 +342,7 @@ test('an agent reads what its pods name now, however they have changed since it 
   assert.is(await mayRead('n2'), false);
 });
 
-test('an agent reports on the volumes on its own disk, and no others', async () => {
+test('an agent reports on the volumes on its own disk and reads their PVCs, and no others', async () => {
   const { client, clientOf } = await testRegistry();
   const spec = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], csi: localSource('a', 'n1') };
   await client.create(persistentVolumes, { metadata: { name: 'a' }, spec });
@@ -357,6 +357,13 @@ test('an agent reports on the volumes on its own disk, and no others', async () 
   assert.is((await report('n1', 'status')).status?.phase, 'Failed');
   assert.match((await failureOf(report('n2', 'status'))).message, /node "n2" can only update volumes on its own disk$/);
   assert.is((await failureOf(report('n1'))).code, 403);
+
+  const claim = { volumeName: 'a', accessModes: spec.accessModes, resources: { requests: spec.capacity } };
+  await client.create(persistentVolumeClaims, { metadata: { name: 'idle' }, spec: claim }, inDefault);
+  const read = (node: string) =>
+    clientOf({ name: `system:node:${node}`, groups: ['system:nodes'] }).get(persistentVolumeClaims, 'idle', inDefault);
+  assert.is((await read('n1')).metadata.name, 'idle');
+  assert.is((await failureOf(read('n2'))).code, 403);
 });
 
 test('an agent writes its own CSINode, and reads what the volumes of its pods need', async () => {

@@ -12,10 +12,11 @@ import {
   wantsBackup,
 } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import type { Api } from '../client/api-access.ts';
+import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { commandFailed } from '../terminal/errors.ts';
-import { say } from '../terminal/output.ts';
+import { print, say, wantsJson } from '../terminal/output.ts';
+import { volumeOf } from '../client/claim-volume.ts';
 
 const pollMs = 1_000;
 /** A node that works on no backup for this long is not going to start this one. */
@@ -23,29 +24,36 @@ const idleMsMax = 90_000;
 
 const claimOf = ({ spec }: PersistentVolume): string => `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`;
 
-/** Backs up all volumes that have scheduled backups. */
-export async function backUpScheduled(api: Api, report: (line: string) => void): Promise<void> {
-  const { items } = await api.client.list(persistentVolumes);
-  await backUpNow(api, items.filter(wantsBackup), report);
+/** Backs up these PVCs, or else all that have scheduled backups. */
+export async function backUpVolumes(claims: readonly string[] | undefined, options: AccessOptions & { output?: string }): Promise<void> {
+  const isJson = wantsJson(options);
+  const saved = await withApi(options, async (api) => {
+    const volumes = claims
+      ? await Promise.all(claims.map((claim) => volumeOf(api, claim)))
+      : (await api.client.list(persistentVolumes)).items.filter(wantsBackup);
+    if (volumes.length === 0) say('no PVC has scheduled backups: set backup.allVolumes, or name PVCs with --pvc', process.stderr);
+    return backUpNow(api, volumes, (line) => say(line, claims && !isJson ? process.stdout : process.stderr));
+  });
+  // Without `claims`, standard output belongs to the backup of the cluster state that follows.
+  if (claims && isJson) print(saved);
 }
 
 /** CliError if a backup has failed, after all have ended. */
-export async function backUpNow(
-  api: Api,
-  volumes: readonly PersistentVolume[],
-  report: (line: string) => void = say,
-): Promise<void> {
+async function backUpNow(api: Api, volumes: readonly PersistentVolume[], report: (line: string) => void) {
   const request = randomUUID();
   await Promise.all(volumes.map((volume) => requestBackup(api, volume, request)));
 
+  const saved: object[] = [];
   const failures: string[] = [];
   for (const volume of volumes) {
     const { name, storedBytes = 0, error } = await awaitAnswer(api, volume, request, report);
     if (error === undefined) report(`${claimOf(volume)}: saved as ${name}; uploaded ${readableBytes(storedBytes)}`);
     else failures.push(`the backup of PVC ${claimOf(volume)} failed: ${error}`);
+    saved.push({ claim: claimOf(volume), name, storedBytes });
     await withdraw(api, volume, request);
   }
   if (failures.length > 0) throw commandFailed(failures.join('\n'));
+  return saved;
 }
 
 export async function requestBackup({ client }: Api, { spec }: PersistentVolume, request: string | null): Promise<void> {

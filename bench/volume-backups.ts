@@ -1,0 +1,138 @@
+/** Encrypted backups of a mounted volume to a directory, and restic's backups of the same files. */
+import { execFileSync, fork, spawn } from 'node:child_process';
+import { createCipheriv, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeFileSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { createExecutor } from '../src/agent/host/executor.ts';
+import { removeTree } from '../src/agent/host/mounts.ts';
+import { LocalDisk } from '../src/agent/volumes/local/local-disk.ts';
+import { newRecoveryKey } from '../src/backup/encryption.ts';
+import { silentLogger } from '../src/lib/logger.ts';
+import { seededRandom } from '../src/lib/random.ts';
+import type { CaptureMessage } from '../src/agent/volumes/capture/capture-process.ts';
+import { nodeOptions } from '../src/agent/volumes/capture/run-capture.ts';
+import type { CaptureResult, CaptureTask } from '../src/agent/volumes/capture/tasks.ts';
+
+const { values } = parseArgs({
+  options: { size: { type: 'string', default: '100' }, data: { type: 'string', default: '5120' } },
+});
+const mebibyte = 1 << 20;
+const tableBytes = 16 * mebibyte;
+const tables = Math.ceil((Number(values.data) * mebibyte) / tableBytes);
+const pageBytes = 8_192;
+
+const root = mkdtempSync('/var/tmp/kontiki-bench-');
+const point = join(root, 'mount');
+const to = join(root, 'target');
+const repository = join(root, 'restic');
+const env = { ...process.env, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: 'bench', RESTIC_CACHE_DIR: join(root, 'cache') };
+
+// A mount gives the volume a quarter of the free space, and it needs only enough for its data.
+const { bavail, bsize } = statfsSync(root);
+const keepFree = () => Math.max(0, bavail * bsize - 4 * tables * tableBytes - 8 * 2 ** 30);
+const executor = await createExecutor({ logger: silentLogger });
+const disk = new LocalDisk({ dir: join(root, 'volumes'), blanks: join(root, 'blanks'), executor, keepFree });
+const { recipient } = await newRecoveryKey();
+
+const inMiB = (bytes = 0) => (bytes / mebibyte).toFixed(bytes < 10 * mebibyte ? 2 : 0);
+const sizeOf = (dir: string) => Number.parseInt(execFileSync('du', ['--summarize', '--bytes', dir], { encoding: 'utf8' }), 10);
+const tableFile = (table: number) => join(point, `table-${table}`);
+
+/** From its sources, the process would need more memory than on a node. */
+async function runBuilt(task: CaptureTask): Promise<CaptureResult> {
+  const file = join(root, 'volumes/db.ext4');
+  const child = fork('dist/volume-backup.js', { execArgv: nodeOptions });
+  const last: CaptureMessage = {};
+  child.on('message', (message) => Object.assign(last, message));
+  child.send({ task, sources: [{ file, content: file }], spool: { dir: root, bytesMax: 2 ** 30 } });
+
+  await once(child, 'close');
+  if (!last.result) throw new Error(`the backup failed: ${last.error}`);
+  return last.result;
+}
+
+async function backUp(): Promise<string> {
+  const name = { namespace: 'bench', claim: 'db' };
+  const series = {
+    ...name,
+    ids: ['01234567'],
+    encryption: { recipient, salt: 'salt' },
+    verifies: false,
+    knownDamaged: [],
+  } as const;
+  const volumes = [{ series, about: { ...name, node: 'bench', volumeMode: 'Filesystem' } }];
+  const place = { to, onRootDisk: true, s3: { addressing: 'auto' } } as const;
+  const task = { type: 'backup', place, isUndecided: false, retention: { keep: 28 }, volumes } as const;
+
+  const { pauseMs, spooledBytes, usage, backups } = await runBuilt(task);
+  return [pauseMs, ...[spooledBytes, usage?.readBytes, backups?.[0]?.storedBytes, usage?.memoryBytes].map(inMiB)].join(' | ');
+}
+
+async function backUpWithRestic(): Promise<string> {
+  const before = sizeOf(repository);
+  const child = spawn('restic', ['backup', '--quiet', point], { env, stdio: 'inherit' });
+  let peakKiB = 0;
+  const sampler = setInterval(() => {
+    peakKiB = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1] ?? peakKiB);
+  }, 50);
+
+  const [code] = await once(child, 'exit').finally(() => clearInterval(sampler));
+  if (code !== 0) throw new Error(`restic exited with ${code}`);
+  return [sizeOf(repository) - before, peakKiB * 1_024].map(inMiB).join(' | ');
+}
+
+/** A process commits up to 200 scattered pages a second meanwhile. */
+async function underWrites<T>(work: () => Promise<T>): Promise<T> {
+  const writer = spawn('perl', ['test/system/volumes/ledger-writer.pl', String(tableBytes / 4_096), '0.005', tableFile(0)]);
+  const exited = once(writer, 'exit');
+  return work().finally(() => {
+    writer.kill();
+    return exited;
+  });
+}
+
+async function measure(step: string, ours = backUp): Promise<void> {
+  process.stdout.write(`| ${step} | ${await ours()} | `);
+  console.log(`${await backUpWithRestic()} |`);
+}
+
+function writePages(count: number): void {
+  const random = seededRandom(1);
+  for (let written = 0; written < count; written++) {
+    const file = openSync(tableFile(random.int(tables)), 'r+');
+    writeSync(file, randomBytes(pageBytes), 0, pageBytes, random.int(tableBytes / pageBytes) * pageBytes);
+    closeSync(file);
+  }
+}
+
+try {
+  for (const dir of [point, to]) mkdirSync(dir);
+  execFileSync('restic', ['init'], { env });
+  await disk.make('db', Number(values.size) * 2 ** 30);
+  await disk.mount('db', point);
+  const noise = createCipheriv('aes-128-ctr', randomBytes(16), randomBytes(16));
+  const zeros = Buffer.alloc(tableBytes);
+  for (let table = 0; table < tables; table++) writeFileSync(tableFile(table), noise.update(zeros), { flush: true });
+
+  console.log(`A volume of ${values.size} GiB with ${values.data} MiB of incompressible data. Sizes are in MiB.\n`);
+  console.log('| backup | pause, ms | extra space | read | uploaded | memory | restic: uploaded | restic: memory |');
+  console.log(`${'|---'.repeat(8)}|`);
+  await measure('the first, under writes', () => underWrites(backUp));
+
+  writePages(3 * tables);
+  await measure(`after ${3 * tables} random writes of 8 KiB`);
+
+  // A node keeps nothing between backups, so a remount is all that a move or failover changes.
+  execFileSync('umount', [point]);
+  await disk.space.release();
+  await disk.mount('db', point);
+  await measure('after a remount');
+
+  for (let table = 0; table < tables / 2; table++) rmSync(tableFile(table));
+  await measure('after deleting half of the files');
+} finally {
+  await removeTree(root, executor);
+  await executor.close();
+}
