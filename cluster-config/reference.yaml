@@ -311,6 +311,17 @@ backup:
   #every: 6h
   # Number of backups to retain. Older backups of this cluster are deleted; other files never are.
   #keep: 28
+  # Also retain the last backup of this many days (UTC). Default: 0.
+  #keepDaily: 14  # example
+  # Also retain the last backup of this many weeks. Default: 0.
+  #keepWeekly: 8  # example
+  # Also retain the last backup of this many months. Default: 0.
+  #keepMonthly: 12  # example
+  # Back up every local and replicated volume, except ephemeral ones and those whose PVC has the annotation kontiki.io/backup:
+  # "false". Default: only PVCs where it is "true".
+  #allVolumes: true  # example
+  # How often a node reads all backups of its volumes to verify them. Default: 7d.
+  #verifyEvery: 30d  # example
   # Allow a target directory on the root disk. By default it is rejected, so that backups do not fill that disk when the NAS is
   # not mounted.
   #onRootDisk: false

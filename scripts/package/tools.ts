@@ -47,7 +47,7 @@ const programs: Record<string, string> = {
   sed: 'sed',
   tar: 'tar',
   tini: 'tini',
-  'util-linux': 'blkid chrt fallocate findmnt flock fsfreeze nsenter setsid unshare',
+  'util-linux': 'blkid chrt fallocate flock fsfreeze nsenter setsid unshare',
   'wireguard-go': 'wireguard-go',
   'wireguard-tools': 'wg',
   'xz-utils': 'xz',

@@ -4,7 +4,7 @@ export async function* inChunks(bytes: AsyncIterable<Uint8Array>, size: number):
   for await (let piece of bytes) {
     while (length + piece.length >= size) {
       const taken = piece.subarray(0, size - length);
-      yield Buffer.concat([...pieces, taken]);
+      yield pieces.length === 0 ? taken : Buffer.concat([...pieces, taken]);
       piece = piece.subarray(taken.length);
       [pieces, length] = [[], 0];
     }

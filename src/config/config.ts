@@ -102,7 +102,8 @@ export interface NodeConfig {
   scheduler: SchedulerSettings;
   loadBalancer: { addresses: string[] };
   encryption: { resources: string[] };
-  backup: Omit<TargetSettings, 'to'> & Retention & { to?: string; every: string; allVolumes?: boolean; verifyEvery?: string; skipImages?: boolean };
+  backup: Omit<TargetSettings, 'to'> &
+    Retention & { to?: string; every: string; allVolumes?: boolean; verifyEvery?: string; skipImages?: boolean };
   alerts: { receivers: ReceiverConfig[]; heartbeat: HeartbeatConfig };
   manifestsPath: string;
   manifests: ManifestsConfig;

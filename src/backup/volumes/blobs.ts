@@ -19,14 +19,27 @@ export function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return readWhole(bytes, fileBytesMax, () => new TargetError('Damaged', 'a part of the backup exceeds the size limit'));
 }
 
-export const encrypt = (content: Uint8Array, recipient: string) => readAll(encrypted(oneChunk(content), recipient));
+/** Frees a large buffer that shares its memory with no other. After an upload, only a full garbage collection would free it. */
+export function release({ buffer, length }: Uint8Array): void {
+  if (length > Buffer.poolSize && buffer instanceof ArrayBuffer) buffer.transfer(0);
+}
+
+export async function encrypt(content: Uint8Array, recipient: string): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  for await (const piece of encrypted(oneChunk(content), recipient)) pieces.push(piece);
+
+  const whole = Buffer.concat(pieces);
+  for (const piece of pieces) release(piece);
+  return whole;
+}
+
 /** Passes unencrypted content through. */
 export const decrypt = (stored: Uint8Array, secrets: Secrets) => readAll(readable(oneChunk(stored), secrets));
 
 export async function encodeBlob(content: Uint8Array, recipient?: string): Promise<Buffer> {
   // One output buffer, since each further one is a round trip to the thread pool.
   const packed = await promisify(zstdCompress)(content, { chunkSize: content.length + 4_096 });
-  return recipient ? encrypt(packed, recipient) : packed;
+  return recipient ? encrypt(packed, recipient).finally(() => release(packed)) : packed;
 }
 
 export async function decodeBlob(path: string, stored: Uint8Array, secrets: Secrets): Promise<Buffer> {

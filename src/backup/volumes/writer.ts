@@ -1,7 +1,7 @@
 /** Writes one volume backup. It uploads only the chunks that its base, an earlier backup, lacks. */
 import { type BackupTarget, type Stored, TargetError } from '../target.ts';
 import { sizesIn } from './audit.ts';
-import { encodeBlob, encrypt, sha256, writeChecked } from './blobs.ts';
+import { encodeBlob, encrypt, release, sha256, writeChecked } from './blobs.ts';
 import { chunkBytes, type Extent, type VolumeSink } from './extents.ts';
 import {
   encodeManifest,
@@ -161,8 +161,13 @@ export class BackupWriter implements VolumeSink {
     const { target, dir } = this.#options;
     const name = sha256(blob);
     await writeChecked(target, `${dir}/${name}`, blob);
-    this.storedBytes += blob.length;
-    return { name, bytes: blob.length };
+
+    const bytes = blob.length;
+    this.storedBytes += bytes;
+    release(blob);
+    // Buffers hardly fill the heap, so V8 would let the small ones pile up.
+    globalThis.gc?.({ type: 'minor' });
+    return { name, bytes };
   }
 
   /** A backup can take hours, in which the target may be remounted, or pruned by the volume's next node. */

@@ -13,10 +13,10 @@ import {
 } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
+import { volumeOf } from '../client/claim-volume.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
-import { volumeOf } from '../client/claim-volume.ts';
 
 const pollMs = 1_000;
 /** A node that works on no backup for this long is not going to start this one. */
@@ -25,7 +25,10 @@ const idleMsMax = 90_000;
 const claimOf = ({ spec }: PersistentVolume): string => `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`;
 
 /** Backs up these PVCs, or else all that have scheduled backups. */
-export async function backUpVolumes(claims: readonly string[] | undefined, options: AccessOptions & { output?: string }): Promise<void> {
+export async function backUpVolumes(
+  claims: readonly string[] | undefined,
+  options: AccessOptions & { output?: string },
+): Promise<void> {
   const isJson = wantsJson(options);
   const saved = await withApi(options, async (api) => {
     const volumes = claims

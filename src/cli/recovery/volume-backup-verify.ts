@@ -10,11 +10,11 @@ import { persistentVolumes } from '../../machinery/resources.ts';
 import { seriesHistoryOf } from '../../machinery/volumes/backup-series.ts';
 import { backupDamage, backupVerified, damagedBackupsOf, damageText } from '../../machinery/volumes/backups.ts';
 import { type Api, withApi } from '../client/api-access.ts';
-import { hasRecoveryKey, type RecoveryKeyOptions, recoveryKeys } from './recovery-key.ts';
-import { openBackupTarget } from './snapshot-source.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { hasRecoveryKey, type RecoveryKeyOptions, recoveryKeys } from './recovery-key.ts';
+import { openBackupTarget } from './snapshot-source.ts';
 import { requestBackup } from './volume-backup-request.ts';
 
 interface VerifyOptions extends RecoveryKeyOptions {

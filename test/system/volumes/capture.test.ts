@@ -283,6 +283,11 @@ test(
       await freezer[Symbol.asyncDispose]();
       assert.equal([outcome, wasFrozen()], ['Disturbed', false]);
     }
+
+    // All of them were killed, and the next agent starts.
+    run('fsfreeze', '--freeze', point);
+    await on.disk.snapshots.tidy();
+    assert.not.ok(wasFrozen());
   }),
 );
 

@@ -2,6 +2,7 @@
 #   data FILE                   prints "START END" for each range of FILE that is not a hole
 #   freeze FILE DEVICE PAUSED   locks FILE and prints "locked". Then it answers each line: "sync" flushes the file system on DEVICE,
 #                               "freeze" freezes it, and "thaw" ends the freeze. PAUSED is the marker of disk-guard.pl
+#   thaw FILE DEVICE PAUSED     ends a freeze that a killed `freeze` has left
 #   trace NAME                  creates the trace instance kontiki-NAME, and prints its path
 use strict;
 use warnings;
@@ -50,23 +51,44 @@ sub open_mount {
   die "it was unmounted\n";
 }
 
-sub freeze {
-  my ($file, $device, $paused) = @_;
+sub lock_file {
+  my ($file) = @_;
   open(my $lock, '<', $file) or die "$file: $!\n";
   local $SIG{ALRM} = sub { die "another operation has locked it\n" };
   alarm $lock_timeout;
   flock($lock, LOCK_EX) or die "lock: $!\n";
   alarm 0;
+  return $lock;
+}
 
-  # The device may have been given to another volume.
+# The device may have been given to another volume.
+sub open_volume {
+  my ($file, $device) = @_;
   my $mount = open_mount($device);
   open(my $backing, '<', ($device =~ s{^/dev}{/sys/block}r) . '/loop/backing_file') or die "$device: $!\n";
   <$backing> eq "$file\n" or die "it was unmounted\n";
+  return $mount;
+}
+
+sub thaw {
+  my ($file, $device, $paused) = @_;
+  # The lock's holder may be waiting for this thaw. A capture that is still alive notices it, and starts over.
+  ioctl(open_volume($file, $device), $thaw, 0) unless -d $paused;
+  # The kernel completes a freeze even if its caller was killed.
+  my $lock = lock_file($file);
+  ioctl(open_volume($file, $device), $thaw, 0) unless -d $paused;
+}
+
+sub freeze {
+  my ($file, $device, $paused) = @_;
+  my $lock = lock_file($file);
+  my $mount = open_volume($file, $device);
   print "locked\n";
 
   my $command;
   while (($command = command($lock_timeout)) eq 'sync') {
-    system('sync', '--file-system', "/proc/$$/fd/" . fileno($mount)) == 0 or die "its file system cannot be flushed\n";
+    # It only shortens the freeze. A volume that errors have turned read-only is still worth a backup.
+    system('sync', '--file-system', "/proc/$$/fd/" . fileno($mount));
     print "synced\n";
   }
   return if $command ne 'freeze';
@@ -121,5 +143,5 @@ sub trace {
 }
 
 my ($action, @arguments) = @ARGV;
-my %actions = (data => \&data, freeze => \&freeze, trace => \&trace);
+my %actions = (data => \&data, freeze => \&freeze, thaw => \&thaw, trace => \&trace);
 $actions{$action}->(@arguments);

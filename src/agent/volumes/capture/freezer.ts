@@ -2,8 +2,9 @@
 import { directRunner, type Runner } from '../../host/copy-on-write.ts';
 import { devicesOf } from './devices.ts';
 import { CaptureError } from './errors.ts';
+import { ImageFile } from './image-file.ts';
 import { isPaused, pauseMarkerOf } from './pause-marker.ts';
-import { ScriptProcess } from './script-process.ts';
+import { program, ScriptProcess } from './script-process.ts';
 
 export interface MountedVolume {
   file: string;
@@ -11,21 +12,22 @@ export interface MountedVolume {
 }
 
 const heartbeatMs = 1_000;
-const thawScript = `findmnt --list --noheadings --output TARGET --source "$1" | while read -r point; do
-  fsfreeze --unfreeze "$point" && break
-done`;
+/** A freeze in which nothing is read for this long gets no more heartbeats, as when another volume of the pod hangs. */
+const stallMs = 20_000;
 
-/** Ends the freeze of a killed helper. The lock waits for one that is alive. Does nothing for a volume that is not frozen. */
+/** Ends the freeze of a killed helper. Does nothing for a volume that is not frozen. */
 export async function thawAbandoned(runner: Runner, file: string): Promise<void> {
   if (isPaused(file)) return;
   for (const device of devicesOf(file))
-    await runner.run('flock', [file, 'sh', '-c', thawScript, 'sh', `/dev/${device}`], { timeoutMs: 10 * 60_000 });
+    await runner.run('perl', [program, 'thaw', file, `/dev/${device}`, pauseMarkerOf(file)], { timeoutMs: 10 * 60_000 });
 }
 
 /** For one freeze. */
 export class Freezer implements AsyncDisposable {
   readonly #helpers = new Map<string, ScriptProcess>();
-  readonly #heartbeat = setInterval(() => this.#send(''), heartbeatMs);
+  readonly #heartbeat = setInterval(() => this.#beat(), heartbeatMs);
+  /** The last progress since the freeze began. */
+  #progress: { bytesRead: number; atMs: number } | undefined;
 
   /** Excludes mounts, resizes and other freezes. */
   async lock(volumes: readonly MountedVolume[]): Promise<void> {
@@ -45,6 +47,7 @@ export class Freezer implements AsyncDisposable {
   /** Returns how long writes were paused, in milliseconds. CaptureError unless all volumes stayed frozen during `work`. */
   async during(work: () => Promise<void> | void): Promise<number> {
     const startMs = performance.now();
+    this.#progress = { bytesRead: ImageFile.bytesRead, atMs: startMs };
     await this.#call('freeze');
     await work();
     await this.#call('thaw');
@@ -58,6 +61,12 @@ export class Freezer implements AsyncDisposable {
       if (helper.wasKilled) await thawAbandoned(directRunner, file);
     });
     await Promise.all(ends);
+  }
+
+  #beat(): void {
+    const now = { bytesRead: ImageFile.bytesRead, atMs: performance.now() };
+    if (this.#progress && now.bytesRead > this.#progress.bytesRead) this.#progress = now;
+    if (!this.#progress || now.atMs - this.#progress.atMs < stallMs) this.#send('');
   }
 
   #send(line: string): void {

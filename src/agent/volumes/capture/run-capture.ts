@@ -19,7 +19,12 @@ export interface CaptureListeners {
 const entry = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? './capture-process.ts' : './volume-backup.js', import.meta.url),
 );
-export const nodeOptions = ['--max-semi-space-size=2', '--optimize-for-size', '--disable-warning=ExperimentalWarning'];
+export const nodeOptions = [
+  '--max-semi-space-size=2',
+  '--single-threaded-gc',
+  '--expose-gc',
+  '--disable-warning=ExperimentalWarning',
+];
 /** A process that makes no progress for this long is killed. Verification and pruning report none. */
 const stallMs = 24 * 3_600_000;
 const stderrLengthMax = 2_000;

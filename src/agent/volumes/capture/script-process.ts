@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { CaptureError } from './errors.ts';
 
 /** The script is next to this file in the sources, and next to the bundle in a build. */
-const program = fileURLToPath(new URL('./capture.pl', import.meta.url));
+export const program = fileURLToPath(new URL('./capture.pl', import.meta.url));
 
 export class ScriptProcess implements AsyncDisposable {
   readonly #child: ChildProcessWithoutNullStreams;

@@ -12,7 +12,6 @@ import { type CaptureListeners, runCapture } from '../capture/run-capture.ts';
 import { type SpoolSpace, scratchFileIn, scratchSuffix } from '../capture/spool.ts';
 import type { CaptureResult, CaptureTask } from '../capture/tasks.ts';
 import type { VolumeSource } from '../capture/volume-reader.ts';
-import { isPaused } from './disk-guard.ts';
 import { backingFile } from './raw-devices.ts';
 import { ignoreMissing, sizeOf } from './volume-files.ts';
 
@@ -40,11 +39,6 @@ export class DiskSnapshots {
   /** Removes a previous agent's unfinished snapshots, and thaws volumes that are still frozen. */
   async tidy(): Promise<void> {
     const { dir, executor } = this.#options;
-    for (const { file, point } of await this.mounts()) {
-      if (isPaused(file)) continue;
-      // The lock holder may be waiting for this thaw.
-      await executor.run('fsfreeze', ['--unfreeze', point]);
-    }
     for (const name of (await readdir(dir).catch(ignoreMissing)) ?? []) {
       if (name.endsWith(scratchSuffix) || name.endsWith(convertingSuffix)) await rm(join(dir, name), { force: true });
       else if (name.endsWith('.ext4')) await thawAbandoned(executor, join(dir, name));
