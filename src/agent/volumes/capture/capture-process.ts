@@ -41,6 +41,9 @@ async function answer(request: CaptureRequest): Promise<CaptureMessage> {
   }
 }
 
-// The next agent starts its own backup. A normal exit would wait for hung I/O.
-process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
-process.once('message', async (request: CaptureRequest) => process.send?.(await answer(request), () => process.exit()));
+/** `process.exit` waits for other threads, and has been seen to hang on a V8 worker. Hung I/O would block it, too. */
+const end = () => process.kill(process.pid, 'SIGKILL');
+
+// The next agent starts its own backup.
+process.on('disconnect', end);
+process.once('message', async (request: CaptureRequest) => process.send?.(await answer(request), end));
