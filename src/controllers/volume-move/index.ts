@@ -6,7 +6,7 @@
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import { onNode } from '../../machinery/volumes/local.ts';
-import { moveOf, moveStep, moveTarget } from '../../machinery/volumes/moving.ts';
+import { type Move, moveOf, moveStep, moveTarget } from '../../machinery/volumes/moving.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { objectController } from '../queue-controller.ts';
@@ -30,18 +30,29 @@ export function volumeMoveController(context: ControllerContext): Controller {
     if (!isMoving(volume)) return;
     const move = moveOf(volume);
     if (!move) return write(volume, {}, signal);
-    if (move.step === 'verified') {
+
+    const pods = users.of(volume);
+    // The source does not wait for a pod that has not mounted the volume, as after a reboot. That pod could never start again.
+    const isVacated = pods.every(({ metadata, spec }) => metadata.deletionTimestamp || spec?.nodeName === move.to);
+    if (move.step === 'verified' && isVacated) {
       await write(volume, { nodeAffinity: onNode(move.to) }, signal);
       return users.report(volume, 'Normal', 'VolumeMoved', `The volume was moved from node ${move.from} to ${move.to}`);
     }
-    const pods = users.of(volume);
+
     const obstacle = users.obstacle(pods, move.to, move.step === 'copying');
-    if (obstacle) {
-      await write(volume, {}, signal);
-      return users.report(volume, 'Warning', 'VolumeMoveFailed', `The volume stays on node ${move.from}: ${obstacle}`);
+    if (obstacle) return cancel(volume, move, obstacle, signal);
+
+    for (const pod of move.step === 'copying' ? [] : pods) {
+      const refusal = await users.evict(volume, pod, move, signal);
+      // The pod cannot start while the volume is set aside, so its disruption budget would never allow the eviction.
+      if (refusal && move.step !== 'copied') return cancel(volume, move, refusal, signal);
     }
-    if (move.step === 'copied') for (const pod of pods) await users.evict(volume, pod, move, signal);
     controller.queue.addAfter(key, pollIntervalMs);
+  }
+
+  async function cancel(volume: PersistentVolume, { from }: Move, reason: string, signal: AbortSignal): Promise<void> {
+    await write(volume, {}, signal);
+    users.report(volume, 'Warning', 'VolumeMoveFailed', `The volume stays on node ${from}: ${reason}`);
   }
 
   /** Ends the move. A conflict means that another step was taken, which the next reconcile sees. */

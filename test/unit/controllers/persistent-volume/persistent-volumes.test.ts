@@ -531,6 +531,37 @@ test('a volume moves to another node: its pods stop when it is copied, and then 
     { scheduler: true },
   ));
 
+for (const isEvictable of [true, false]) {
+  test(`a move does not strand a pod that had not mounted the volume, if it ${isEvictable ? 'can' : 'cannot'} be evicted`, () =>
+    withStorage(
+      async (storage) => {
+        await storage.storageClass('local');
+        await storage.claim('db', '1Gi', { storageClassName: 'local' });
+        const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
+        const labels = { app: 'db' };
+        const template = { metadata: { labels }, spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] } };
+        const spec = { replicas: 1, selector: { matchLabels: labels }, template };
+        await storage.client.create<ReplicaSet>(r.replicaSets, { metadata: { name: 'db' }, spec });
+        const nodeOfPod = () => storage.readyPods()[0]?.spec?.nodeName;
+        await storage.shows(() => nodeOfPod() !== undefined, 'a pod');
+
+        const from = nodeOfPod()!;
+        const to = from === 'one' ? 'two' : 'one';
+        const volume = () => storage.client.all(r.persistentVolumes)[0]!;
+        storage.client.intercept = ({ subresource }) => {
+          if (subresource === 'eviction' && !isEvictable) throw failure(429, 'TooManyRequests', 'no');
+        };
+        const annotations = { [moveTarget]: to, [moveStep]: 'verified' };
+        await storage.client.patch(r.persistentVolumes, volume().metadata.name, 'merge', { metadata: { annotations } });
+
+        const node = isEvictable ? to : from;
+        await storage.shows(() => !volume().metadata.annotations?.[moveTarget] && nodeOfPod() === node, 'the end of the move');
+        assert.equal(volume().spec?.nodeAffinity, onNode(node));
+      },
+      { scheduler: true },
+    ));
+}
+
 test('a snapshot holds its own volume, and PVCs can be cloned from it or from each other', () =>
   withStorage(
     async (storage) => {
