@@ -1,4 +1,4 @@
-import { closeSync, createReadStream, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { readHead, snapshotHead, snapshotHeadBytes } from '../../../peer/log/snapshot-head.ts';
 import type { SnapshotFiles } from '../opaque-snapshot.ts';
@@ -19,7 +19,7 @@ export const snapshotFiles: SnapshotFiles = {
     const handle = await open(file);
     const { buffer } = await handle.read(Buffer.alloc(snapshotHeadBytes), 0, snapshotHeadBytes, 0);
     const { index, term } = readHead(buffer);
-    const chunks = createReadStream(file, { fd: handle, start: snapshotHeadBytes, signal });
+    const chunks = handle.createReadStream({ start: snapshotHeadBytes, signal });
     // A reader gets the error, but a transfer may end before there is one.
     chunks.on('error', () => undefined);
     return { index, term, chunks };

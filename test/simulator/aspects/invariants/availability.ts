@@ -37,6 +37,12 @@ export function watchAvailability(cluster: SimCluster): () => string[] {
     controllerOf(pod)?.kind === 'DaemonSet' ||
     volumesOf(pod).some((volume) => !replicaRecordOf(volume) && localVolumeOf(volume)?.node === pod.spec?.nodeName);
 
+  /** An eviction threshold asks for it, as in Kubernetes. The agent may log an eviction after the container has stopped. */
+  const evicted = new Set<unknown>();
+  world.onLog.push(({ fields }) => fields.signal && evicted.add(fields.pod));
+  const isUnderPressure = ({ host, namespace, podName }: RunningContainer) =>
+    host.disk.freeBytes !== undefined || evicted.has(`${namespace}/${podName}`);
+
   function wasAskedFor(container: RunningContainer): boolean {
     const { host, namespace, podName, podUid } = container;
     const pod = state.get(r.pods, `${namespace}/${podName}`);
@@ -60,7 +66,7 @@ export function watchAvailability(cluster: SimCluster): () => string[] {
   containerHooks(world).onStart.add((container) => eras.set(container, eraOf(container)));
   containerHooks(world).onStop.add((container) => {
     if (!container.host.isOn || !signalCodes.includes(container.exitCode ?? 0)) return;
-    if (wasAskedFor(container) || mayBeFenced(container) || !wasReported(container)) return;
+    if (wasAskedFor(container) || isUnderPressure(container) || mayBeFenced(container) || !wasReported(container)) return;
     world.fail(invariant, `${titleOf(container.pod)} was stopped with exit code ${container.exitCode}`);
   });
 

@@ -60,6 +60,7 @@ function handleOf(process: SimProcess, fd: number) {
     fd,
     read: async (buffer: Buffer, ...rest: unknown[]) => ({ buffer, bytesRead: await method('read')(buffer, ...rest) }),
     write: async (buffer: Buffer, ...rest: unknown[]) => ({ buffer, bytesWritten: await method('write')(buffer, ...rest) }),
+    createReadStream: (options: object) => fs.createReadStream('', { ...options, fd }),
     readFile: method('readFile'),
     writeFile: method('writeFile'),
     appendFile: method('appendFile'),
