@@ -69,8 +69,11 @@ export async function rollOver(release: string): Promise<Rolled> {
         const [now] = await byRole(lab);
         return now.length === 1 && !existsSync(join(now[0]!.dataDir, 'cluster.key')) ? true : undefined;
       });
-      const status = await run('./kontiki', 'upgrade', 'status', '--config', lab.state.peers[0]?.configFile ?? '');
-      assert.match(status, /all nodes run the same version/);
+      // A worker serves before it has published its version.
+      await lab.eventually('one version on all nodes', async () => {
+        const status = await run('./kontiki', 'upgrade', 'status', '-o', 'json', '--config', first.configFile);
+        return JSON.parse(status).versions.length === 1 || undefined;
+      });
       postponed = writers.postponed;
       for (const peer of [...voters, ...workers]) await replace(peer, './kontiki', old);
     } finally {
