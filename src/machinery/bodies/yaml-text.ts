@@ -296,7 +296,9 @@ function prepare(node: unknown, preparation: Preparation, depth: number): void {
     const { key, value } = pair;
     if (isScalar(key)) {
       const plain = key.type === 'PLAIN';
-      const name = unquoted && plain && key.source ? key.source : String(key.value ?? 'null');
+      // The library takes words such as e1 for numbers.
+      const isWord = typeof key.value === 'number' && !Number.isFinite(key.value);
+      const name = (unquoted || isWord) && plain && key.source ? key.source : String(key.value ?? 'null');
       if (name === '<<' && plain) {
         prepare(value, preparation, depth + 1);
         continue;

@@ -183,4 +183,8 @@ test('YAML that is nested too deeply, or grows without bound, is refused', () =>
   );
 });
 
+test('a YAML key that only looks like a number keeps its text', () => {
+  assert.equal(readYaml('e1: a\nE2: b\n12e4567: c\n.: d\n').value, { e1: 'a', E2: 'b', '12e4567': 'c', '.': 'd' });
+});
+
 test.run();
