@@ -1,10 +1,9 @@
 /** Decides where a lost volume is restored. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
-import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { restoreNodeOf } from '../../machinery/volumes/restoring.ts';
+import { isActive } from '../volumes/import-placement.ts';
 import type { PlannedVolume } from './plan.ts';
 
 export interface Placement {
@@ -22,9 +21,7 @@ export function nodeFor(planned: PlannedVolume, volume: PersistentVolume, placem
   const existing = (...names: (string | undefined)[]) => names.find((name) => name && nodes.includes(name));
   const users = pods.filter((pod) => isActive(pod) && claimKeysOf(pod).includes(planned.claim));
 
-  // The scheduler may be binding a pod to the node that the volume names. A replicated one names several.
-  const own = replicaRecordOf(volume) ? undefined : localVolumeOf(volume)?.node;
-  const decided = existing(...users.map(({ spec }) => spec?.nodeName), restoreNodeOf(volume), own);
+  const decided = existing(...users.map(({ spec }) => spec?.nodeName), restoreNodeOf(volume));
   if (decided) return decided;
   // A StatefulSet creates a pod only once the previous one is Ready.
   if ((planned.hadPod || users.length > 0) && !isSettled) return undefined;
@@ -33,6 +30,3 @@ export function nodeFor(planned: PlannedVolume, volume: PersistentVolume, placem
   const successor = nodes.find((name) => successors[name] === planned.formerNode);
   return successor ?? nodes[Math.max(0, formerNodes.indexOf(planned.formerNode)) % nodes.length];
 }
-
-export const isActive = ({ metadata, status }: Pod): boolean =>
-  !metadata.deletionTimestamp && status?.phase !== 'Succeeded' && status?.phase !== 'Failed';

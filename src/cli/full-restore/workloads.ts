@@ -4,7 +4,7 @@ import { conditionOf, isReady } from '../../machinery/conditions.ts';
 import * as r from '../../machinery/resources.ts';
 import type { KubeObject, Pod } from '../../machinery/types.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
-import { isActive } from './volume-plan.ts';
+import { isActive } from '../volumes/import-placement.ts';
 
 export interface Workload {
   kind: string;

@@ -65,7 +65,7 @@ export function addVolumeCommands(program: Command): void {
     .action(restore);
   const importing = `import a volume file into a PVC. Use it after the volume's node or its PVC was lost. ${otherRestores('volume import')}`;
   withRecoveryKey(command('import <pvc> <file>', importing))
-    .option('--to <node>', 'node for the volume; default: its previous node, else this node')
+    .option('--to <node>', 'node for the volume; default: where its pod is scheduled, else its previous node, else this node')
     .option(...inClass)
     .option('--block', 'the file is a raw block volume (volumeMode: Block)')
     .option(...of)

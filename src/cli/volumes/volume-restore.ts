@@ -31,6 +31,7 @@ import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
+import { nodeOfPod } from './import-placement.ts';
 import { found, type VolumeOptions } from './volume-access.ts';
 import { type BackedUpClaim, type VolumeContent, volumeContent } from './volume-backups.ts';
 import { importedReplica } from './volume-replicas-text.ts';
@@ -150,9 +151,19 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     const original = of ? await backedUpClaim(api, of) : { namespace, claim, volume, isExact: true };
     const source = await volumeContent(file, isRaw, original, config, recoveryKeys(options));
     const before = localVolumeOf(volume)?.node ?? '';
-    const node = to ?? (isNode(before) ? before : config.nodeName);
+    const node = to ?? (await nodeOfPod(api, volume, isNode)) ?? (isNode(before) ? before : config.nodeName);
     if (!isNode(node)) throw commandFailed(`node ${node} not found: choose one from kubectl get nodes with --to`);
-    await fillLost(api, volume, node, source);
+
+    const current = await client.get(persistentVolumes, volume.metadata.name);
+    try {
+      await fillLost(api, current, node, source);
+    } finally {
+      // Its pod waits for this.
+      if (restoreNodeOf(current) !== undefined)
+        await client.patch(persistentVolumes, current.metadata.name, 'merge', {
+          metadata: { annotations: { [restoreOn]: null } },
+        });
+    }
     say(`PVC ${claim} has its volume again, on ${node}`);
     return true;
   });
@@ -170,10 +181,4 @@ export async function fillLost(api: Api, volume: PersistentVolume, node: string,
     await api.client.patch(persistentVolumes, volume.metadata.name, 'merge', patch);
   }
   await sendVolume(api, node, volume.metadata.name, source);
-
-  // Its pod waits for this.
-  if (restoreNodeOf(volume) !== undefined)
-    await api.client.patch(persistentVolumes, volume.metadata.name, 'merge', {
-      metadata: { annotations: { [restoreOn]: null } },
-    });
 }

@@ -1,5 +1,5 @@
 /**
- * How a full restore places a lost volume. The command sets `restoreOn` to the empty string. The scheduler writes the node that it
+ * How a restore or import places a lost volume. The command sets `restoreOn` to the empty string. The scheduler writes the node that it
  * has chosen for the volume's pod. The command sends the data there and removes the annotation, and the pod is bound. Pure.
  */
 import type { PersistentVolume } from '../kind-types.ts';

@@ -26,7 +26,7 @@ test('a volume goes where the scheduler wants its pod; without a pod, to the suc
 
   assert.is(nodeFor(planned, volume('data'), placement), undefined);
   assert.is(nodeFor(planned, volume('data', { [restoreOn]: 'a' }), placement), 'a');
-  assert.is(nodeFor(planned, volume('data'), { ...placement, nodes: ['a', 'old'] }), 'old');
+  assert.is(nodeFor(planned, volume('data'), { ...placement, nodes: ['a', 'old'] }), undefined);
   assert.is(nodeFor(planned, volume('data'), { ...placement, isSettled: true }), 'b');
   assert.is(nodeFor({ ...planned, hadPod: false }, volume('data'), placement), 'b');
 });
