@@ -157,7 +157,7 @@ export const calls = {
   // Backup
   'POST /backup/resume': call<undefined, { wasPaused: boolean }>(admins),
   /** `awaited` changes how many nodes a full restore waits for. */
-  'POST /restore/nodes': call<{ awaited?: number }, FormerNodes>(localRoot),
+  'POST /restore/nodes': call<{ awaited?: number }, FormerNodes>({ ...localRoot, workerRoot: 'refuse' }),
   'POST /backup': call<undefined, LastBackup>(localRoot),
   /** The agent calls it. */
   'GET /backup-settings': call<undefined, { settings?: BackupSettings }>(localRoot),
