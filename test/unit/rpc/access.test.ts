@@ -62,7 +62,7 @@ POST /members/demote            yes  refuse  yes  yes  -    yes  -
 POST /members/promote           yes  refuse  yes  yes  -    yes  -
 POST /members/remove            yes  refuse  yes  yes  -    yes  -
 POST /past/file                 yes  -       -    yes  -    yes  -
-POST /restore/nodes             yes  -       -    yes  -    yes  -
+POST /restore/nodes             yes  refuse  -    yes  -    yes  -
 POST /rotation                  yes  refuse  yes  yes  -    yes  -
 POST /sealing-keys              yes  refuse  yes  yes  -    yes  -
 POST /service-account-keys      yes  refuse  yes  yes  -    yes  -
