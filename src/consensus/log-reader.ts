@@ -26,8 +26,8 @@ export interface FoundLog {
   segments: Segment[];
   /** Where the last segment's records end. */
   end: number;
-  /** Where its last record starts; undefined when it has none. */
-  lastRecord: number | undefined;
+  /** The log's last record. After an interrupted rotation it is not in the last segment. */
+  lastRecord: { segment: Segment; start: number; end: number } | undefined;
   /** The remains of a torn write must be zeroed before the next write. */
   torn: boolean;
   /** An unused segment after them. */
@@ -103,7 +103,7 @@ class LogReader {
   #sequence = 0;
   #segments: Segment[] = [];
   #end = 0;
-  #lastRecord: number | undefined;
+  #lastRecord: FoundLog['lastRecord'];
   #hasNextSegment = false;
   /** The error to report if anything was written after it. */
   #unfinished: ConsensusError | undefined;
@@ -124,7 +124,6 @@ class LogReader {
     this.#segments.push(segment);
     this.#hasNextSegment = false;
     this.#end = 0;
-    this.#lastRecord = undefined;
     while (this.#end < bytes.length && this.#readRecord(segment, file, bytes));
   }
 
@@ -163,7 +162,7 @@ class LogReader {
     segment.lastIndex = Math.max(segment.lastIndex, record.batch.entries?.at(-1)?.index ?? 0);
     this.#sequence = record.sequence;
     this.#hasNextSegment ||= record.followed;
-    this.#lastRecord = at;
+    this.#lastRecord = { segment, start: at, end };
     this.#end = end;
     return true;
   }

@@ -346,17 +346,18 @@ export class FileLogStorage implements LogStorage {
  * Everything loaded counts as durable. But after a killed process or a failed write, file names and the last record may exist
  * only in the page cache. So this syncs the directory and rewrites the last record.
  */
-async function confirm(dir: string, { segments, lastRecord, end }: FoundLog): Promise<void> {
-  const last = segments.at(-1);
-  if (!last) return;
+async function confirm(dir: string, { segments, lastRecord }: FoundLog): Promise<void> {
+  if (segments.length === 0) return;
   await sync(dir);
   if (lastRecord === undefined) return;
-  await using file = await open(segmentPath(dir, last.number), constants.O_RDWR | constants.O_DSYNC);
+
+  const { segment, start, end } = lastRecord;
+  await using file = await open(segmentPath(dir, segment.number), constants.O_RDWR | constants.O_DSYNC);
   // Includes the zero sector that may follow the record.
-  const record = Buffer.allocUnsafeSlow(Math.min(end + sectorBytes, last.bytes) - lastRecord);
-  const { bytesRead } = await file.read(record, 0, record.length, lastRecord);
+  const record = Buffer.allocUnsafeSlow(Math.min(end + sectorBytes, segment.bytes) - start);
+  const { bytesRead } = await file.read(record, 0, record.length, start);
   assert(bytesRead === record.length, 'a record was read before');
-  await writeAt(file, record, lastRecord);
+  await writeAt(file, record, start);
 }
 
 function failed(error: unknown): ConsensusError {

@@ -53,6 +53,18 @@ test('an unused directory holds nothing; what was written survives a restart', a
   });
 });
 
+test('loading makes the last record durable, also if a recycled file without records follows it', async () => {
+  const path = newDir();
+  await written(path, { hardState: hard(1), entries: entries(1, 1, 1) });
+  const first = join(path, '0000000001.log');
+  const { size } = statSync(first);
+  writeFileSync(join(path, '0000000002.log'), Buffer.alloc(size).fill(1, size / 2));
+  utimesSync(first, 0, 0);
+
+  assert.equal((await loaded(path))?.entries, entries(1, 1, 1));
+  assert.is.not(statSync(first).mtimeMs, 0);
+});
+
 test('entries that are written again replace all that stood behind them', async () => {
   const path = newDir();
   await written(path, { hardState: hard(1), entries: entries(1, 9, 1) }, { hardState: hard(2), entries: entries(4, 5, 2) });
