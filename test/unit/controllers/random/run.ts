@@ -3,9 +3,11 @@
  * are gone, and a new Deployment gets its pods.
  */
 import { uses } from '../../../../src/controllers/storage-protection/plan.ts';
-import type { PersistentVolumeClaim } from '../../../../src/machinery/kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
+import { localFinalizer, localVolumeOf } from '../../../../src/machinery/volumes/local.ts';
+import { isDeleted } from '../../../../src/machinery/volumes/trash.ts';
 import type { StoreEvent } from '../../../../src/store/types.ts';
 import { deploymentNamed, isReady, nodeNamed } from '../cluster.ts';
 import { type WholeCluster, withWholeCluster } from '../whole-cluster.ts';
@@ -143,7 +145,7 @@ async function leftovers(world: WholeCluster): Promise<string[]> {
   const nameOf = ({ resource, object: { metadata } }: Stored) => `${resource.kind} ${metadata.namespace ?? ''}/${metadata.name}`;
   return all.flatMap((one) => {
     const { uid, deletionTimestamp, finalizers = [] } = one.object.metadata;
-    if (!deletionTimestamp || isInUse(one, all)) return [];
+    if (!deletionTimestamp || isInUse(one, all) || awaitsAgent(one, all)) return [];
     const dependents = all.filter(({ object }) => object.metadata.ownerReferences?.some((each) => each.uid === uid));
     return [
       `${nameOf(one)} (${finalizers}) was deleted and is still there; it owns ${dependents.map(nameOf).join(', ') || 'nothing'}`,
@@ -159,6 +161,16 @@ function isInUse({ resource, object: { metadata } }: Stored, all: readonly Store
     if (resource.kind !== 'PersistentVolume' || kind !== 'PersistentVolumeClaim') return false;
     return (object as PersistentVolumeClaim).spec?.volumeName === metadata.name;
   });
+}
+
+/** The agent of a built-in volume's node removes its last finalizer. The fake agents of this cluster handle only pods. */
+function awaitsAgent({ resource, object }: Stored, all: readonly Stored[]): boolean {
+  if (resource.kind !== 'PersistentVolume') return false;
+  const volume = object as PersistentVolume;
+  if (!isDeleted(volume) || volume.metadata.finalizers?.join() !== localFinalizer) return false;
+
+  const node = localVolumeOf(volume)?.node;
+  return all.some((each) => each.resource.kind === 'Node' && each.object.metadata.name === node);
 }
 
 async function serves({ client, clock, pods, addNode }: WholeCluster): Promise<string[]> {
