@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-build() { for architecture in amd64 arm64; do npm run package -- --arch $architecture; done; }
+build() { for architecture in amd64 arm64; do bash scripts/release/ensure-packages.sh $architecture; done; }
 
 clone=$(mktemp -d)
 is_reproduced=

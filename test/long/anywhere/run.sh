@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 bash scripts/install.sh patchelf debootstrap musl-tools gcc make bzip2
-bash scripts/package.sh
+bash scripts/release/ensure-packages.sh amd64
 mirror=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' 'Origin: Debian' | head -1)
 cache=/var/cache/kontiki-anywhere
 for release in bullseye trixie sid; do

@@ -4,5 +4,5 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 bash scripts/install.sh patchelf qemu-user-static
-bash scripts/package.sh --arch arm64
+bash scripts/release/ensure-packages.sh arm64
 exec node_modules/.bin/node --disable-warning=ExperimentalWarning test/long/arm64/main.ts

@@ -11,5 +11,5 @@ if [ ! -e "$base/ready" ]; then
   add_kernel "$base" amd64
   touch "$base/ready"
 fi
-bash scripts/package.sh --arch amd64
+bash scripts/release/ensure-packages.sh amd64
 exec node_modules/.bin/node --disable-warning=ExperimentalWarning test/long/oldest-kernel/main.ts "$base/root" packages/amd64/kontiki

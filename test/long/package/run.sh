@@ -20,7 +20,7 @@ node=node_modules/.bin/node
 . test/long/emulated-debian.sh
 run() { "$node" --disable-warning=ExperimentalWarning "$@"; }
 packages+=,apparmor,openssh-server
-bash scripts/package.sh --arch "$arch"
+bash scripts/release/ensure-packages.sh "$arch"
 for debian in $releases; do
   make_root "$arch"
   base=$cache/debian-$debian-$arch

@@ -119,8 +119,8 @@ test('a step that hangs times out', async () => {
 
 /** Runs the real packages.sh in a project whose `npm run package` writes `content`. */
 function packageWith(content: string): number | null {
-  cpSync('scripts/release/packages.sh', join(root, 'scripts/release/packages.sh'));
-  const build = `mkdir -p packages; cd packages; echo ${content} >$2; sha256sum a*64 >SHA256SUMS`;
+  for (const script of ['scripts/release/packages.sh', 'scripts/release/ensure-packages.sh']) cpSync(script, join(root, script));
+  const build = `mkdir -p packages; cd packages; touch built; echo ${content} >$2; sha256sum a*64 >SHA256SUMS`;
   writeFileSync(join(root, 'build.sh'), build);
   writeFileSync(join(root, 'package.json'), JSON.stringify({ scripts: { package: 'sh build.sh' } }));
   sh(commit);
@@ -133,6 +133,19 @@ test('packages get checksums only if a clean clone builds the same bytes', () =>
   assert.match(readFileSync(sums, 'utf8'), /amd64\n.*arm64\n$/);
   assert.is(packageWith('$PWD'), 1);
   assert.not.ok(existsSync(sums));
+});
+
+test('packages are reused only while they are intact, and the commit, its tags and the tree are the same', () => {
+  const buildsAfter = (change: string) => {
+    sh(`${change}; rm -f packages/built; bash scripts/release/ensure-packages.sh amd64`);
+    return existsSync(join(root, 'packages/built'));
+  };
+  assert.is(packageWith('same'), 0);
+
+  assert.not.ok(buildsAfter('true'));
+  for (const change of ['echo damaged >packages/amd64', 'git tag v1', 'touch new', 'rm new', `touch new; ${commit}`])
+    assert.ok(buildsAfter(change), change);
+  assert.not.ok(buildsAfter('true'));
 });
 
 test.run();
