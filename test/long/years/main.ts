@@ -4,7 +4,7 @@
  * `--only 5` repeats a seed's fifth event, after a backup if it needs one. Event names, such as `wrong-clock`, restrict the
  * choice. `--keep` keeps the cluster after a failure.
  */
-import { copyFileSync, mkdtempSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -93,6 +93,8 @@ try {
   console.log(`seed ${seed} FAILED: ${error instanceof Error ? error.message : error}`);
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-years-'));
   for (const { name, logFile } of lab.state.peers) copyFileSync(logFile, join(dir, `${name}.log`));
+  const { stdout, stderr } = await lab.kubectl(['describe', 'pods', '--all-namespaces', '--request-timeout=20s']);
+  writeFileSync(join(dir, 'pods.txt'), stdout + stderr);
   console.log(`logs: ${dir}${current ? `; this event alone: ${repeat(current)}` : ''}`);
 } finally {
   await owner.end();

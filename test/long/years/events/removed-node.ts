@@ -1,4 +1,6 @@
 import type { YearEvent } from '../event.ts';
+import type { Node } from '../node.ts';
+import type { Owner } from '../owner.ts';
 
 export const removedNode: YearEvent = {
   name: 'a node is sold, and later a new one comes under its name',
@@ -7,16 +9,10 @@ export const removedNode: YearEvent = {
     const another = owner.another(victim);
     const volumes = await owner.volumesOf(victim);
     for (const { namespace, claim } of volumes) {
-      await another.kontiki([
-        'volume',
-        'move',
-        claim,
-        '--to',
-        owner.nodes[victim.number % owner.nodes.length]!.name,
-        '-n',
-        namespace,
-      ]);
+      const target = await nodeWithout(owner, namespace);
+      await another.kontiki(['volume', 'move', claim, '--to', target.name, '-n', namespace]);
     }
+
     await another.kontiki(['member', 'remove', victim.name]);
     await victim.stop();
     await victim.kontiki(['reset', '--delete-volumes', '--yes']);
@@ -24,3 +20,12 @@ export const removedNode: YearEvent = {
     return `${volumes.length} volumes moved away`;
   },
 };
+
+/** A node with no volume of the namespace. Redis' pods have anti-affinity, so one whose volume is beside another's stays Pending. */
+async function nodeWithout(owner: Owner, namespace: string): Promise<Node> {
+  for (const node of owner.nodes) {
+    const volumes = await owner.volumesOf(node);
+    if (!volumes.some((volume) => volume.namespace === namespace)) return node;
+  }
+  throw new Error(`every node has a volume of ${namespace}`);
+}
