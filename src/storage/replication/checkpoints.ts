@@ -26,6 +26,7 @@ export class Checkpoints {
   readonly #options: CheckpointsOptions;
   readonly #serial = new KeyedMutex();
   #history: History;
+  #hasStoredStart = false;
   /** The members at the last `seal`. */
   #sealedFor: string | undefined;
   /** How many more checkpoints must follow the last acknowledged write. */
@@ -37,7 +38,7 @@ export class Checkpoints {
     this.#history = options.history;
   }
 
-  /** The last history that all in-sync replicas have stored. */
+  /** The last history that all in-sync replicas have stored, or at first the one with which the term began. */
   get history(): History {
     return this.#history;
   }
@@ -94,6 +95,12 @@ export class Checkpoints {
   }
 
   async #issue(): Promise<void> {
+    // The previous term may have ended before its last checkpoint reached all in-sync replicas. One more would make them look stale.
+    if (!this.#hasStoredStart) {
+      await this.#options.store(this.#history);
+      this.#hasStoredStart = true;
+    }
+
     const next = nextCheckpoint(this.#history, this.#options.clock.wallMs());
     await this.#options.store(next);
     this.#history = next;
