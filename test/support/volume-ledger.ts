@@ -17,6 +17,7 @@ export class Ledger {
   readonly #kept: Set<number>[];
   /** Writes that a person has given up. They may be missing from the volume, but not from all orphans. */
   readonly #givenUp = new Set<number>();
+  readonly #rolledBack = new Set<number>();
 
   constructor(blocks: number) {
     this.#kept = Array.from({ length: blocks }, () => new Set());
@@ -49,13 +50,20 @@ export class Ledger {
   /** A fault has destroyed a disk's content. Forgets the writes that nothing could have saved. */
   destroyed(others: readonly Uint32Array[]): void {
     for (const write of this.#missing(others)) this.#kept[this.#blockOf[write]!]!.delete(write);
+    this.#forgetUnproven(others);
   }
 
   /** A disk was rolled back to `image`. Forgets the writes that no other disk has, or can yet prove to have. */
   putBack(image: Uint32Array, others: readonly Uint32Array[]): void {
-    const ticks = others.map((disk) => Math.max(...Array.from(disk, (write) => this.#tickOf.get(write) ?? 0)));
-    for (const write of this.#missing([image])) {
-      const proving = others.filter((_, index) => ticks[index]! >= this.#tickOf.get(write)! + ticksToProve);
+    for (const write of this.#missing([image])) this.#rolledBack.add(write);
+    this.#forgetUnproven([image, ...others]);
+  }
+
+  /** A write that one disk has lost in a rollback is safe only as long as another can prove to have it. */
+  #forgetUnproven(disks: readonly Uint32Array[]): void {
+    const ticks = disks.map((disk) => Math.max(...Array.from(disk, (write) => this.#tickOf.get(write) ?? 0)));
+    for (const write of this.#rolledBack) {
+      const proving = disks.filter((_, index) => ticks[index]! >= this.#tickOf.get(write)! + ticksToProve);
       if (!proving.some((disk) => this.#has(disk, write))) this.#kept[this.#blockOf[write]!]!.delete(write);
     }
   }
