@@ -10,7 +10,7 @@ export interface CheckpointsOptions {
   history: History;
   /** Flushes all in-sync replicas, and stores the history on each of them. */
   store(history: History): Promise<void>;
-  /** The in-sync replicas, as a key that changes with them. */
+  /** The in-sync replicas, as a key that changes with them, and never returns to an earlier value. */
   members(): string;
   clock: Clock;
   /** Aborted when the term ends. */
@@ -26,7 +26,8 @@ export class Checkpoints {
   readonly #options: CheckpointsOptions;
   readonly #serial = new KeyedMutex();
   #history: History;
-  #hasStoredStart = false;
+  /** A checkpoint that only some replicas may have: one that has failed, or the last one of the previous term. */
+  #unfinished: History | undefined;
   /** The members at the last `seal`. */
   #sealedFor: string | undefined;
   /** How many more checkpoints must follow the last acknowledged write. */
@@ -36,6 +37,7 @@ export class Checkpoints {
   constructor(options: CheckpointsOptions) {
     this.#options = options;
     this.#history = options.history;
+    this.#unfinished = options.history;
   }
 
   /** The last history that all in-sync replicas have stored, or at first the one with which the term began. */
@@ -94,15 +96,16 @@ export class Checkpoints {
     this.#isRunning = false;
   }
 
+  /** Completes an unfinished checkpoint first. Otherwise an in-sync replica could fall two behind, and one that has left only one. */
   async #issue(): Promise<void> {
-    // The previous term may have ended before its last checkpoint reached all in-sync replicas. One more would make them look stale.
-    if (!this.#hasStoredStart) {
-      await this.#options.store(this.#history);
-      this.#hasStoredStart = true;
-    }
+    if (this.#unfinished) await this.#store(this.#unfinished);
+    await this.#store(nextCheckpoint(this.#history, this.#options.clock.wallMs()));
+  }
 
-    const next = nextCheckpoint(this.#history, this.#options.clock.wallMs());
-    await this.#options.store(next);
-    this.#history = next;
+  async #store(history: History): Promise<void> {
+    this.#unfinished = history;
+    await this.#options.store(history);
+    this.#history = history;
+    this.#unfinished = undefined;
   }
 }

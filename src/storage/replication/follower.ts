@@ -176,11 +176,13 @@ export class Follower {
     }
     // The record may list it as in sync although its disk was rolled back to an image.
     const isOutdated = writer !== undefined && own.history !== undefined && !covers(own, writer);
+    // A partial replica accepts any writer. One that was rolled back has reused its marks for other writes.
+    const sharesMarks = own.line === line && (!writer || covers(writer, { ...own, partial: undefined }));
     const next = {
       term,
       line,
       isFollower: true,
-      common: own.line === line ? own.common : 0,
+      common: sharesMarks ? own.common : 0,
       // A writer that sends no checkpoints would never advance the history or mark the replica complete.
       history: writer && own.history,
       partial: (writer && (own.partial || hello.isBehind || isOutdated)) || undefined,

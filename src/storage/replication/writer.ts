@@ -91,6 +91,8 @@ export class Writer {
   #made = 1;
   /** The number of changes that all required replicas have persisted. */
   #safe = 0;
+  /** A failed join leaves the in-sync set as it was, but its replica has received checkpoints. */
+  #joinAttempts = 0;
   #hasFailed = false;
 
   constructor(options: WriterOptions) {
@@ -108,7 +110,7 @@ export class Writer {
     this.#checkpoints = new Checkpoints({
       history: branch(replica.regions.state, timeline, clock.wallMs()),
       store: (history) => this.#flushAll(history),
-      members: () => this.#needed().sort().join(),
+      members: () => [this.#joinAttempts, ...this.#needed().sort()].join(),
       clock,
       signal,
     });
@@ -482,6 +484,7 @@ export class Writer {
 
   async #join(node: string, link: ReplicaLink): Promise<void> {
     this.#joining.add(node);
+    this.#joinAttempts++;
     // It gets this request before the flush below, so its grant covers each lease that was reported without it.
     this.#lease.renew();
     try {

@@ -47,4 +47,24 @@ test('a seal proves that a replica which missed it is stale', async () => {
   for (const checkpoint of [27, 28, 29]) assert.not.ok(covers(stateAt(checkpoint), follower));
 });
 
+test('it does so too if the replica has a checkpoint that failed on the disk of the writer', async () => {
+  const [writer, follower] = [stateAt(28), stateAt(28)];
+  const full = new Error('the disk is full');
+  let [members, isFull] = ['follower', false];
+  const store = async (history: History) => {
+    if (members === 'follower') follower.history = history;
+    if (isFull) throw full;
+    writer.history = history;
+  };
+  const { signal } = new AbortController();
+  const checkpoints = new Checkpoints({ history: writer.history!, store, members: () => members, clock: systemClock, signal });
+  await checkpoints.seal();
+
+  isFull = true;
+  assert.is(await checkpoints.seal().catch((error) => error), full);
+  [members, isFull] = ['', false];
+  await checkpoints.ensureSealed();
+  assert.not.ok(covers(follower, writer));
+});
+
 test.run();

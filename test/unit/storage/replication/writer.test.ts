@@ -166,6 +166,44 @@ test('a replica that was dropped while the writer connected to it joins when it 
   assert.equal(pair.record.current, ['a', 'b']);
 });
 
+test('a replica whose join has failed is provably stale when a write is acknowledged without it', async () => {
+  const pair = new Pair();
+  pair.isConnected = false;
+  const writer = await pair.begin('a');
+  await pair.save(writer, 0);
+
+  pair.isConnected = true;
+  while (!pair.disks.b.state.history) await pair.wait(0.1);
+  pair.isConnected = false;
+  pair.restartFollower('b');
+  await pair.save(writer, 0);
+
+  assert.equal(pair.record.current, ['a']);
+  assert.not.ok(covers(pair.disks.b.state, pair.disks.a.state));
+});
+
+test('an unfinished resync starts again in full when the writer was rolled back to an image', async () => {
+  const pair = new Pair();
+  const image = pair.disks.a.image();
+  const first = await pair.begin('a');
+  await pair.save(first, 0);
+  await pair.run(first.close());
+  await pair.run(pair.disks.b.regions.setState({ partial: true }));
+  pair.change({ type: 'lose', node: 'b', at: 'then' });
+  pair.disks.a.restore(image);
+  pair.disks.a.open();
+
+  pair.isConnected = false;
+  const second = await pair.begin('a');
+  await pair.save(second, regionBlocks);
+  await pair.run(second.close());
+  pair.isConnected = true;
+  await pair.begin('a', 10_000);
+
+  assert.equal(pair.record.current, ['a', 'b']);
+  assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+});
+
 test('a writer on an outdated disk stops instead of overwriting the newer replica', async () => {
   const pair = new Pair();
   const first = await pair.begin('a');
