@@ -465,11 +465,14 @@ export class Writer {
       const isPaced = () => !this.#record.current.includes(node);
       const pace = { bytesPerSecond, isPaced, clock, signal };
       await resync({ replica, link, locks: this.#locks, regions: dirtyRegions(regions, welcome), progress, pace });
+      // A closed link that counts as whole would block every flush.
+      if (!link.isOpen) throw await link.ended;
       link.isWhole = true;
       this.#progress.delete(node);
       this.#flushes.sendTo(link);
       if (this.#record.behind[node]) await this.#join(node, link);
-      else await this.#marks.begin();
+      // The mark waits for this replica, so it must not delay the next connection.
+      else await Promise.race([this.#marks.begin(), link.ended]);
       await link.ended;
       return true;
     } catch (error) {

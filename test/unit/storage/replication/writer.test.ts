@@ -34,6 +34,10 @@ class Pair {
   isConnected = true;
   /** False: the follower behaves like one of an earlier release. */
   grantsLeases = true;
+  /** False: changes of the record get no answer. */
+  hasQuorum = true;
+  /** The follower closes its connection after this many more replies. */
+  repliesLeft = Number.POSITIVE_INFINITY;
   #leaseUntilMs = 0;
 
   constructor() {
@@ -78,17 +82,20 @@ class Pair {
       ...{ nodeName: node, record, replica: this.disks[node], timeline: `t${record.term}`, clock, logger: silentLogger },
       bytesPerSecond: 1e9,
       bootClock: clock,
-      hasQuorum: async () => true,
+      hasQuorum: async () => this.hasQuorum,
       onLease: (untilMs) => {
         if (node === 'a') this.#leaseUntilMs = untilMs;
       },
-      change: async (change) => this.change(change),
+      change: async (change) => (this.hasQuorum ? this.change(change) : new Promise(() => undefined)),
       connect: async (other, signal) => {
         if (!this.isConnected) throw new Error('unreachable');
         const end = { signal, clock };
         const [ours, theirs] = channelPair<ToReplica, FromReplica>(clock, this.#random, () => true, [end, end]);
         const send = theirs.send.bind(theirs);
-        theirs.send = (message) => send(message.type === 'welcome' ? { ...message, grantsLeases: this.grantsLeases } : message);
+        theirs.send = (message) => {
+          send(message.type === 'welcome' ? { ...message, grantsLeases: this.grantsLeases } : message);
+          if (--this.repliesLeft === 0) theirs.close();
+        };
         void this.#followers[other as 'a' | 'b'].follow(theirs);
         return ours;
       },
@@ -202,6 +209,26 @@ test('an unfinished resync starts again in full when the writer was rolled back 
 
   assert.equal(pair.record.current, ['a', 'b']);
   assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+});
+
+test('writes continue without a quorum, wherever the reconnect of a replica is cut', async () => {
+  for (let replies = 1; replies <= 25; replies++) {
+    const pair = new Pair();
+    const writer = await pair.begin('a');
+    await pair.save(writer, 0);
+
+    // With slow reads, a resync can end after its connection.
+    const read = pair.disks.a.read.bind(pair.disks.a);
+    pair.disks.a.read = (at, length) => delay(pair.clock, 100).then(() => read(at, length));
+    pair.hasQuorum = false;
+    pair.repliesLeft = replies;
+    pair.restartFollower('b');
+    await pair.wait(5_000);
+
+    const saved = writer.write(0, Buffer.alloc(blockBytes, 2)).then(() => writer.flush());
+    const timedOut = delay(pair.clock, 30_000).then(() => 'timed out');
+    assert.is(await pair.run(Promise.race([saved, timedOut])), undefined, `cut after ${replies} replies`);
+  }
 });
 
 test('a writer on an outdated disk stops instead of overwriting the newer replica', async () => {
