@@ -136,10 +136,18 @@ export class Regions {
   }
 }
 
+/** A term that they have missed counted on from its writer's `common` mark, so it may have used marks below theirs. */
+function sharedMark(ours: ReplicaState, theirs: ReplicaState): number {
+  const known = new Set(theirs.history?.timelines.map(({ id }) => id));
+  const timelines = (theirs.history && ours.history?.timelines) ?? [];
+  const missed = timelines.slice(timelines.findLastIndex(({ id }) => known.has(id)) + 1);
+  return Math.min(ours.common, theirs.common, ...missed.map(({ common }) => common));
+}
+
 /** The regions in which two replicas may differ, according to the marks of both. */
 export function dirtyRegions(ours: Regions, theirs: { state: ReplicaState; marks: Uint32Array }): number[] {
   const isSameLine = ours.state.line === theirs.state.line;
-  const since = isSameLine ? Math.max(1, Math.min(ours.state.common, theirs.state.common)) : 1;
+  const since = isSameLine ? Math.max(1, sharedMark(ours.state, theirs.state)) : 1;
   const found: number[] = [];
   for (let region = 0; region < Math.max(ours.marks.length, theirs.marks.length); region++) {
     if ((ours.marks[region] ?? 0) >= since || (theirs.marks[region] ?? 0) >= since) found.push(region);

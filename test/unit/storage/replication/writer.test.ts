@@ -264,6 +264,26 @@ test('a replica gets what was written without it, although the new writer had no
   assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
 });
 
+test('it does so too if that mark was the first of a term, which skips a number', async () => {
+  const pair = new Pair();
+  await pair.run((await pair.begin('a')).close());
+  const { common } = pair.disks.b.state;
+  (await pair.begin('a')).stop();
+  pair.change({ type: 'end', term: 2, equal: false });
+  const image = pair.disks.b.image();
+  pair.disks.b.restore({ ...image, state: { ...image.state, common } });
+  pair.disks.b.open();
+
+  pair.isConnected = false;
+  await pair.save(await pair.begin('b'), 5 * regionBlocks);
+  await pair.wait(60_000);
+  pair.isConnected = true;
+  await pair.wait(20_000);
+
+  assert.equal(pair.record.current, ['b', 'a']);
+  assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+});
+
 test('a write without the other replica is acknowledged only once the disk proves it, also if the disk was full', async () => {
   const pair = new Pair();
   await pair.run((await pair.begin('a')).close());
