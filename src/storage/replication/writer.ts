@@ -442,7 +442,7 @@ export class Writer {
     try {
       // A strike may be in flight for as long as there is no quorum. Until its result is known, nothing is acknowledged without
       // this replica, and then `follow` closes the link.
-      const isInSync = this.#record.current.includes(node);
+      const isInSync = this.#needed().includes(node);
       const behind = isInSync ? undefined : await this.#changes.run('strike', async () => this.#record.behind[node]);
       if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, node });
       signal.throwIfAborted();
@@ -454,15 +454,17 @@ export class Writer {
       const { regions, size } = replica;
       const { line } = this.#record;
       const state = { ...regions.state, history: this.#checkpoints.history };
-      const isBehind = !this.#record.current.includes(node);
+      const isBehind = !this.#needed().includes(node);
       const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size, state, isBehind });
       regions.raise(welcome.mark);
       this.#lease.renew();
       // Its disk was wiped, or rolled back to an image.
       if (!isUsable(welcome.state) && !this.#record.behind[node]) await this.#markOutOfSync([node]);
+      // It cannot be struck before its join is decided.
+      if (!isUsable(welcome.state) && this.#joining.has(node)) return false;
       const progress = { done: 0, all: 0 };
       this.#progress.set(node, progress);
-      const isPaced = () => !this.#record.current.includes(node);
+      const isPaced = () => !this.#needed().includes(node);
       const pace = { bytesPerSecond, isPaced, clock, signal };
       await resync({ replica, link, locks: this.#locks, regions: dirtyRegions(regions, welcome), progress, pace });
       // A closed link that counts as whole would block every flush.
@@ -470,8 +472,9 @@ export class Writer {
       link.isWhole = true;
       this.#progress.delete(node);
       this.#flushes.sendTo(link);
-      if (this.#record.behind[node]) await this.#join(node, link);
-      // The mark waits for this replica, so it must not delay the next connection.
+      // A join waits for a quorum and a mark for this replica, so neither may delay the next connection.
+      if (this.#record.behind[node] && !this.#joining.has(node))
+        await Promise.race([this.#join(node, link), link.ended.then((error) => Promise.reject(error))]);
       else await Promise.race([this.#marks.begin(), link.ended]);
       await link.ended;
       return true;
@@ -500,6 +503,8 @@ export class Writer {
       this.#options.logger.info(releasedLogFields({ node }), 'replica is in sync');
     } finally {
       this.#joining.delete(node);
+      // The next hello tells it that it is still behind.
+      if (!this.#record.current.includes(node)) this.#links.get(node)?.close();
       this.#flushes.answer();
     }
   }

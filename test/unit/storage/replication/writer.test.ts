@@ -231,6 +231,21 @@ test('writes continue without a quorum, wherever the reconnect of a replica is c
   }
 });
 
+test('writes continue without a quorum when the link of a replica closes while its join is undecided', async () => {
+  const pair = new Pair();
+  const writer = await pair.begin('a', 0);
+  while (!pair.disks.b.state.history) await pair.wait(0.1);
+  pair.hasQuorum = false;
+  await pair.wait(5_000);
+  pair.restartFollower('b');
+
+  const saved = writer.write(0, Buffer.alloc(blockBytes, 2)).then(() => writer.flush());
+  const timedOut = delay(pair.clock, 30_000).then(() => 'timed out');
+  assert.is(await pair.run(Promise.race([saved, timedOut])), undefined);
+  assert.equal(pair.record.current, ['a']);
+  assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+});
+
 test('a writer on an outdated disk stops instead of overwriting the newer replica', async () => {
   const pair = new Pair();
   const first = await pair.begin('a');
