@@ -63,6 +63,14 @@ export class Follower {
     }
   }
 
+  /** Prepares the replica for a term of this node. The lineage is new if an operator has chosen to continue from this replica. */
+  async takeOver({ term, line }: { term: number; line: number }): Promise<void> {
+    const { regions } = this.#replica;
+    // Fence first: an earlier writer would find another lineage, and discard the replica.
+    await this.end(term);
+    if (regions.state.line < line) await regions.setState({ line });
+  }
+
   /** Fences the writers of all earlier terms, and waits until their pods can no longer run on this replica's lease. */
   async end(term: number): Promise<void> {
     this.#channel?.close();

@@ -86,9 +86,7 @@ export class MirroredVolume {
       if (this.#served) throw new AgentError('Volume', `the previous writer term of ${file} is still active on this node`);
       if (line > record.line || !isUsable(replica.regions.state))
         throw new AgentError('Volume', `the replica of ${file} is missing from the disk of ${nodeName}`);
-      // An operator chose to continue from this replica after the latest writes were lost.
-      if (line < record.line) await replica.regions.setState({ line: record.line });
-      await this.#follower.end(record.term);
+      await this.#follower.takeOver(record);
       const writer = new Writer({
         ...this.#options,
         record,

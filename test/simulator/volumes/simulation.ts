@@ -459,8 +459,7 @@ class Simulation {
     const disk = this.#disks.get(name)!;
     const decisions = this.#decisions;
     try {
-      if (disk.state.line < record.line) await disk.regions.setState({ line: record.line });
-      await incarnation.follower.end(record.term);
+      await incarnation.follower.takeOver(record);
     } catch (error) {
       if (errorCode(error) !== 'EIO') throw error;
       return this.#apply({ type: 'end', term: record.term, equal: false });

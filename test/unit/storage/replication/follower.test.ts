@@ -107,4 +107,27 @@ test('a follower whose disk hangs stops reading writes', async () => {
   assert.is(started.length, 64);
 });
 
+test('a replica that an operator has chosen survives a handshake that waited for its disk', async () => {
+  const sync: Sync = Promise.withResolvers();
+  const store = { writeState: async () => undefined, writeMarks: async () => undefined };
+  const regions = new Regions(store, { term: 1, line: 1, common: 5 }, new Uint32Array());
+  const follower = new Follower({ size: 0, regions, sync: () => sync.promise } as VolumeReplica, new EventClock());
+
+  // The first connection hangs in its flush, and the second one waits behind it.
+  for (const id of [1, 2]) {
+    const received = new PassThrough({ objectMode: true });
+    received.write({ type: 'hello', term: 1, line: 1, mark: 5, size: 0 });
+    received.end({ type: 'flush', id });
+    void follower.follow({ received, send() {}, close() {}, isFull: () => false, async drained() {} });
+    await setImmediate();
+  }
+
+  const takenOver = follower.takeOver({ term: 2, line: 2 });
+  await setImmediate();
+  sync.resolve();
+  await takenOver;
+  const { term, line, common } = regions.state;
+  assert.equal({ term, line, common }, { term: 2, line: 2, common: 5 });
+});
+
 test.run();
