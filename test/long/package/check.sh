@@ -8,6 +8,8 @@ check() {
   else
     failed=1
     echo "FAIL $name: $said"
+    # Warnings about retries would hide why the daemon has exited.
+    journalctl --no-pager -u kontiki -o cat | grep -v '"level":"warn"' | tail -n 20
     journalctl --no-pager -u kontiki -n 20 -o cat
   fi
 }
