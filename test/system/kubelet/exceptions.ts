@@ -58,6 +58,10 @@ const deliberate: Exception[] = [
   { fact: new RegExp(`^file ${fileVolumes}`), when: equalWithout(/^drwx(r-[xs]r-x|rw[xs]rw[xt])/) },
   { fact: new RegExp(`^mount ${fileVolumes}`), when: equalWithout(/ size=\w+/) },
   {
+    fact: /^mount \/volumes\/memory$/,
+    when: (difference) => difference.subject.spec.runtimeClassName !== undefined && equalWithout(/nosuid,nodev,/)(difference),
+  },
+  {
     fact: /^(env HOSTNAME|text \/etc\/hostname)$/,
     when: ({ subject, kontiki }) => subject.spec.hostNetwork === true && kontiki === 'solo',
   },
