@@ -1,8 +1,10 @@
 /**
- * A wrapper for crun that prepares two things:
+ * A wrapper for crun that prepares three things:
  *
  * - The binary is read-only, so that no container can write to it through /proc. Otherwise crun would mount such a copy in the
  *   host's /tmp and re-execute; killed in between, it would leak the mount.
+ * - Standard streams that are /dev/null become a private null device. crun gives the streams to the container's user, and older
+ *   versions do so even with the host's /dev/null.
  * - On hybrid cgroup hosts v2 is hidden, since crun rejects them if v2 has a controller. An empty file system replaces it,
  *   because crun creates directories there and systemd leaves what is below read-only. Other mounts are unchanged, as containers
  *   may share theirs.
@@ -17,7 +19,17 @@ import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 /** Returns the path of a program to run in place of `crun`; it is written into `dir`. */
 export async function crunCommand(crun: string, dir: string): Promise<string> {
   const isHybrid = (await readFile('/proc/self/mountinfo', 'utf8')).includes(' /sys/fs/cgroup/unified ');
-  const calls = callNumbers('unshare', 'mount', 'umount2', 'open_tree', 'mount_setattr');
+  const calls = callNumbers(
+    'unshare',
+    'mount',
+    'umount2',
+    'open_tree',
+    'mount_setattr',
+    'fsopen',
+    'fsconfig',
+    'fsmount',
+    'mknodat',
+  );
   const script = await standaloneProgram('crun-wrapper.pl', [...calls, crun, isHybrid ? '1' : '0']);
 
   const command = join(dir, 'crun');
