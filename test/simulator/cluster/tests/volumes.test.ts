@@ -67,7 +67,10 @@ test("the writer's file is deleted just before the other replica is dropped: tha
     await eventually(cluster, () => !kinds().includes('replica'));
     assert.equal(kinds(), ['orphan']);
 
-    await users.restart(seededRandom(1), claimOf(volume()));
+    // A writer that notices the deletion only after the drop serves the open file until its term ends, also to the next pod.
+    await users.scale(seededRandom(1), claimOf(volume()), 0);
+    await eventually(cluster, () => replicaRecordOf(volume())!.writer === undefined);
+    await users.scale(seededRandom(1), claimOf(volume()), 1);
     await eventually(cluster, () => isMissing(volume()));
   }));
 
