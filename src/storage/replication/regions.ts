@@ -1,7 +1,7 @@
 /**
  * Tracks dirty regions, so that a returning replica is compared only there. Time is counted in marks: at the start of the mark
  * `common`, this replica was identical to those then in sync. Changes are recorded before they are made, so two replicas of one
- * lineage can differ only in regions that either has marked since the lower of their `common` marks.
+ * lineage can differ only in regions that either has marked since their `sharedMark`.
  */
 import { assert } from '../../lib/assert.ts';
 import type { ReplicaState } from './history.ts';
@@ -136,7 +136,7 @@ export class Regions {
   }
 }
 
-/** A term that they have missed counted on from its writer's `common` mark, so it may have used marks below theirs. */
+/** The lowest `common` mark of both replicas, and of each term that theirs has missed: such a term may have used lower marks. */
 function sharedMark(ours: ReplicaState, theirs: ReplicaState): number {
   const known = new Set(theirs.history?.timelines.map(({ id }) => id));
   const timelines = (theirs.history && ours.history?.timelines) ?? [];

@@ -472,7 +472,7 @@ export class Writer {
       link.isWhole = true;
       this.#progress.delete(node);
       this.#flushes.sendTo(link);
-      // A join waits for a quorum and a mark for this replica, so neither may delay the next connection.
+      // A join waits for a quorum, and a mark waits for this replica. Neither may delay the next connection.
       if (this.#record.behind[node] && !this.#joining.has(node))
         await Promise.race([this.#join(node, link), link.ended.then((error) => Promise.reject(error))]);
       else await Promise.race([this.#marks.begin(), link.ended]);
