@@ -116,6 +116,7 @@ export class FamilyNetwork {
     // The other nodes' pod CIDRs are not known yet, but the kernel may still have them.
     const podRanges = (await this.#table.content()).get('pod_ranges')?.keys() ?? [];
     await this.#table.replace({ lines: this.#guards() }, this.#masquerade([range.cidr, ...podRanges], range));
+    await this.#expireUnansweredConnections();
     const reportsPathMtu = this.family === 'IPv4' ? await this.#forwardIPv4() : await this.#forwardIPv6();
     this.#tunnelSettings = { mtu, fragments: !reportsPathMtu };
     if (this.#pluginRanges) await this.#removePodRoutes();
@@ -378,6 +379,14 @@ export class FamilyNetwork {
       others.filter(({ device, probesTunnel, forbidsTunnel }) => !forbidsTunnel && (!device || probesTunnel)),
     );
     await this.#directRoutes.keep(direct);
+  }
+
+  /**
+   * The conntrack entry of an unanswered SYN keeps its pod, even a dead one. Retransmissions go there too, and so do new
+   * connections that reuse the client's port. The sysctl exists once a rule has loaded conntrack.
+   */
+  #expireUnansweredConnections(): Promise<void> {
+    return this.sysctls.replaceDefault('/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent', '120', '5');
   }
 
   /** Whether this node reports the path MTU to pods. Otherwise the tunnel would silently drop large packets. */

@@ -37,6 +37,13 @@ export class Sysctls {
     return new Set(present.keys());
   }
 
+  /** Like `setOnce`, but keeps a value that the administrator has chosen. */
+  async replaceDefault(path: string, kernelDefault: string, value: string): Promise<void> {
+    if ((await this.#read([path])).get(path) !== kernelDefault) return;
+    await this.#allocator.rememberSysctl(path, kernelDefault);
+    await this.#write([[path, value]]);
+  }
+
   /** Adds settings for `reapply` that need no undoing, such as those of our own devices. */
   keep(paths: readonly string[], value: string): void {
     for (const path of paths) this.#kept.set(path, value);

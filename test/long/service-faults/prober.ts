@@ -17,7 +17,10 @@ function reach(host: string, port: number): Promise<string> {
     socket.on('data', (data) => {
       text += data;
     });
-    socket.on('timeout', () => socket.destroy(new Error('silence')));
+    socket.on('timeout', () => {
+      const phase = socket.connecting ? 'connect' : 'read';
+      socket.destroy(new Error(`${phase} from port ${socket.localPort} timed out`));
+    });
     socket.on('error', (error) => resolve(`! ${error.message}`));
     socket.on('end', () => resolve(text.trim() || '! no answer'));
   });

@@ -10,6 +10,7 @@ import { AddressAnnouncer } from '../../../src/network/pod/address-announcer.ts'
 import type { ServiceBackend, ServiceFrontend } from '../../../src/network/pod/types.ts';
 import { test } from '../../support/uvu.ts';
 import { EchoPeers } from './programs.ts';
+import { until } from './site-nodes.ts';
 import { type TestNode, TestNodes } from './test-hosts.ts';
 
 let nodes: TestNodes;
@@ -240,6 +241,38 @@ test('a client stays with its pod, on all ports of the service, until the pod is
   await one!.network.start(one!.podCidr, one!.nodeIp);
   await one!.network.setServices(sticky(others), ranges);
   assert.is(names(await ask(pods[0]!.netnsFile, clusterIp, 8000, 20)), second, 'also after a restart of the agent');
+});
+
+test('a connection attempt to a dead pod moves to its replacement', async () => {
+  const [client, dead] = [pods[0]!, pods[2]!];
+  const drop = `chain in { type filter hook prerouting priority 0; ip daddr ${dead.ip} drop; }`;
+  two!.run('nft', `table ip dead { ${drop}; }`);
+  try {
+    await setServices([{ ...tcp, port: 8003, backends: backends('c') }]);
+    const answers = ask(client.netnsFile, clusterIp, 8003);
+    const isTracked = async () => one!.run('conntrack', '-L', '-p', 'tcp', '--dport', '8003').includes(dead.ip);
+    await until(() => 'no conntrack entry', isTracked);
+
+    await setServices([{ ...tcp, port: 8003, backends: backends('b') }]);
+    assert.is(names(await answers), 'b');
+  } finally {
+    two!.run('nft', 'delete table ip dead');
+  }
+});
+
+test("removing the network restores the timeout of connection attempts, and an administrator's value stays", async () => {
+  const { network, podCidr, nodeIp } = outside!;
+  const name = 'net.netfilter.nf_conntrack_tcp_timeout_syn_sent';
+  const timeout = () => Number(outside!.run('sysctl', '-n', name));
+  await network.start(podCidr, nodeIp);
+  assert.is(timeout(), 5);
+  await network.stop();
+  assert.is(timeout(), 120);
+
+  outside!.run('sysctl', '-w', `${name}=60`);
+  await network.start(podCidr, nodeIp);
+  assert.is(timeout(), 60);
+  await network.stop();
 });
 
 test("a continuous UDP sender moves to a Service's next pod, and reached none before", async () => {
