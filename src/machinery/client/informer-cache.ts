@@ -29,6 +29,8 @@ export interface InformerCacheOptions<T extends KubeObject> extends Selection {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** The resource's CRD may be deleted. That is no fault, and may last forever. */
+  readonly isOptional?: boolean;
 }
 
 export interface Change<T> {
@@ -57,6 +59,8 @@ interface Index<T> {
 
 const retryMsMin = 50;
 const retryMsMax = 5_000;
+/** The longest time until a missing CRD is looked for again. */
+export const missingRetryMsMax = 60_000;
 /** A watch that lasted this long shows that the server works. */
 const healthyWatchMs = 1_000;
 
@@ -107,8 +111,8 @@ export class InformerCache<T extends KubeObject> {
         // A list would only add to the load of a server that has no time for a watch.
         const lost = (isReason(error, 'ServiceUnavailable') || isReason(error, 'TooManyRequests')) && this.#version !== undefined;
         if (!lost) this.#version = undefined;
-        const gone = error instanceof StatusError && error.code === 410;
-        logger[gone ? 'debug' : 'warn']({ resource: resource.resource, error }, lost ? 'watch lost' : 'listing again');
+        const isExpected = (error instanceof StatusError && error.code === 410) || this.#lacksCrd(error);
+        logger[isExpected ? 'debug' : 'warn']({ resource: resource.resource, error }, lost ? 'watch lost' : 'listing again');
       }
       // An overloaded server queues a request for seconds before it refuses it.
       if (clock.monotonicMs() - watchedSinceMs >= healthyWatchMs && !isReason(failure, 'TooManyRequests')) this.#failures = 0;
@@ -264,10 +268,14 @@ export class InformerCache<T extends KubeObject> {
     for (const reader of this.#readers) reader.onChange(change);
   }
 
+  #lacksCrd(failure: unknown): boolean {
+    return this.#options.isOptional === true && isReason(failure, 'NotFound');
+  }
+
   /** Jittered exponential backoff, so that many caches do not reconnect at once. */
   async #pause(failure: unknown, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
-    const bound = backoffMs(this.#failures, retryMsMin, retryMsMax);
+    const bound = backoffMs(this.#failures, retryMsMin, this.#lacksCrd(failure) ? missingRetryMsMax : retryMsMax);
     this.#failures = Math.min(this.#failures + 1, 10);
     try {
       await delay(clock, retryDelayMs(bound, failure, random), signal);

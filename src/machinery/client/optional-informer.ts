@@ -9,9 +9,9 @@ import { isReason } from '../status.ts';
 import type { KubeObject } from '../types.ts';
 import type { Client } from './client.ts';
 import { Informer } from './informer.ts';
+import { missingRetryMsMax } from './informer-cache.ts';
 
 const pauseMsMin = 1_000;
-const pauseMsMax = 60_000;
 
 export interface OptionalInformerOptions<T extends KubeObject> {
   client: Client;
@@ -44,11 +44,11 @@ export class OptionalInformer<T extends KubeObject> {
   /** Resolves after the signal was aborted. */
   async start(signal: AbortSignal): Promise<void> {
     const { client, clock, logger, resource, onChange } = this.#options;
-    const backoff = new Backoff(pauseMsMin, pauseMsMax);
+    const backoff = new Backoff(pauseMsMin, missingRetryMsMax);
     while (!signal.aborted) {
       try {
         await client.list(resource, { resourceVersion: '0', signal });
-        const informer = new Informer({ ...this.#options, resource });
+        const informer = new Informer({ ...this.#options, isOptional: true });
         informer.onChange(onChange);
         const ended = informer.start(signal);
         await informer.synced(signal);

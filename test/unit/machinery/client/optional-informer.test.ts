@@ -28,4 +28,32 @@ test('a kind that stays undefined is reported once, and again when it appears', 
   await ended;
 });
 
+test('a deleted CRD causes few requests and no warnings, and is found when it is back', async () => {
+  const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
+  const client = new MemoryClient({ clock, random });
+  let warnings = 0;
+  const logger = { ...silentLogger, warn: () => void warnings++ };
+  const informer = new OptionalInformer({ client, resource: configMaps, clock, random, logger, onChange: () => undefined });
+  const ended = informer.start(stop.signal);
+  await clock.until(() => informer.isKnown, 'the list');
+
+  client.hold(configMaps);
+  await client.create(configMaps, { metadata: { name: 'a', namespace: 'n' } });
+  let requests = 0;
+  client.intercept = () => {
+    requests++;
+    throw notFound(configMaps, '');
+  };
+  client.compact();
+  client.release(configMaps);
+  await clock.advance(10 * 60_000);
+  assert.ok(requests > 10 && requests < 40, `${requests} requests`);
+  assert.is(warnings, 0);
+
+  client.intercept = () => undefined;
+  await clock.until(() => informer.list().length === 1, 'the new object');
+  stop.abort(new Error('over'));
+  await ended;
+});
+
 test.run();
