@@ -254,7 +254,8 @@ function unescapeValue(value: string, of: string): string {
 export function parseFieldSelector(text: string): FieldRequirement[] {
   if (text.length > selectorLengthMax) throw badRequest(`field selector is longer than ${selectorLengthMax} characters`);
   return splitTerms(text).map((term) => {
-    const match = /^((?:\\.|[^\\=!]|!(?!=))*?)(!=|==|=)(.*)$/s.exec(term);
+    // Only values have escapes.
+    const match = /^(.*?)(!=|==|=)(.*)$/s.exec(term);
     if (!match) throw badRequest(`invalid selector: '${text}'; can't understand '${term}'`);
     const [, field = '', operator, value = ''] = match;
     if (/(?<!\\)=/.test(value.replace(/\\\\/g, ''))) throw badRequest(`invalid selector: '${text}'; can't understand '${term}'`);

@@ -82,6 +82,7 @@ test('a field selector is a list of equalities, with escapes', () => {
     { field: 'z', operator: '=', value: '' },
   ]);
   assert.equal(parseFieldSelector('a=x\\,y\\=z\\\\'), [{ field: 'a', operator: '=', value: 'x,y=z\\' }]);
+  assert.equal(parseFieldSelector('a!\\=b'), [{ field: 'a!\\', operator: '=', value: 'b' }]);
   assert.equal(parseFieldSelector(''), []);
   assert.is(
     refusal(() => parseFieldSelector('a=1,b')),
