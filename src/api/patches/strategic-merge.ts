@@ -112,7 +112,7 @@ function mergeMembers(target: unknown, patch: JsonObject, field: FieldSchema): J
 }
 
 function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown[] {
-  if (!rule.merges) return patch.map((item) => plain(item, rule.of));
+  if (!rule.merges) return patch;
   if (!patch.some(isObject) && !target.some(isObject)) {
     const union = [...new Set([...target, ...patch])];
     return arrange(union, patch, target, undefined);

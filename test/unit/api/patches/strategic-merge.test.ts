@@ -193,4 +193,9 @@ test('a null in a replaced selector does not make it select every pod', () => {
   assert.equal(applyStrategicMerge(budget, patch, 'policy.v1.PodDisruptionBudget'), patch);
 });
 
+test('a null in a replaced list does not make a policy admit every pod', () => {
+  const admitting = (app: string | null) => ({ spec: { ingress: [{ from: [{ podSelector: { matchLabels: { app } } }] }] } });
+  assert.equal(applyStrategicMerge(admitting('a'), admitting(null), 'networking.v1.NetworkPolicy'), admitting(null));
+});
+
 test.run();
