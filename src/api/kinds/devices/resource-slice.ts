@@ -29,6 +29,11 @@ export const resourceSliceKind: KindDefinition<ResourceSlice> = {
     for (const { taints } of spec?.devices ?? []) {
       for (const taint of taints ?? []) taint.timeAdded ??= timestamp(nowMs);
     }
+
+    const consumed = spec?.devices?.flatMap(({ consumesCounters }) => consumesCounters ?? []) ?? [];
+    for (const { counters } of [...consumed, ...(spec?.sharedCounters ?? [])]) {
+      for (const counter of Object.values(counters ?? {})) counter.value ??= '0';
+    }
   },
 
   validate: ({ spec }, previous) => (spec ? validateSpec(spec, previous?.spec) : [required('spec')]),

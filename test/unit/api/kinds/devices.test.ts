@@ -1,7 +1,7 @@
 /** Validation of device requests, of what drivers offer, and of pods that use ResourceClaims. */
 
 import * as assert from 'uvu/assert';
-import type { ResourceClaim } from '../../../../src/machinery/device-types.ts';
+import type { ResourceClaim, ResourceSlice } from '../../../../src/machinery/device-types.ts';
 import { test } from '../../../support/uvu.ts';
 import { created, kindOf, lines, podSpec, problems, updateProblems } from './support.ts';
 
@@ -179,6 +179,15 @@ test('the spec of a claim and the identifying fields of a slice are immutable', 
   assert.equal(updateProblems('ResourceSlice', device({}), device({}, { driver: 'b.example.com' })), [
     'spec.driver: Invalid value: "b.example.com": field is immutable',
   ]);
+});
+
+test('a counter without a value is zero', () => {
+  const zero = { slices: { value: '0' } };
+  const offered = created('ResourceSlice', slice({ sharedCounters: [{ name: 'card', counters: { slices: {} } }] }));
+  assert.equal((offered as ResourceSlice).spec.sharedCounters?.[0]?.counters, zero);
+
+  const consumed = created('ResourceSlice', device({ consumesCounters: [{ counterSet: 'card', counters: { slices: {} } }] }));
+  assert.equal((consumed as ResourceSlice).spec.devices?.[0]?.consumesCounters?.[0]?.counters, zero);
 });
 
 const result = { request: 'gpu', driver: 'a.example.com', pool: 'one', device: 'd0' };
