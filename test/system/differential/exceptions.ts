@@ -6,6 +6,7 @@
 import { messageName } from '../../../src/api/protobuf/decoding.ts';
 import { isObject } from '../../../src/lib/collections/json.ts';
 import { goForm } from '../../../src/machinery/go-form/go-json.ts';
+import { canonicalQuantity, isQuantity } from '../../../src/machinery/quantity.ts';
 import { sameJson } from '../../../src/machinery/same-json.ts';
 import type { Answer, Json, Request } from './servers.ts';
 
@@ -101,9 +102,8 @@ const hasItemWithoutKey: Condition = ({ story }) =>
 
 function reordersRepeatedFinalizers(finding: Finding): boolean {
   const [ours, theirs] = finding.answers.map(({ body }) => body.metadata.finalizers?.toSorted());
-  return (
-    sameJson(ours, theirs) && sent(/^finalizers$/, (names) => Array.isArray(names) && new Set(names).size < names.length)(finding)
-  );
+  const repeats = (names: Json) => Array.isArray(names) && new Set(names).size < names.length;
+  return sameJson(ours, theirs) && (repeats(theirs) || sent(/^finalizers$/, repeats)(finding));
 }
 
 /** The objects stay comparable after these, so the story continues. */
@@ -131,6 +131,11 @@ const harmless: Entry[] = [
   ['version skew: CSIDrivers have a generation', /^CSIDriver .*object .metadata.generation/],
   ['version skew: devices has omitempty', /^ResourceSlice .*object .spec.devices: missing instead of null$/],
   ['version skew: names of drivers should be lowercase', /^ResourceSlice .*extra warning .*driver names should be lowercase/],
+  [
+    'the path of an unknown field includes the keys of maps',
+    /^ResourceSlice strategic: (extra|missing) warning .*unknown field \S*\.(attributes|capacity|counters)\./,
+    ({ answers }) => answers[0].warnings.length === answers[1].warnings.length,
+  ],
   ['an empty list stays a list', /: object \S+: \[\] instead of null$/],
   ['Kontiki warns about what it ignores', /^CSIDriver .*extra warning .*: has no effect here/],
   [
@@ -174,7 +179,7 @@ const diverging: Entry[] = [
   [
     'a fraction of a second is dropped before it counts as a change',
     /: object .metadata.generation/,
-    sent(/Timestamp$|Time$/, (time) => /\.\d+Z$/.test(time)),
+    sent(/Timestamp$|Time$|^timeAdded$/, (time) => /\.\d+Z$/.test(time)),
   ],
   [
     'scaleTargetRef works without an API group',
@@ -259,6 +264,15 @@ const diverging: Entry[] = [
     'an empty list or map is the same as none; Kubernetes sometimes counts it as a change',
     /^(NetworkPolicy .*object .metadata.generation|(Secret|ConfigMap|StorageClass) .*200 instead of 422 (data|binaryData|parameters): Forbidden)/,
     sent(/^(?!metadata|status)/, (value) => value !== null && isEmpty(value)),
+  ],
+  [
+    'another notation of a quantity is no change',
+    /^ResourceSlice \S+: (extra|missing) owner \(\w+ Update .* \.spec\.(devices|sharedCounters)$/,
+    ({ story }) =>
+      some(
+        story.slice(-1),
+        (names, value) => names.at(-1) === 'value' && isQuantity(value) && canonicalQuantity(value) !== value,
+      ),
   ],
   ['a dropped field is no change', /^EndpointSlice .*object .metadata.generation/, sent(/^deprecatedTopology$/)],
   [
