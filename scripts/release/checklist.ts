@@ -54,7 +54,12 @@ export const checklist: readonly Step[] = [
   { name: 'chaos-5', command: long('chaos --minutes 5 --seed $SEED --peers 5') },
   { name: 'chaos-degraded', command: long('chaos --bad all --minutes 3') },
   { name: 'service-faults', command: long('service-faults --minutes 3 --seed $SEED') },
-  { name: 'differential', command: long('differential --seed $SEED --stories 450') },
+  { name: 'differential-reads', command: long('differential --seed $SEED --stories 0 --reads 900') },
+  ...inParts('differential', long('differential --seed $SEED --stories 450 --reads 0 --kinds'), {
+    1: "'^[A-I]'",
+    2: "'^[J-Q]'",
+    3: "'^[R-Z]'",
+  }),
   { name: 'kubelet', command: 'KUBELET_SEED=$SEED KUBELET_ROUNDS=30 npm run test:system -- test/system/kubelet' },
   { name: 'network-faults', command: long('network-faults --seed $SEED') },
   { name: 'network-managers', command: long('network-managers') },
