@@ -5,6 +5,7 @@
 import { uses } from '../../../../src/controllers/storage-protection/plan.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
+import { ifFound } from '../../../../src/machinery/status.ts';
 import type { KubeObject } from '../../../../src/machinery/types.ts';
 import { localFinalizer, localVolumeOf } from '../../../../src/machinery/volumes/local.ts';
 import { isDeleted } from '../../../../src/machinery/volumes/trash.ts';
@@ -46,6 +47,7 @@ export async function runRandom({ seed, steps }: { seed: number; steps: number }
     outcome.refused = user.refused;
     outcome.problems.push(...(await checkWriteRate(world)));
     await heal(world);
+    await deleteFailedDaemonPods(world);
     outcome.problems.push(...(await rest(world, 'with finalizers of others')));
     await liftFinalizers(world);
     outcome.problems.push(...(await rest(world, 'without them')), ...(await leftovers(world)), ...(await serves(world)));
@@ -78,6 +80,14 @@ async function heal({ client, health, addNode, takeAllPods }: WholeCluster): Pro
       // As its agent does when the node is back.
       await client.patch(r.nodes, name, 'merge', { status: nodeNamed(name).status }, { subresource: 'status' });
     }
+  }
+}
+
+/** As in Kubernetes, a DaemonSet's backoff grows to 15 minutes for each failed pod of a node. It may have adopted many. */
+async function deleteFailedDaemonPods({ client, pods }: WholeCluster): Promise<void> {
+  for (const { metadata, status } of pods.list()) {
+    if (status?.phase !== 'Failed' || !metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet')) continue;
+    await ifFound(client.delete(r.pods, metadata.name, { namespace: metadata.namespace! }));
   }
 }
 
