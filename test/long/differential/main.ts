@@ -17,7 +17,8 @@ const { values } = parseArgs({
 const servers = await Promise.all([startKontiki(), startKubernetes()]);
 try {
   const onKind = (findings: Finding[]) => {
-    for (const line of new Set(findings.filter((each) => !isExplained(each)).map(({ line }) => line))) console.log(line);
+    const stories = new Map(findings.filter((each) => !isExplained(each)).map(({ line, story }) => [line, story]));
+    for (const [line, story] of stories) console.log(`${line}\n  after ${JSON.stringify(story)}`);
     // One JSON line per finding, with the requests that led to it and both responses.
     if (values.findings) appendFileSync(values.findings, findings.map((each) => `${JSON.stringify(each)}\n`).join(''));
   };

@@ -178,7 +178,7 @@ const diverging: Entry[] = [
   ['the file of a variable needs a relative path', /422 instead of 20. \S*fileKeyRef.path: .* must be a relative path/],
   [
     'a fraction of a second is dropped before it counts as a change',
-    /: object .metadata.generation/,
+    /: object .metadata.generation|^Job .*status 200 instead of 422 spec.template: .*Timestamp/,
     sent(/Timestamp$|Time$|^timeAdded$/, (time) => /\.\d+Z$/.test(time)),
   ],
   [
@@ -186,6 +186,16 @@ const diverging: Entry[] = [
     /^HorizontalPodAutoscaler .*Invalid value: "": apiVersion must specify API group/,
   ],
   ['agents update the entry of a driver in place', /^CSINode .*status 200 instead of 422 spec.drivers: .*field is immutable/],
+  [
+    'a cluster can become dual-stack',
+    /^Node .*status 200 instead of 422 spec.podCIDRs: Forbidden/,
+    ({ answers }) => answers[0].body.spec.podCIDRs?.length === 2,
+  ],
+  [
+    'only an apply owns a new null in a custom resource',
+    /^Limit \S+: missing owner \(\w+ Update .* \.spec\.optional$/,
+    ({ answers }) => answers[1].body.spec.optional === null,
+  ],
   ['volumes can move', /^PersistentVolume .*status 200 instead of 422 nodeAffinity: Invalid value/],
   [
     'a pod has a phase also in the writes after its status was cleared',
