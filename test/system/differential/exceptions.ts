@@ -83,6 +83,12 @@ function isAboutEmptyField({ line, story }: Finding): boolean {
   return story.some((request) => hasEmpty(request) || (isApply(request) && hasNullInGo(request)));
 }
 
+/** Whether the owner or conflict of a list item differs, and the last request applied an item of that list with a null member. */
+function isAboutItemWithNull({ line, story }: Finding): boolean {
+  const list = /\.(\w+)\[[^\]]*\](: conflict with|$)/.exec(line)?.[1] ?? '';
+  return some(story.slice(-1).filter(isApply), (names, value) => names.at(-2) === list && value === null);
+}
+
 /** Whether a manager that has applied before now applies the field in question as `{}` or `[]`. */
 function emptiesOwnField({ line, story }: Finding): boolean {
   const managerOf = ({ path }: Request) => /fieldManager=(\w+)/.exec(path)?.[1];
@@ -258,6 +264,11 @@ const diverging: Entry[] = [
     /(apply|strategic)\S*: object .metadata.finalizers\[\]: "/,
     reordersRepeatedFinalizers,
   ],
+  ['both refuse a repeated node port, Kubernetes as an internal error', /^Service .*422 instead of 500 duplicate nodePort/],
+  [
+    'an apply of the status gives no manager to the metadata',
+    /^(Shape|Limit) apply\/status: missing owner \(before-first-apply .* \.metadata\./,
+  ],
   ['Kontiki refuses what makes Kubernetes panic', /: status (422|500) instead of 599 /],
   [
     'Kubernetes compares embedded JSON by its bytes, so that any patch can change it',
@@ -293,7 +304,7 @@ const diverging: Entry[] = [
   [
     'null, an empty list or map, and no value are the same for ownership and conflicts',
     /(extra|missing) owner |: conflict with /,
-    isAboutEmptyField,
+    (finding) => isAboutEmptyField(finding) || isAboutItemWithNull(finding),
   ],
   [
     'an applied `{}` or `[]` stays; Kubernetes turns it into null if its manager had set members before',

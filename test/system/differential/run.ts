@@ -156,7 +156,7 @@ class Stories {
     const onlyItem = verb === 'strategic' && generator.chance(0.5);
     return this.#compare(label, (side) => {
       const { body } = stored[side]!;
-      const change = withOwnNames(planned, body);
+      const change = withOwnClusterIp(withOwnNames(planned, body), body, stored[1].body);
       if (verb === 'update') return { method: 'PUT', path, body: changed(body, change) };
       if (verb === 'json') return { method: 'PATCH', path, type: 'application/json-patch+json', body: jsonPatchOf(body, change) };
       const type = `application/${verb === 'merge' ? '' : 'strategic-'}merge-patch+json`;
@@ -205,6 +205,13 @@ function withOwnNames(change: Change, object: Json): Change {
   const pattern = /kube-api-access-\w{5}/g;
   const [own] = JSON.stringify(object).match(pattern) ?? [];
   return own ? JSON.parse(JSON.stringify(change).replace(pattern, own)) : change;
+}
+
+/** A value that is copied from Kubernetes' Service may be its cluster IP, which is random too. */
+function withOwnClusterIp(change: Change, object: Json, source: Json): Change {
+  const [own, copied] = [object.spec?.clusterIP, source.spec?.clusterIP];
+  if (!own || !copied || own === copied) return change;
+  return JSON.parse(JSON.stringify(change).replaceAll(`"${copied}"`, `"${own}"`));
 }
 
 /** A name other than the stored example's. Some kinds derive their name from their spec. */
