@@ -29,31 +29,21 @@ function mergeLists(live: unknown[], config: unknown[], shape: ListShape): unkno
   const repeated = new Set(liveSteps.filter((step, index) => liveIndexes.get(step) !== index));
   const result: unknown[] = [];
   let at = 0;
-  const takeLiveUntil = (end: number) => {
-    for (; at < end; at++) if (!wanted.has(liveSteps[at]!)) result.push(live[at]);
+  const takeLiveUntil = (end?: string) => {
+    for (; at < live.length && liveSteps[at] !== end; at++) if (!wanted.has(liveSteps[at]!)) result.push(live[at]);
   };
-  const ends = nextShared(steps, liveIndexes, live.length);
+
+  const shared = steps.filter((step) => liveIndexes.has(step));
+  let nextShared = 0;
   for (const [index, step] of steps.entries()) {
-    takeLiveUntil(ends[index]! < at ? live.length : ends[index]!);
+    takeLiveUntil(shared[nextShared]);
+    if (liveIndexes.has(step)) nextShared++;
     // Several live items with one key are all replaced.
     const position = liveIndexes.get(step) ?? -1;
     result.push(merge(repeated.has(step) ? undefined : live[position], config[index], item));
   }
-  takeLiveUntil(live.length);
+  takeLiveUntil();
   return result;
-}
-
-/** The position in the live list of the next common item, or the end, for each item of the configuration. */
-function nextShared(steps: string[], liveIndexes: Map<string, number>, end: number): number[] {
-  let next = end;
-  return steps
-    .map((_, index) => index)
-    .reverse()
-    .map((index) => {
-      next = liveIndexes.get(steps[index]!) ?? next;
-      return next;
-    })
-    .reverse();
 }
 
 /** Removes the fields of the set, and whatever becomes empty by that. */

@@ -113,6 +113,8 @@ test('lists merge in the order of the configuration, and items that only the liv
     ['axb', 'ba', 'xba'],
     ['ax', 'na', 'nax'],
     ['axby', 'bac', 'xbyac'],
+    ['axa', 'a', 'ax'],
+    ['axbyaz', 'ba', 'xbyaz'],
     ['', 'ab', 'ab'],
     ['ab', '', 'ab'],
   ] as const) {
