@@ -202,6 +202,20 @@ const diverging: Entry[] = [
     /^Limit \S+: missing owner \(\w+ Update .* \.spec\.optional$/,
     ({ answers }) => answers[1].body.spec.optional === null,
   ],
+  [
+    'a map that has a manager stays when an apply empties it',
+    /^CSINode apply: object \S+\.allocatable: \{\} instead of missing$/,
+  ],
+  [
+    'an empty list stays a list, so a patch merges repeated items into it',
+    /^CSINode strategic: status 200 instead of 422 spec.drivers\[\].name: Duplicate value/,
+    ({ answers }) => answers[0].body.spec.drivers.length === 1,
+  ],
+  [
+    'an ignored status gives no manager to its annotation in autoscaling/v1',
+    /^HorizontalPodAutoscaler \w+: missing owner .* \.metadata\.annotations(\.autoscaling\S+\/current-metrics)?$/,
+    ({ story }) => some(story.slice(-1), (names) => names.at(-1) === 'currentCPUUtilizationPercentage'),
+  ],
   ['volumes can move', /^PersistentVolume .*status 200 instead of 422 nodeAffinity: Invalid value/],
   [
     'a pod has a phase also in the writes after its status was cleared',
