@@ -57,7 +57,9 @@ function directiveOf(patch: JsonObject): unknown {
 function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined): JsonObject {
   const what = directiveOf(patch);
   if (what === 'delete') return {};
-  const merged = new Map(Object.entries(what === 'replace' ? {} : retain(target, patch)));
+  if (what === 'replace') return Object.fromEntries(Object.entries(patch).filter(([name]) => name !== directive));
+
+  const merged = new Map(Object.entries(retain(target, patch)));
   const ordered = new Map<string, unknown[]>();
   for (const [name, value] of Object.entries(patch)) {
     if (name === directive || name === retainKeys) continue;
@@ -120,22 +122,22 @@ function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown
   const { key } = rule;
   if (key === undefined) throw unprocessable('cannot merge a list of objects that has no merge key');
   const items = patch.map((item) => keyed(item, key));
-  if (items.some((item) => item[directive] === 'replace')) {
-    return items.filter((item) => item[directive] === undefined).map((item) => plain(item, rule.of));
-  }
+  // Replacing and added items are values, not patches: their nulls delete nothing.
+  if (items.some((item) => item[directive] === 'replace')) return items.filter((item) => item[directive] === undefined);
+
   const dropped = new Set(items.filter((item) => item[directive] === 'delete').map((item) => identity(item, key)));
   const merged = target.filter((item) => !dropped.has(identity(item, key)));
   const indexes = positions(merged, key);
   for (const item of items) {
     if (item[directive] === 'delete') continue;
     const at = indexes.get(identity(item, key));
-    if (at === undefined) indexes.set(identity(item, key), merged.push(plain(item, rule.of)) - 1);
+    if (at === undefined) indexes.set(identity(item, key), merged.push(item) - 1);
     else merged[at] = mergeMap(merged[at] as JsonObject, item, rule.of);
   }
   return arrange(merged, items, target, key);
 }
 
-/** Deletions in a new member have no effect, so only its values remain. */
+/** Deletions in a member of a new list have no effect, so only its values remain. */
 function plain(item: unknown, of: Schema | undefined): unknown {
   return isObject(item) ? mergeMap({}, item, of) : item;
 }

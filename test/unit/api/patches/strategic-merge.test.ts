@@ -198,4 +198,21 @@ test('a null in a replaced list does not make a policy admit every pod', () => {
   assert.equal(applyStrategicMerge(admitting('a'), admitting(null), 'networking.v1.NetworkPolicy'), admitting(null));
 });
 
+test('a null in an added or replacing value does not make a webhook select every object', () => {
+  const patched = (webhooks: object[]) =>
+    applyStrategicMerge(
+      { webhooks: [{ name: 'old', objectSelector: {} }] },
+      { webhooks },
+      'admissionregistration.v1.ValidatingWebhookConfiguration',
+    );
+  const objectSelector = { matchLabels: { app: null } };
+  const added = { name: 'new', objectSelector };
+
+  assert.equal(patched([added]), { webhooks: [added, { name: 'old', objectSelector: {} }] });
+  assert.equal(patched([added, { $patch: 'replace' }]), { webhooks: [added] });
+  assert.equal(patched([{ name: 'old', objectSelector: { ...objectSelector, $patch: 'replace' } }]), {
+    webhooks: [{ name: 'old', objectSelector }],
+  });
+});
+
 test.run();
