@@ -37,6 +37,7 @@ for (let round = 0; round < rounds; round++) {
     if (values.only && values.only !== name) continue;
     const result = results.get(name) ?? { loads: [], syncs: { one: undefined, many: undefined }, failoverMs: [] };
     results.set(name, result);
+    console.error(`== round ${round + 1} of ${rounds}: ${name}`);
     const contestant = await start();
     try {
       await ready(contestant);
