@@ -27,7 +27,7 @@ export const interPodAffinity: Filter = {
       if (isRequiredApart(rule)) sums.keptOff.addAll(rule.topologyKey, byNode, cluster);
     }
     if (required.length > 0) sumPods(near, far, sums, cluster);
-    else if (sums.keptOff.isEmpty) return undefined;
+    else if (sums.keptOff.isEmpty && !hasNominatedAntiAffinity(cluster)) return undefined;
     return affinityCheck(needs, cluster, near, far, sums);
   },
 };
@@ -76,6 +76,11 @@ function affinityCheck(
 
 function isRequiredApart({ kind, weight }: PodRule): boolean {
   return kind === 'antiAffinity' && weight === undefined;
+}
+
+/** Nominated pods are not in the sums yet. Without the check, replacements of their victims would be preempted again and again. */
+function hasNominatedAntiAffinity({ nominated }: Snapshot): boolean {
+  return nominated.values().some((pods) => pods.some(({ rules }) => rules.some(isRequiredApart)));
 }
 
 function sumPods(near: readonly PodRule[], far: readonly PodRule[], sums: Sums, cluster: Snapshot): void {

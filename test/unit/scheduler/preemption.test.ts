@@ -182,6 +182,15 @@ test('resources freed for a pod are not given to lower-priority ones', () => {
   assert.is(nodeFor(waiting.pod), 'a');
 });
 
+test("a nominated pod's anti-affinity keeps the replacements of its victims off the node", () => {
+  const cache = cacheOf([a], []);
+  cache.nominate(needsOf(ranked('high', 10, '1', apart)), 'a');
+  const nodeFor = (pod: Pod) => schedule(needsOf(pod), cache.snapshot(), () => 0).node;
+  assert.is(nodeFor(ranked('low', 1, '1')), undefined);
+  assert.is(nodeFor(ranked('unrelated', 1, '1')), 'a');
+  assert.is(nodeFor(ranked('higher', 20, '1', {}, 'low')), 'a');
+});
+
 test('a high-priority pod preempts a lower one, which shows why', async () => {
   const cluster = new Cluster();
   const { client, clock } = cluster;
