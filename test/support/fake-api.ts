@@ -11,6 +11,7 @@ import type {
   WriteOptions,
 } from '../../src/machinery/client/client.ts';
 import type { Resource } from '../../src/machinery/resources.ts';
+import { pruneUnknown } from '../../src/machinery/schemas.ts';
 import { parseFieldSelector } from '../../src/machinery/selectors.ts';
 import { alreadyExists, conflict, invalid, notFound, serviceUnavailable } from '../../src/machinery/status.ts';
 import type { KubeObject, Pod, TokenRequest } from '../../src/machinery/types.ts';
@@ -139,6 +140,8 @@ export class FakeApi implements Client {
     this.guard({ verb: 'patch', resource: written(resource, options), name });
     const schema = `core.v1.${resource.kind}`;
     const next = type === 'strategic' ? applyStrategicMerge(found, patch, schema) : applyMergePatch(found, patch);
+    // As in the real API, decoding removes the nulls of added list items.
+    if (type === 'strategic') pruneUnknown(next, schema);
     const stored = this.#store(resource, keyOf(resource, options.namespace, name), next as KubeObject, 'MODIFIED');
     if (options.subresource === 'status') this.statusWrites.push(stored);
     return stored as T;
