@@ -122,7 +122,8 @@ export function filesIn({ outputs }: Metafile): string[] {
 export async function bundle(entryPoints: Record<string, string>, outdir: string, lines?: SourceLineTable): Promise<string[]> {
   const { outputFiles, metafile } = await build({
     ...common,
-    entryPoints,
+    // Their order affects the output, and esbuild finds lazy imports in a different order each time.
+    entryPoints: Object.fromEntries(Object.entries(entryPoints).sort(([a], [b]) => (a < b ? -1 : 1))),
     outdir,
     splitting: true,
     // The programs of bundlePrograms get it through run-program.js.

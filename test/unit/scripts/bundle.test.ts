@@ -1,5 +1,5 @@
 /** Code must work in a bundle as it does in its source. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -32,6 +32,24 @@ test('a lazy import that is listed as a part is inlined, and a part that nothing
     assert.ok('part' in (await build([])).late);
     assert.not('part' in (await build(['part'])).late);
     assert.instance(await build(['renamed']).catch((error: unknown) => error), Error);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
+test('the order in which entry points were found does not change the build', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-bundle-'));
+  const out = relative('.', join(dir, 'out'));
+  const build = async (names: string[]) => {
+    const lines = new SourceLineTable();
+    await bundle(Object.fromEntries(names.map((name) => [name, join(dir, `${name}.ts`)])), out, lines);
+    lines.write(out);
+    return readdirSync(out).map((file) => [file, readFileSync(join(out, file), 'latin1')]);
+  };
+
+  try {
+    for (const name of ['a', 'b']) writeFileSync(join(dir, `${name}.ts`), `console.log('${name}');`);
+    assert.equal(await build(['a', 'b']), await build(['b', 'a']));
   } finally {
     rmSync(dir, { recursive: true });
   }
