@@ -68,7 +68,7 @@ export class MirrorNodes {
         socket: join(dir, 'socket'),
       },
       secretFile: join(dir, 'secret'),
-      ...{ address: '127.0.0.1', port: 0, bytesPerSecond: 1e9, keepFree: 0, logLevel: 'info' },
+      ...{ address: '127.0.0.1', port: 0, keepFree: 0, logLevel: 'info' },
     };
     writeFileSync(options.secretFile, randomBytes(32).toString('hex'));
     const child = spawn(command[0]!, [...command.slice(1), JSON.stringify(processOptionsCodec.encode(options))], {

@@ -65,3 +65,7 @@ export function isAwaitingBackup(volume: PersistentVolume): boolean {
 export function isProvisioned({ metadata }: PersistentVolume): boolean {
   return metadata.annotations?.[localSize] !== undefined;
 }
+
+/** Smaller volumes are fully allocated from the start. */
+export const sparseMin = 64 << 20;
+export const isSparse = (bytes: number): boolean => bytes > sparseMin;

@@ -15,7 +15,7 @@ import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import { formatBytes } from '../../machinery/quantity.ts';
-import { volumeFileName } from '../../machinery/volumes/local.ts';
+import { isSparse, volumeFileName } from '../../machinery/volumes/local.ts';
 import type { Mirrors } from '../replication/mirrors.ts';
 import { BlankFileSystems } from './blank-file-systems.ts';
 import { DiskCopies } from './disk-copies.ts';
@@ -23,7 +23,7 @@ import { DiskSnapshots } from './disk-snapshots.ts';
 import type { FileFacts } from './disposal.ts';
 import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
-import { initialAllocation, isSparse, ThinProvisioner } from './thin-provisioner.ts';
+import { initialAllocation, ThinProvisioner } from './thin-provisioner.ts';
 import {
   fullDisk,
   hasContent,

@@ -20,6 +20,7 @@ import { conflict, ifFound, notFound } from '../../machinery/status.ts';
 import {
   isAwaitingBackup,
   isProvisioned,
+  isSparse,
   localFinalizer,
   localSize,
   localVolumeOf,
@@ -38,7 +39,7 @@ import type { ReadFromNode, ReadRecipient } from './node-queries.ts';
 import { isRaw } from './raw-devices.ts';
 import { ScheduledBackups, type ScheduledBackupsOptions } from './scheduled-backups.ts';
 import { isReplica, type StoredVolume, storedVolumes, VolumeClaims } from './stored-volumes.ts';
-import { initialAllocation, isSparse } from './thin-provisioner.ts';
+import { initialAllocation } from './thin-provisioner.ts';
 import { UsageReporter } from './usage-reporter.ts';
 import { VolumeBackups } from './volume-backups.ts';
 import { VolumeMoves } from './volume-moves.ts';

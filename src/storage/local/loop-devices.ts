@@ -27,10 +27,19 @@ export interface LoopDevice {
 
 /** The loop devices whose backing files are in `directory`. */
 export function readLoopDevices(directory: string): LoopDevice[] {
+  return devicesIn(directory).map(({ name, file }) => ({ name, file, isReadOnly: isReadOnly(name), ...progressOf(name) }));
+}
+
+/** The total time in which each of these devices had requests in flight: the field io_ticks. */
+export function readBusyMs(directory: string): Map<string, number> {
+  return new Map(devicesIn(directory).map(({ name }) => [name, Number(read(`/sys/block/${name}/stat`).split(/\s+/)[9] ?? 0)]));
+}
+
+function devicesIn(directory: string): Pick<LoopDevice, 'name' | 'file'>[] {
   return readdirSync('/sys/block').flatMap((name) => {
     if (!name.startsWith('loop')) return [];
     const path = read(`/sys/block/${name}/loop/backing_file`).replace(/ \(deleted\)$/, '');
-    return dirname(path) === directory ? [{ name, file: basename(path), isReadOnly: isReadOnly(name), ...progressOf(name) }] : [];
+    return dirname(path) === directory ? [{ name, file: basename(path) }] : [];
   });
 }
 

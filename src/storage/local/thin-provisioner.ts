@@ -13,6 +13,7 @@ import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
+import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
 import { useDirectIo } from './direct-io.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
@@ -33,12 +34,9 @@ const program = perlProgram('volume-space.pl');
 const timeoutMs = 10 * 60_000;
 const releaseEveryMs = 10_000;
 const failedMs = 5_000;
-/** Smaller volumes are fully allocated from the start. */
-const sparseMin = 64 << 20;
 
 /** The allocation that a volume needs before the first write: metadata, journal and some initial space. */
 export const initialAllocation = (bytes: number): number => Math.min(bytes, sparseMin + Math.ceil(bytes / 32));
-export const isSparse = (bytes: number): boolean => bytes > sparseMin;
 
 export interface VolumeSpace extends SpaceConsumer {
   handle: string;

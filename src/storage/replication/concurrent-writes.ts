@@ -2,19 +2,22 @@
 
 import type { VolumeReplica } from './volume-replica.ts';
 import { windowBytes } from './write-window.ts';
+import type { Writeback } from './writeback.ts';
 
 /** At this many, or at `windowBytes`, the follower reads no more messages until they have finished. */
 const writesMax = 64;
 
 export class ConcurrentWrites {
   readonly #replica: VolumeReplica;
+  readonly #writeback: Writeback;
   readonly #onError: (error: unknown) => void;
   readonly #ranges = new Set<{ from: number; to: number }>();
   #bytes = 0;
   #idle: PromiseWithResolvers<void> | undefined;
 
-  constructor(replica: VolumeReplica, onError: (error: unknown) => void) {
+  constructor(replica: VolumeReplica, writeback: Writeback, onError: (error: unknown) => void) {
     this.#replica = replica;
+    this.#writeback = writeback;
     this.#onError = onError;
   }
 
@@ -40,7 +43,10 @@ export class ConcurrentWrites {
     try {
       const marked = this.#replica.regions.markDirty(at, data.length);
       if (marked) await marked;
+      const admitted = this.#writeback.admit();
+      if (admitted) await admitted;
       await this.#replica.write(at, data);
+      this.#writeback.noteWritten(data.length);
     } catch (error) {
       this.#onError(error);
     }

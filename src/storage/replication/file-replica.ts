@@ -4,10 +4,11 @@
  */
 import { join } from 'node:path';
 import type { ReplicaState } from './history.ts';
+import { keepDifference } from './kept-differences.ts';
 import { Regions } from './regions.ts';
 import type { OpenFile, ReplicaDisk } from './replica-disk.ts';
 import { readState, writeState } from './state-file.ts';
-import type { StoredReplica } from './volume-replica.ts';
+import type { Extent, StoredReplica } from './volume-replica.ts';
 
 interface Opened {
   disk: ReplicaDisk;
@@ -62,7 +63,7 @@ export class FileReplica implements StoredReplica {
       // Without marks, any region may have changed lately.
       noted = new Uint32Array(Math.ceil(size / regionBytes)).fill(known ? state.common + 1 : 0);
       // A new replica's file may have held data before change tracking began.
-      for (const { from, to } of known ? [] : await file.extents())
+      for (const { from, to } of known || size === 0 ? [] : await file.extents(0, size))
         noted.fill(1, Math.floor(from / regionBytes), Math.ceil(to / regionBytes));
       await marks.truncate(0);
       await writeMarks(marks, 0, noted);
@@ -111,6 +112,18 @@ export class FileReplica implements StoredReplica {
 
   allocate(at: number, length: number): Promise<void> {
     return this.#file.allocate(at, length);
+  }
+
+  extents(at: number, length: number): Promise<Extent[]> {
+    return this.#file.extents(at, length);
+  }
+
+  releaseUnwritten(): Promise<void> {
+    return this.#file.releaseUnwritten();
+  }
+
+  async keep(at: number, length: number): Promise<void> {
+    await keepDifference(this.#disk, this.#path, at, await this.read(at, length));
   }
 
   async resize(size: number): Promise<void> {

@@ -3,11 +3,13 @@
  * local daemon or get local pods evicted. A replica whose disk has lost writes is dropped.
  */
 
-import type { StoredReplica, VolumeReplica } from './volume-replica.ts';
+import type { Extent, StoredReplica, VolumeReplica } from './volume-replica.ts';
 
 export interface Disk {
   /** How many bytes must stay free. */
   keepFree: number;
+  /** Whether the volume's space is allocated once and in full, so that it must stay for a later term of this node. */
+  isThick?(): boolean;
   /** Called when this node cannot keep the replica: a write has used the reserve, or was lost. */
   isUnfit(why: Error): void;
 }
@@ -60,10 +62,22 @@ export class FollowerReplica implements VolumeReplica {
     return this.#replica.zero(at, length);
   }
 
-  /** Rejects with ENOSPC when the allocation could use the reserve. */
-  async allocate(at: number, length: number): Promise<void> {
+  /** Allocates nothing. Writers of earlier releases ask for a share of their own disk, which this node could not take back. */
+  async allocate(): Promise<void> {}
+
+  extents(at: number, length: number): Promise<Extent[]> {
+    return this.#replica.extents(at, length);
+  }
+
+  async releaseUnwritten(): Promise<void> {
+    if (!this.#disk.isThick?.()) await this.#replica.releaseUnwritten();
+    this.#taken = undefined;
+  }
+
+  /** Rejects with ENOSPC when the copy would use the reserve. */
+  async keep(at: number, length: number): Promise<void> {
     await this.#checkFreeSpace(length);
-    await this.#replica.allocate(at, length);
+    await this.#replica.keep(at, length);
   }
 
   resize(size: number): Promise<void> {

@@ -33,13 +33,18 @@ export interface ReplicaState {
   common: number;
   /** Missing until the first checkpoint, and for replicas last written by release 0.2.0. */
   history?: History | undefined;
+  /**
+   * Replicas with the same baseline were once compared in full, and their marks are complete since. Releases up to 1.0.0 could miss
+   * marks, and drop it.
+   */
+  baseline?: string | undefined;
   /** A resync is in progress: some parts are older than others. */
   partial?: boolean | undefined;
   /** Another node writes in this term, and may hold a lease from this replica. */
   isFollower?: boolean | undefined;
 }
 
-/** A replica that has missed more terms than this is compared by its term and mark alone. */
+/** A replica that has missed more terms than this is judged by its term and mark alone, and resynced in full. */
 const timelinesMax = 128;
 
 export const checkpointOf = (history: History | undefined): number => history?.timelines.at(-1)?.checkpoint ?? 0;
@@ -57,6 +62,13 @@ export function nextCheckpoint({ timelines }: History, atMs: number): History {
 
 /** Whether a file system can be read from the replica. */
 export const isUsable = (state: ReplicaState | undefined): boolean => state !== undefined && state.common > 0 && !state.partial;
+
+/** Whether the marks of both replicas provably show each difference between them. */
+export function haveComparableMarks(ours: ReplicaState, theirs: ReplicaState): boolean {
+  if (theirs.common === 0 || theirs.baseline === undefined || theirs.baseline !== ours.baseline) return false;
+  const known = new Set(ours.history?.timelines.map(({ id }) => id));
+  return theirs.history?.timelines.some(({ id }) => known.has(id)) ?? false;
+}
 
 /** Whether `ours` has every acknowledged write of `theirs`, so that `theirs` may be overwritten with it. */
 export function covers(ours: ReplicaState, theirs: ReplicaState): boolean {

@@ -45,8 +45,6 @@ export interface MirrorProcessOptions {
 const answerTimeoutSeconds = 30;
 const [exitPollMs, exitPollsMax] = [20, 250];
 
-const bytesPerSecond = 100 << 20;
-
 export class MirrorProcess implements ReplicaProcess {
   readonly #options: MirrorProcessOptions;
   readonly #process: Launcher;
@@ -176,7 +174,6 @@ export class MirrorProcess implements ReplicaProcess {
       socket: this.#socketPath,
       peerLink: streamsSocket === undefined ? undefined : { streamsSocket, socket: replicationSocketIn(dataDir) },
       secretFile: this.#secretFile,
-      bytesPerSecond,
       keepFree: Math.floor(Math.max(keepFree(capacity), lowBytesOf(capacity))),
       logLevel: 'info',
     };

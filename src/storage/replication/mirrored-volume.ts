@@ -6,6 +6,7 @@ import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Random, randomBytes } from '../../lib/random.ts';
 import { type Clock, delay, timeoutSignal } from '../../lib/time/clock.ts';
+import { isSparse, rawSuffix } from '../../machinery/volumes/local.ts';
 import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import { EndpointCache } from './endpoint-cache.ts';
@@ -19,7 +20,7 @@ import type { MountedFile, MountPoint, ServedFile } from './served-file.ts';
 import type { StoredReplica } from './volume-replica.ts';
 import { Writer, type WriterOptions } from './writer.ts';
 
-export interface MirroredVolumeOptions extends Pick<WriterOptions, 'hasQuorum' | 'onLease' | 'bootClock'> {
+export interface MirroredVolumeOptions extends Pick<WriterOptions, 'hasQuorum' | 'onLease' | 'bootClock' | 'resyncs'> {
   nodeName: string;
   file: string;
   replica: StoredReplica;
@@ -29,7 +30,6 @@ export interface MirroredVolumeOptions extends Pick<WriterOptions, 'hasQuorum' |
   change(change: ReplicaRecordChange): Promise<ReplicaRecord>;
   askEndpoint(node: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
   connect(node: string, endpoint: ReplicaEndpoint, term: number, signal: AbortSignal): Promise<ReplicaChannel>;
-  bytesPerSecond: number;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -54,19 +54,28 @@ export class MirroredVolume {
     this.#options = options;
     this.replica = options.replica;
     const { replica, keepFree, clock } = options;
+    const isThick = () => options.file.endsWith(rawSuffix) || !isSparse(replica.size);
     this.#follower = new Follower(
-      new FollowerReplica(replica, { keepFree, isUnfit: (why) => void this.#dropReplica(why) }),
+      new FollowerReplica(replica, { keepFree, isThick, isUnfit: (why) => void this.#dropReplica(why) }),
       clock,
       () => options.hasQuorum(timeoutSignal(clock, agentTimeoutMs)),
+      options.resyncs.load,
     );
   }
 
   get served(): ServedVolume | undefined {
     const writer = this.#served?.writer;
     if (!writer) return undefined;
-    const { record, progress, isStopped, hasFailed } = writer;
+    const { record, resyncs, isStopped, hasFailed } = writer;
     const isDeposed = isStopped && !hasFailed && !this.#served?.isFenced;
-    return { file: this.#options.file, copies: record, progress, isStopped, hasFailed, isDeposed };
+
+    const progress: Record<string, number> = {};
+    const secondsLeft: Record<string, number> = {};
+    for (const [node, resync] of resyncs) {
+      progress[node] = resync.done;
+      if (resync.secondsLeft !== undefined) secondsLeft[node] = resync.secondsLeft;
+    }
+    return { file: this.#options.file, copies: record, progress, secondsLeft, isStopped, hasFailed, isDeposed };
   }
 
   /** Whether this node is the writer. If so, the volume stays mounted for some seconds. */

@@ -4,15 +4,19 @@ import type { Duplex } from 'node:stream';
 import { Packr, RESERVE_START_SPACE } from 'msgpackr';
 import { AgentError } from '../../host/errors.ts';
 import { drained } from '../../lib/streams/drained.ts';
+import type { Clock } from '../../lib/time/clock.ts';
 import type { Channel } from './messages.ts';
 
 const packr = new Packr({ useRecords: false, moreTypes: true });
 const lengthBytes = 4;
+/** The time for the last messages to leave. A peer that has vanished never takes them. */
+const lingerMs = 1_000;
 
-export function packedChannel<Sent, Received>(socket: Duplex, bytesMax: number): Channel<Sent, Received> {
+/** Without a clock, `close` drops what was not yet sent. */
+export function packedChannel<Sent, Received>(socket: Duplex, bytesMax: number, clock?: Clock): Channel<Sent, Received> {
   // The reader sees the end of the stream, and the cause does not matter.
   socket.on('error', () => undefined);
-  return {
+  const channel: Channel<Sent, Received> = {
     send(value) {
       if (!socket.writable) return;
       const frame = packr.pack(value, RESERVE_START_SPACE | lengthBytes);
@@ -26,22 +30,32 @@ export function packedChannel<Sent, Received>(socket: Duplex, bytesMax: number):
     },
     isFull: () => socket.writableNeedDrain,
     drained: () => drained(socket),
-    received: valuesOf<Received>(socket, bytesMax),
+    received: valuesOf<Received>(socket, bytesMax, () => channel.onPartial?.()),
     close() {
-      // Pending data is still sent.
+      if (!clock || socket.writableNeedDrain || socket.destroyed) {
+        socket.destroy();
+        return;
+      }
+
+      const linger = clock.setTimer(lingerMs, () => socket.destroy());
+      socket.once('close', () => linger.cancel());
       socket.end(() => socket.destroy());
     },
   };
+  return channel;
 }
 
-async function* valuesOf<T>(socket: Duplex, bytesMax: number): AsyncGenerator<T> {
+async function* valuesOf<T>(socket: Duplex, bytesMax: number, onPartial: () => void): AsyncGenerator<T> {
   let pieces: Buffer[] = [];
   let bytes = 0;
   let needed = lengthBytes;
   for await (const piece of socket as AsyncIterable<Buffer>) {
     pieces.push(piece);
     bytes += piece.length;
-    if (bytes < needed) continue;
+    if (bytes < needed) {
+      onPartial();
+      continue;
+    }
     let all = pieces.length === 1 ? piece : Buffer.concat(pieces, bytes);
     for (;;) {
       needed = lengthBytes;

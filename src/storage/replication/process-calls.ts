@@ -35,6 +35,8 @@ export interface ServedVolume {
   copies: ReplicaRecord;
   /** The resync progress of out-of-sync replicas, from 0 to 1. */
   progress: Record<string, number>;
+  /** The estimated rest of each resync whose rate is known. */
+  secondsLeft?: Record<string, number>;
   /** Another node may write from now on. Local I/O fails, and the volume cannot be reopened until all users have closed it. */
   isStopped: boolean;
   /** Stopped because the local disk has failed. */
@@ -87,7 +89,6 @@ export interface ProcessOptions {
   /** The listen address. Another port is used if this one is taken. */
   address: string;
   port: number;
-  bytesPerSecond: number;
   /** The bytes of the disk that remote writers must leave free. */
   keepFree: number;
   logLevel: 'debug' | 'info' | 'warn' | 'error';

@@ -1,7 +1,7 @@
 /**
  * Tracks dirty regions, so that a returning replica is compared only there. Time is counted in marks: at the start of the mark
  * `common`, this replica was identical to those then in sync. Changes are recorded before they are made, so two replicas of one
- * lineage can differ only in regions that either has marked since their `sharedMark`.
+ * lineage can differ only in regions that either has marked since their `sharedMark`. A resync passes the marks on.
  */
 import { assert } from '../../lib/assert.ts';
 import type { ReplicaState } from './history.ts';
@@ -93,6 +93,15 @@ export class Regions {
     }
     for (let region = first; region <= last; region++) if (this.#unwritten.has(region)) return this.#written();
     return waits;
+  }
+
+  extentOf(region: number): { from: number; to: number } {
+    return { from: region * this.bytes, to: (region + 1) * this.bytes };
+  }
+
+  /** `markDirty` for several ranges. */
+  async markAll(extents: readonly { from: number; to: number }[]): Promise<void> {
+    await Promise.all(new Set(extents.map(({ from, to }) => this.markDirty(from, to - from))));
   }
 
   #extend(regions: number): void {

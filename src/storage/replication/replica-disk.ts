@@ -1,4 +1,5 @@
 /** The disk under a node's replicas, as the replication process uses it. linux/ implements it. */
+import type { Extent } from './volume-replica.ts';
 
 export interface ReplicaDisk {
   /** See Regions. All replicas of a volume must agree on it. */
@@ -10,6 +11,8 @@ export interface ReplicaDisk {
   readText(path: string): Promise<string | undefined>;
   /** Atomic and durable. */
   writeText(path: string, text: string): Promise<void>;
+  /** Atomic and durable. Creates the directory if it is missing. */
+  writeBytes(path: string, data: Uint8Array): Promise<void>;
   /** A missing file is no error. */
   remove(path: string): Promise<void>;
 }
@@ -20,8 +23,9 @@ export interface OpenFile {
   stat(): Promise<{ inode: number; size: number; taken: number; modifiedMs: number }>;
   /** The free bytes of its disk. */
   free(): Promise<number>;
-  /** The ranges that are not holes. */
-  extents(): Promise<{ from: number; to: number }[]>;
+  /** See VolumeReplica. */
+  extents(at: number, length: number): Promise<Extent[]>;
+  releaseUnwritten(): Promise<void>;
   /** Shorter than `length` only at the end of the file. */
   read(at: number, length: number): Promise<Uint8Array>;
   write(at: number, data: Uint8Array): Promise<void>;

@@ -6,6 +6,8 @@ export interface ReplicaHealthOptions {
   links: ReadonlyMap<string, ReplicaLink>;
   /** The other nodes that the record lists as in sync. */
   inSync(): readonly string[];
+  /** The nodes without which nothing is acknowledged. */
+  needed(): readonly string[];
   /** Whether a flush waits for a replica, or would have to. */
   isWaiting(): boolean;
   /** Called after each check, with the in-sync replicas that have lacked data for too long. */
@@ -17,8 +19,10 @@ export interface ReplicaHealthOptions {
 
 /** How long writes wait for an unresponsive replica. */
 const holdMs = 2_000;
-/** How long a responsive replica may take to persist something. */
-const slowMs = 10_000;
+/** How long a replica may be silent while no write waits for it. TCP can pause for seconds on a congested link. */
+const resyncSilenceMs = 10_000;
+/** A check that is this late finds that the process itself was stalled. */
+const lateCheckMs = 500;
 /** Replica health-check interval, with and without requests in flight. */
 const healthCheckIntervalMs = { busy: 250, idle: 10_000 };
 
@@ -28,6 +32,7 @@ export class ReplicaHealth {
   /** When each in-sync replica last had all data. */
   readonly #wholeMs = new Map<string, number>();
   #nextCheck: { atMs: number; timer: Timer } | undefined;
+  #hasSkippedCheck = false;
 
   constructor(options: ReplicaHealthOptions) {
     this.#options = options;
@@ -57,16 +62,22 @@ export class ReplicaHealth {
     this.#nextCheck?.timer.cancel();
     const timer = clock.setTimer(ms, () => {
       this.#nextCheck = undefined;
-      this.#check();
+      // Timers run before the replies that have arrived meanwhile are read.
+      this.#hasSkippedCheck = !this.#hasSkippedCheck && clock.monotonicMs() - atMs > lateCheckMs;
+      if (!this.#hasSkippedCheck) this.#check();
       this.scheduleCheck();
     });
     this.#nextCheck = { atMs, timer };
   }
 
   #check(): void {
-    const { links, inSync, onCheck, clock } = this.#options;
+    const { links, inSync, needed, onCheck, clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    for (const link of links.values()) if (link.silentMs > holdMs || link.owedMs > slowMs) link.close();
+    for (const [node, link] of links) {
+      const isAwaited = needed().includes(node) || link.window.holdsUpWrites;
+      if (link.isHung || link.silentMs > (isAwaited ? holdMs : resyncSilenceMs)) link.close();
+    }
+
     for (const node of inSync()) if (links.get(node)?.isWhole) this.#wholeMs.set(node, nowMs);
     onCheck(inSync().filter((node) => nowMs - (this.#wholeMs.get(node) ?? this.#startedMs) > holdMs));
   }

@@ -1,12 +1,16 @@
 /** The writer's end of the connection to one replica. Tracks outstanding requests and how long they have waited. */
 
+import { assert } from '../../lib/assert.ts';
 import { deferred } from '../../lib/async/deferred.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
+import { followerTimeoutMs } from './follower-heartbeat.ts';
 import type { History } from './history.ts';
-import type { Channel, FromReplica, LeaseRequest, ToReplica } from './messages.ts';
+import { type Channel, type FromReplica, type LeaseRequest, protocolRevision, type ToReplica } from './messages.ts';
+import { SendWindow } from './send-window.ts';
+import type { Extent } from './volume-replica.ts';
 
 export type ReplicaChannel = Channel<ToReplica, FromReplica>;
-type Welcome = Extract<FromReplica, { type: 'welcome' }>;
+export type Welcome = Extract<FromReplica, { type: 'welcome' }>;
 type Answer = Extract<FromReplica, { id: number }>;
 
 /** Writes wait for the next other message, usually their flush, until they exceed this size or age. */
@@ -26,7 +30,7 @@ export class ReplicaLink {
   readonly #channel: ReplicaChannel;
   readonly #clock: Clock;
   readonly #answers = new Map<number, { resolve(answer: Answer): void; reject(error: Error): void }>();
-  /** The start times of outstanding requests and waits for drain, oldest first. */
+  /** The start times of outstanding requests, oldest first. */
   readonly #owed = new Map<unknown, number>();
   readonly #welcome = deferred<Welcome>();
   #lastReceivedMs: number;
@@ -43,6 +47,12 @@ export class ReplicaLink {
   /** The lease requests since the replica's last message. */
   unansweredLeaseRequests = 0;
   onGrant: ((askedMs: number) => void) | undefined;
+  /** Whether the follower speaks this release's protocol revision. */
+  isCurrent = false;
+  /** The follower's ApplicationLoad. */
+  load = 0;
+  readonly window: SendWindow;
+  #reportsHang = false;
   #grantsLeases = false;
   readonly #held: ToReplica[] = [];
   #heldBytes = 0;
@@ -52,6 +62,7 @@ export class ReplicaLink {
     this.#channel = channel;
     this.#clock = clock;
     this.#lastReceivedMs = clock.monotonicMs();
+    this.window = new SendWindow(() => this.#ping(), clock);
     // It may never be awaited.
     this.#welcome.promise.catch(() => undefined);
     void this.#read().then((error) => this.#end(error));
@@ -65,11 +76,12 @@ export class ReplicaLink {
     return this.#ended === undefined;
   }
 
-  get isFull(): boolean {
-    return this.#channel.isFull();
+  /** Whether the follower's disk has stopped making progress. That of an earlier release has a fixed time for each request. */
+  get isHung(): boolean {
+    return this.isCurrent ? this.#reportsHang : this.owedMs > followerTimeoutMs;
   }
 
-  /** Whether a request or a wait for drain is outstanding. */
+  /** Whether a request is outstanding. */
   get isOwing(): boolean {
     return this.#owed.size > 0;
   }
@@ -95,6 +107,7 @@ export class ReplicaLink {
     if (!this.isOpen) return;
     this.#held.push(message);
     if (message.type === 'write') this.#heldBytes += message.data.length;
+    if (message.type === 'write' || message.type === 'zero') this.window.noteSent('data' in message ? message.data.length : 0);
 
     if (message.type !== 'write' || this.#heldBytes > heldMax.bytes) {
       this.#sendHeld();
@@ -127,9 +140,24 @@ export class ReplicaLink {
     return this.#expect(id, answered);
   }
 
-  /** Resolves when the send buffer has drained or the connection has closed. */
-  drained(): Promise<void> {
-    return this.#expect({}, this.#channel.drained());
+  /** Empty if the follower cannot read the range. */
+  async digest(at: number, length: number): Promise<Uint8Array> {
+    const answer = await this.ask((id) => ({ type: 'digest', id, at, length }));
+    assert(answer.type === 'digest', 'a follower answers what it was asked');
+    return answer.digest;
+  }
+
+  /** See VolumeReplica. Requires `isCurrent`. */
+  async extents(at: number, length: number): Promise<Extent[]> {
+    const answer = await this.ask((id) => ({ type: 'extents', id, at, length }));
+    assert(answer.type === 'extents', 'a follower answers what it was asked');
+    return answer.extents;
+  }
+
+  /** A follower of an earlier release knows no `ping`, but answers a digest of nothing. */
+  async #ping(): Promise<void> {
+    const answer = await this.ask((id) => (this.isCurrent ? { type: 'ping', id } : { type: 'digest', id, at: 0, length: 0 }));
+    if (answer.type === 'pong') this.load = answer.load;
   }
 
   close(): void {
@@ -152,10 +180,12 @@ export class ReplicaLink {
         this.unansweredLeaseRequests = 0;
         if (message.type === 'welcome') {
           this.#grantsLeases = message.grantsLeases === true;
+          this.isCurrent = (message.revision ?? 1) >= protocolRevision;
           this.#welcome.resolve(message);
         } else if (message.type === 'granted') this.onGrant?.(message.askedMs);
         else if (message.type === 'failed' && message.id === 0) return new LinkEnded(message.code);
-        else if (message.type !== 'here') this.#answer(message);
+        else if (message.type === 'here') this.#reportsHang ||= message.isHung === true;
+        else this.#answer(message);
       }
     } catch {
       // Whatever the error, the next connection determines the replica's state.

@@ -11,6 +11,7 @@ import type { Clock } from '../../lib/time/clock.ts';
 import { type ReplicaRecord, type ReplicaRecordChange, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import { AgentConnection } from './agent-connection.ts';
 import { agentLog } from './agent-log.ts';
+import { ApplicationLoad, type DeviceBusyMs } from './application-load.ts';
 import { changeCallCodec, endpointCallCodec } from './codecs.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import type { Purpose } from './connection-keys.ts';
@@ -22,6 +23,7 @@ import { MirroredVolume } from './mirrored-volume.ts';
 import type { ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 import type { ReplicaDisk } from './replica-disk.ts';
 import type { ReplicaChannel } from './replica-link.ts';
+import { ResyncQueue } from './resync-queue.ts';
 import type { MountPoint } from './served-file.ts';
 
 export interface ReplicaServerHost {
@@ -31,6 +33,7 @@ export interface ReplicaServerHost {
   mountPoint(path: string, logger: Logger): MountPoint;
   /** Connects to the replication process of `node`. */
   openChannel(node: string, endpoint: ReplicaEndpoint, purpose: Purpose, signal: AbortSignal): Promise<ReplicaChannel>;
+  deviceBusyMs?: DeviceBusyMs;
   clock: Clock;
   /** Its monotonic time counts from boot, and advances during suspend. */
   bootClock: Clock;
@@ -63,6 +66,7 @@ export class ReplicaServer implements ProcessCalls {
   readonly #serial = new KeyedMutex();
   readonly #running = new AbortController();
   readonly #logger: Logger;
+  readonly #resyncs: ResyncQueue;
   readonly leases = new LeaseFeed();
   /** The replication port. */
   port = 0;
@@ -70,6 +74,7 @@ export class ReplicaServer implements ProcessCalls {
   constructor(options: ProcessOptions, host: ReplicaServerHost) {
     this.#options = options;
     this.#host = host;
+    this.#resyncs = new ResyncQueue(host.clock, new ApplicationLoad(host.clock, host.deviceBusyMs));
     this.#logger = agentLog(this.#agent, this.#running.signal);
   }
 
@@ -195,7 +200,7 @@ export class ReplicaServer implements ProcessCalls {
   }
 
   async #openVolume(file: string, state?: ReplicaState): Promise<MirroredVolume | undefined> {
-    const { node: nodeName, copies: record, volumes, bytesPerSecond, keepFree } = this.#options;
+    const { node: nodeName, copies: record, volumes, keepFree } = this.#options;
     const { disk, prepare, mountPoint, openChannel, clock, bootClock, random } = this.#host;
     const { signal } = this.#running;
     await prepare?.(join(record, file), this.#logger);
@@ -208,7 +213,7 @@ export class ReplicaServer implements ProcessCalls {
         replica,
         mountPoint: mountPoint(join(volumes, file), this.#logger.child({ file })),
         random,
-        bytesPerSecond,
+        resyncs: this.#resyncs,
         keepFree,
         clock,
         bootClock,

@@ -17,9 +17,21 @@ interface Stored extends ReplicaState {
 export async function readState(disk: ReplicaDisk, path: string): Promise<{ state: ReplicaState; size: number } | undefined> {
   const stored = tryParse((await disk.readText(path)) ?? '');
   if (!isObject(stored) || ![stored.term, stored.line, stored.common].every(Number.isSafeInteger)) return undefined;
-  const { term, line, common, history, partial, isFollower, historyTerm, historyCommon, size = 0 } = stored as unknown as Stored;
+  const {
+    term,
+    line,
+    common,
+    history,
+    baseline,
+    partial,
+    isFollower,
+    historyTerm,
+    historyCommon,
+    size = 0,
+  } = stored as unknown as Stored;
   const isOwn = historyTerm === term && historyCommon === common;
-  return { state: { term, line, common, ...(isOwn && { history, partial }), ...(isFollower && { isFollower }) }, size };
+  const own = { history, partial, ...(baseline && { baseline }) };
+  return { state: { term, line, common, ...(isOwn && own), ...(isFollower && { isFollower }) }, size };
 }
 
 export function writeState(disk: ReplicaDisk, path: string, state: ReplicaState, size: number): Promise<void> {

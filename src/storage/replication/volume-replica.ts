@@ -1,6 +1,11 @@
 /** The interface of a node's replica: its data and its dirty regions. */
 import type { Regions } from './regions.ts';
 
+export interface Extent {
+  from: number;
+  to: number;
+}
+
 export interface VolumeReplica {
   readonly size: number;
   readonly regions: Regions;
@@ -10,6 +15,12 @@ export interface VolumeReplica {
   zero(at: number, length: number): Promise<void>;
   /** Allocates disk space for the range, keeping its content. */
   allocate(at: number, length: number): Promise<void>;
+  /** The parts of the range that may hold data, in order. The file system reports the rest as holes. */
+  extents(at: number, length: number): Promise<Extent[]>;
+  /** Frees the space that was allocated and never written. No write may be in flight. */
+  releaseUnwritten(): Promise<void>;
+  /** Saves a copy of the range for the volume's owner: see kept-differences.ts. */
+  keep(at: number, length: number): Promise<void>;
   /** It never shrinks. */
   resize(size: number): Promise<void>;
   /** Makes all earlier writes durable. Rejects when some were lost; reads then return what is on disk. */
@@ -17,6 +28,9 @@ export interface VolumeReplica {
   /** The next reads come from the disk, not from the page cache. */
   dropCache(): Promise<void>;
 }
+
+/** What a writer needs of its own replica. */
+export type SourceReplica = Omit<VolumeReplica, 'releaseUnwritten' | 'keep'>;
 
 /** A replica in a file on this node's disk. */
 export interface StoredReplica extends VolumeReplica {

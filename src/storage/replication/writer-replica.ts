@@ -4,12 +4,13 @@ import { errorCode } from '../../lib/errors.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
 import type { ReplicaState } from './history.ts';
 import type { Regions } from './regions.ts';
-import type { VolumeReplica } from './volume-replica.ts';
+import type { Extent, SourceReplica } from './volume-replica.ts';
+import { Writeback } from './writeback.ts';
 
 /** The errnos of a failed disk or file system. */
 const diskErrors = new Set(['EIO', 'EROFS', 'EUCLEAN', 'ENXIO', 'ENODEV', 'ENODATA', 'EREMOTEIO', 'EILSEQ']);
 
-/** A request that takes longer counts as hung. This is Linux's SCSI command timeout. */
+/** A request that takes longer counts as hung. This is Linux's SCSI command timeout. Writeback keeps each sync far shorter. */
 export const diskTimeoutSeconds = 30;
 
 export interface DiskWatch {
@@ -20,8 +21,9 @@ export interface DiskWatch {
   clock: Clock;
 }
 
-export class WriterReplica implements VolumeReplica {
-  readonly #replica: VolumeReplica;
+export class WriterReplica implements SourceReplica {
+  readonly writeback: Writeback;
+  readonly #replica: SourceReplica;
   readonly #watch: DiskWatch;
   /** The requests in flight, oldest first. */
   readonly #pending = new Set<{ sinceTick: number }>();
@@ -29,9 +31,11 @@ export class WriterReplica implements VolumeReplica {
   #tick = 0;
   #timer: Timer | undefined;
 
-  constructor(replica: VolumeReplica, watch: DiskWatch) {
+  constructor(replica: SourceReplica, watch: DiskWatch) {
     this.#replica = replica;
     this.#watch = watch;
+    // Any sync error means that writes were lost.
+    this.writeback = new Writeback(() => this.#try(replica.sync(), () => true), watch.clock);
   }
 
   get size(): number {
@@ -54,6 +58,15 @@ export class WriterReplica implements VolumeReplica {
     return noted && this.#try(noted);
   }
 
+  /** Call before zeroing a range. Its holes do not change, and each mount zeroes all free space. */
+  async markData(at: number, length: number): Promise<void> {
+    await this.#try(this.regions.markAll(await this.extents(at, length)));
+  }
+
+  extents(at: number, length: number): Promise<Extent[]> {
+    return this.#try(this.#replica.extents(at, length));
+  }
+
   setState(change: Partial<ReplicaState>): Promise<void> {
     return this.#try(this.regions.setState(change));
   }
@@ -63,8 +76,9 @@ export class WriterReplica implements VolumeReplica {
     return this.#try(this.#replica.read(at, length), () => false);
   }
 
-  write(at: number, data: Uint8Array): Promise<void> {
-    return this.#try(this.#replica.write(at, data));
+  async write(at: number, data: Uint8Array): Promise<void> {
+    await this.#try(this.#replica.write(at, data));
+    this.writeback.noteWritten(data.length);
   }
 
   zero(at: number, length: number): Promise<void> {
@@ -80,8 +94,7 @@ export class WriterReplica implements VolumeReplica {
   }
 
   sync(): Promise<void> {
-    // Any sync error means that writes were lost.
-    return this.#try(this.#replica.sync(), () => true);
+    return this.writeback.sync();
   }
 
   dropCache(): Promise<void> {

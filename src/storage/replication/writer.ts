@@ -5,33 +5,32 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import { assert, BrokenInvariant } from '../../lib/assert.ts';
+import { assert } from '../../lib/assert.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { releasedLogFields } from '../../lib/logging/codecs.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
-import { Backoff } from '../../lib/time/backoff.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import { Checkpoints } from './checkpoints.ts';
-import { type Progress, resync, type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
+import { type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
 import { Flushes } from './flushes.ts';
-import { newerData, staleTerm } from './follower.ts';
-import { branch, type History, isUsable } from './history.ts';
+import { branch, type History } from './history.ts';
 import { Marks } from './marks.ts';
 import type { ToReplica } from './messages.ts';
 import { RangeLocks } from './range-locks.ts';
-import { dirtyRegions } from './regions.ts';
 import { ReplicaHealth } from './replica-health.ts';
 import { WriterLease } from './replica-lease.ts';
-import { LinkEnded, type ReplicaChannel, ReplicaLink } from './replica-link.ts';
-import type { VolumeReplica } from './volume-replica.ts';
+import { LinkEnded, type ReplicaChannel, type ReplicaLink } from './replica-link.ts';
+import { Replicator } from './replicator.ts';
+import type { ResyncProgress, ResyncQueue } from './resync-queue.ts';
+import type { SourceReplica } from './volume-replica.ts';
 import { WriteWindow } from './write-window.ts';
 import { diskTimeoutSeconds, WriterReplica } from './writer-replica.ts';
 
 export interface WriterOptions {
   nodeName: string;
-  replica: VolumeReplica;
+  replica: SourceReplica;
   /** The record at the start of this node's term. */
   record: ReplicaRecord;
   /** A random id for the timeline of this term. */
@@ -43,8 +42,8 @@ export interface WriterOptions {
   change(change: ReplicaRecordChange): Promise<ReplicaRecord>;
   /** Connects to a node's replication process, which may hold a replica. */
   connect(node: string, signal: AbortSignal): Promise<ReplicaChannel>;
-  /** The resync rate limit. */
-  bytesPerSecond: number;
+  /** Shared by this node's writers. */
+  resyncs: ResyncQueue;
   /** The interval of new marks while there are writes. */
   markEveryMs?: number;
   /** Called with each new end of the replica lease, on `bootClock`. */
@@ -56,8 +55,7 @@ export interface WriterOptions {
   logger: Logger;
 }
 
-/** The reconnect backoff. */
-const retryMs = { first: 250, longest: 5_000 };
+const joinRetryMs = 250;
 const markEveryMs = 30_000;
 const pieceBytes = 1 << 20;
 
@@ -69,6 +67,8 @@ export class TermOver extends Error {
 export class Writer {
   readonly #options: WriterOptions;
   readonly #term: number;
+  /** See ReplicaState. A replica without one begins a new one. */
+  readonly #baseline: string;
   readonly #replica: WriterReplica;
   readonly #locks = new RangeLocks();
   readonly #window = new WriteWindow();
@@ -76,10 +76,9 @@ export class Writer {
   readonly #rejections = new Set<(error: Error) => void>();
   readonly #changes = new KeyedMutex();
   readonly #links = new Map<string, ReplicaLink>();
-  readonly #replicating = new Set<string>();
+  readonly #replicators = new Map<string, Replicator>();
   /** Joining nodes. Nothing is acknowledged without them, as the record may already list them as in sync. */
   readonly #joining = new Set<string>();
-  readonly #progress = new Map<string, Progress>();
   readonly #flushes = new Flushes(this.#links, () => this.#needed());
   readonly #checkpoints: Checkpoints;
   readonly #marks: Marks;
@@ -100,6 +99,7 @@ export class Writer {
     this.#record = options.record;
     this.#term = options.record.term;
     const { clock, replica, timeline } = options;
+    this.#baseline = replica.regions.state.baseline ?? timeline;
     assert(options.record.writer === options.nodeName, 'only the recorded writer writes');
     assert(replica.regions.state.term >= this.#term, 'a writer has fenced the earlier terms on its own replica');
 
@@ -119,6 +119,7 @@ export class Writer {
     this.#health = new ReplicaHealth({
       links: this.#links,
       inSync: () => this.#record.current.filter((node) => node !== options.nodeName),
+      needed: () => this.#needed(),
       isWaiting: () => this.#flushes.isWaiting || this.#needed().some((node) => !this.#links.get(node)?.isWhole),
       onCheck: (late) => this.#onHealthCheck(late),
       clock,
@@ -158,8 +159,8 @@ export class Writer {
   }
 
   /** The resync progress, by node. */
-  get progress(): Record<string, number> {
-    return Object.fromEntries([...this.#progress].map(([node, { done, all }]) => [node, all === 0 ? 1 : done / all]));
+  get resyncs(): Map<string, ResyncProgress> {
+    return new Map([...this.#replicators].flatMap(([node, { progress }]) => (progress ? [[node, progress]] : [])));
   }
 
   /** Applies a newer record, from any source. */
@@ -193,6 +194,8 @@ export class Writer {
     const admitted = this.#window.enter(data.length);
     try {
       if (admitted) await admitted;
+      const hasRoom = this.#replica.writeback.admit();
+      if (hasRoom) await this.#untilStopped(hasRoom);
       // After `settled`, not even the marks may change.
       this.#stopping.signal.throwIfAborted();
       await this.#modify({ type: 'write', at, data }, at, data.length, (replica) => replica.write(at, data));
@@ -201,29 +204,38 @@ export class Writer {
     }
   }
 
-  zero(at: number, length: number): Promise<void> {
-    return this.#modify({ type: 'zero', at, length }, at, length, (replica) => replica.zero(at, length));
+  async zero(at: number, length: number): Promise<void> {
+    this.#stopping.signal.throwIfAborted();
+    await this.#modify({ type: 'zero', at, length }, at, length, (replica) => replica.zero(at, length));
   }
 
-  /** Rejects when the local disk is full. */
+  /** Rejects when the local disk is full. Followers take space only as they are written. */
   async allocate(at: number, length: number): Promise<void> {
-    await this.#onAll(
-      (id) => ({ type: 'allocate', id, at, length }),
-      (replica) => replica.allocate(at, length),
-    );
+    this.#stopping.signal.throwIfAborted();
+    await this.#untilStopped(this.#replica.allocate(at, length).finally(() => this.#made++));
   }
 
   async resize(size: number): Promise<void> {
-    await this.#onAll(
-      (id) => ({ type: 'resize', id, size }),
-      (replica) => replica.resize(size),
-    );
+    const needed = this.#needed();
+    const asked = [...this.#links].map(async ([node, link]) => {
+      try {
+        await link.ask((id) => ({ type: 'resize', id, size }));
+      } catch (error) {
+        // A disconnected replica's size is checked on reconnect. One without space continues until a write needs it.
+        if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(node)) throw error;
+      }
+    });
+    this.#health.scheduleCheck();
+
+    // The resync of a replica that connects meanwhile waits for the lock.
+    const own = this.#locks.run(size, 1, () => this.#replica.resize(size));
+    await this.#untilStopped(Promise.all([own, ...asked]).finally(() => this.#made++));
   }
 
   async flush(): Promise<void> {
     this.#stopping.signal.throwIfAborted();
     // A recovering database flushes each of its thousand files, changed or not.
-    if (this.#safe < this.#made) await this.#flushAll();
+    if (this.#safe < this.#made) await this.#options.resyncs.load.during(this.#flushAll());
     if (!this.#checkpoints.isSealed) await this.#checkpoints.ensureSealed();
     this.#checkpoints.noteWrites();
   }
@@ -247,7 +259,9 @@ export class Writer {
     const made = this.#made;
     const answered = this.#flushes.request(history);
     this.#health.scheduleCheck();
-    const own = this.#replica.sync().then(() => (history && !this.isStopped ? this.#replica.setState({ history }) : undefined));
+    const own = this.#replica.sync().then(async () => {
+      if (history && !this.isStopped) await this.#replica.setState({ history, baseline: this.#baseline });
+    });
     await this.#untilStopped(Promise.all([own, answered]));
     // The disk may have lost earlier writes meanwhile.
     this.#stopping.signal.throwIfAborted();
@@ -308,14 +322,15 @@ export class Writer {
   }
 
   /** Resolves when a stopped writer no longer changes its replica. */
-  settled(): Promise<void> {
-    return this.#locks.settled();
+  async settled(): Promise<void> {
+    await this.#locks.settled();
+    await this.#replica.writeback.settled();
   }
 
-  #modify(message: ToReplica, at: number, length: number, change: (replica: VolumeReplica) => Promise<void>): Promise<void> {
+  #modify(message: ToReplica, at: number, length: number, change: (replica: SourceReplica) => Promise<void>): Promise<void> {
     const replica = this.#replica;
     const modified = this.#locks.run(at, length, async () => {
-      const marked = replica.markDirty(at, length);
+      const marked = message.type === 'zero' ? replica.markData(at, length) : replica.markDirty(at, length);
       if (marked) await marked;
       this.#stopping.signal.throwIfAborted();
       const links = [...this.#links.values()];
@@ -329,7 +344,7 @@ export class Writer {
       } finally {
         this.#made++;
       }
-      const full = links.filter((link) => link.isFull).map((link) => link.drained());
+      const full = links.filter((link) => link.window.isFull).map((link) => link.window.drained());
       if (full.length === 0) return;
       this.#health.scheduleCheck();
       await Promise.all(full);
@@ -343,24 +358,11 @@ export class Writer {
       for (let from = at; from < at + length; from += pieceBytes) {
         const data = await this.#replica.read(from, Math.min(pieceBytes, at + length - from));
         for (const link of links) link.send({ type: 'write', at: from, data });
-        await Promise.all(links.map((link) => link.drained()));
+        await Promise.all(links.map((link) => link.window.drained()));
       }
     } catch (error) {
       this.fail(error);
     }
-  }
-
-  async #onAll(message: (id: number) => ToReplica, change: (replica: VolumeReplica) => Promise<void>): Promise<void> {
-    const needed = this.#needed();
-    const asked = [...this.#links].map(async ([node, link]) => {
-      try {
-        await link.ask(message);
-      } catch (error) {
-        // A disconnected replica's size is checked on reconnect. One without space continues until a write needs it.
-        if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(node)) throw error;
-      }
-    });
-    await this.#untilStopped(Promise.all([change(this.#replica), ...asked]).finally(() => this.#made++));
   }
 
   /** The nodes without which nothing is acknowledged. */
@@ -408,84 +410,45 @@ export class Writer {
 
   #replicateToAll(): void {
     for (const node of [...this.#record.current, ...Object.keys(this.#record.behind)]) {
-      if (node === this.#options.nodeName || this.#replicating.has(node)) continue;
-      this.#replicating.add(node);
-      void this.#reconnectLoop(node).finally(() => this.#replicating.delete(node));
+      if (node === this.#options.nodeName || this.#replicators.has(node)) continue;
+      const replicator = this.#replicatorFor(node);
+      this.#replicators.set(node, replicator);
+      void replicator.run().finally(() => this.#replicators.delete(node));
     }
   }
 
-  /** Reconnects for as long as the node should have a replica. */
-  async #reconnectLoop(node: string): Promise<void> {
-    const { clock, logger } = this.#options;
-    const { signal } = this.#stopping;
-    const backoff = new Backoff(retryMs.first, retryMs.longest);
-    while (!signal.aborted && this.#isReplica(node)) {
-      try {
-        if (await this.#replicate(node)) backoff.reset();
-      } catch (error) {
-        if (error instanceof BrokenInvariant) throw error;
-        if (signal.aborted) return;
-        logger.debug(releasedLogFields({ node, error }), 'failed to resync a replica; retrying');
-      }
-      this.#progress.delete(node);
-      await delay(clock, backoff.nextMs(), signal).catch(() => undefined);
-    }
+  #replicatorFor(node: string): Replicator {
+    return new Replicator({
+      ...this.#options,
+      node,
+      replica: this.#replica,
+      links: this.#links,
+      locks: this.#locks,
+      lease: this.#lease,
+      health: this.#health,
+      baseline: this.#baseline,
+      signal: this.#stopping.signal,
+      record: () => this.#record,
+      history: () => this.#checkpoints.history,
+      isJoining: () => this.#joining.has(node),
+      recordFill: () => this.#recordFill(node),
+      strike: () => this.#markOutOfSync([node]),
+      onWhole: (link) => this.#onWhole(node, link),
+      onDeposed: () => this.stop(),
+    });
   }
 
-  /** Connects to a replica, resyncs it and replicates to it until the connection closes. Returns whether it got all data. */
-  async #replicate(node: string): Promise<boolean> {
-    const { clock, connect, bytesPerSecond } = this.#options;
-    const replica = this.#replica;
-    const { signal } = this.#stopping;
-    const link = new ReplicaLink(await connect(node, signal), clock);
-    link.onGrant = (askedMs) => this.#lease.noteGrant(node, askedMs);
-    try {
-      // A strike may be in flight for as long as there is no quorum. Until its result is known, nothing is acknowledged without
-      // this replica, and then `follow` closes the link.
-      const isInSync = this.#needed().includes(node);
-      const behind = isInSync ? undefined : await this.#changes.run('strike', async () => this.#record.behind[node]);
-      if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, node });
-      signal.throwIfAborted();
-      // `follow` closes only registered links. This one would stay open, and never join if the node is placed again.
-      if (!this.#isReplica(node)) return false;
-      assert(!this.#links.has(node), 'a writer has one link to each replica');
-      this.#links.set(node, link);
-      this.#health.scheduleCheck();
-      const { regions, size } = replica;
-      const { line } = this.#record;
-      const state = { ...regions.state, history: this.#checkpoints.history };
-      const isBehind = !this.#needed().includes(node);
-      const welcome = await link.greet({ type: 'hello', term: this.#term, line, mark: regions.mark, size, state, isBehind });
-      regions.raise(welcome.mark);
-      this.#lease.renew();
-      // Its disk was wiped, or rolled back to an image.
-      if (!isUsable(welcome.state) && !this.#record.behind[node]) await this.#markOutOfSync([node]);
-      // It cannot be struck before its join is decided.
-      if (!isUsable(welcome.state) && this.#joining.has(node)) return false;
-      const progress = { done: 0, all: 0 };
-      this.#progress.set(node, progress);
-      const isPaced = () => !this.#needed().includes(node);
-      const pace = { bytesPerSecond, isPaced, clock, signal };
-      await resync({ replica, link, locks: this.#locks, regions: dirtyRegions(regions, welcome), progress, pace });
-      // A closed link that counts as whole would block every flush.
-      if (!link.isOpen) throw await link.ended;
-      link.isWhole = true;
-      this.#progress.delete(node);
-      this.#flushes.sendTo(link);
-      // A join waits for a quorum, and a mark waits for this replica. Neither may delay the next connection.
-      if (this.#record.behind[node] && !this.#joining.has(node))
-        await Promise.race([this.#join(node, link), link.ended.then((error) => Promise.reject(error))]);
-      else await Promise.race([this.#marks.begin(), link.ended]);
-      await link.ended;
-      return true;
-    } catch (error) {
-      // Another node writes, or the record was outdated. The next start compares the disks.
-      if (error instanceof LinkEnded && (error.code === staleTerm || error.code === newerData)) this.stop();
-      throw error;
-    } finally {
-      link.close();
-      if (this.#links.get(node) === link) this.#links.delete(node);
-    }
+  async #recordFill(node: string): Promise<void> {
+    const behind = await this.#changes.run('strike', async () => this.#record.behind[node]);
+    if (behind && !behind.mixed) await this.#change({ type: 'fill', term: this.#term, node });
+  }
+
+  async #onWhole(node: string, link: ReplicaLink): Promise<void> {
+    this.#flushes.sendTo(link);
+    // A join waits for a quorum, and a mark waits for this replica. Neither may delay the next connection.
+    if (this.#record.behind[node] && !this.#joining.has(node))
+      await Promise.race([this.#join(node, link), link.ended.then((error) => Promise.reject(error))]);
+    else await Promise.race([this.#marks.begin(), link.ended]);
   }
 
   async #join(node: string, link: ReplicaLink): Promise<void> {
@@ -518,7 +481,7 @@ export class Writer {
         await this.#change({ type: 'join', term: this.#term, node });
         return;
       } catch {
-        await delay(clock, retryMs.first, signal);
+        await delay(clock, joinRetryMs, signal);
       }
     }
   }

@@ -145,6 +145,17 @@ export class SimulatedDisk implements VolumeReplica {
     return this.write(at, Buffer.alloc(length));
   }
 
+  async extents(at: number, length: number): Promise<{ from: number; to: number }[]> {
+    await this.#work(this.#incarnation);
+    return Array.from({ length: length / blockBytes }, (_, index) => at + index * blockBytes)
+      .map((from) => ({ from, to: from + blockBytes }))
+      .filter(({ from, to }) => this.#content.subarray(from, to).some(Boolean));
+  }
+
+  async releaseUnwritten(): Promise<void> {}
+
+  async keep(_at: number, _length: number): Promise<void> {}
+
   async allocate(): Promise<void> {}
 
   async resize(): Promise<void> {}

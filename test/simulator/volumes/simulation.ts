@@ -25,6 +25,7 @@ import { Follower } from '../../../src/storage/replication/follower.ts';
 import { isUsable, type ReplicaState } from '../../../src/storage/replication/history.ts';
 import type { FromReplica, ToReplica } from '../../../src/storage/replication/messages.ts';
 import { changeRecord } from '../../../src/storage/replication/record-change.ts';
+import { ResyncQueue } from '../../../src/storage/replication/resync-queue.ts';
 import { isAbandoned, isAsRecorded, planStart, planUnlisted } from '../../../src/storage/replication/start-plan.ts';
 import { Writer } from '../../../src/storage/replication/writer.ts';
 import { Ledger } from '../../support/volume-ledger.ts';
@@ -478,7 +479,7 @@ class Simulation {
         timeline: `${name}-${this.outcome.terms}`,
         clock: this.#clocks.get(name)!,
         logger: silentLogger,
-        bytesPerSecond: 1e6,
+        resyncs: new ResyncQueue(this.#clocks.get(name)!),
         markEveryMs: 2_000,
       },
       bootClock: this.#clocks.get(name)!,

@@ -14,6 +14,7 @@ import { FileReplica } from '../../../src/storage/replication/file-replica.ts';
 import { fuseMountPoint } from '../../../src/storage/replication/linux/fuse-mount-points.ts';
 import { linuxReplicaDisk } from '../../../src/storage/replication/linux/replica-disk.ts';
 import { MirroredVolume } from '../../../src/storage/replication/mirrored-volume.ts';
+import { ResyncQueue } from '../../../src/storage/replication/resync-queue.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
 import { suite } from '../../support/uvu.ts';
 
@@ -34,7 +35,7 @@ test.before.each(async (context) => {
       file,
       random: systemRandom,
       keepFree: 0,
-      bytesPerSecond: 1e9,
+      resyncs: new ResyncQueue(context.clock),
       clock: context.clock,
       logger: silentLogger,
     },

@@ -31,7 +31,7 @@ sub allocate {
 }
 
 # Allocates a range of FILE. False when the disk is full. Allocates in pieces: btrfs frees an extent only as a whole, and XFS requires
-# free space for the whole request, even where it is already allocated. For a replicated volume, fallocate.ts does that on each node.
+# free space for the whole request, even where it is already allocated. For a replicated volume, sparse-files.ts does that on each node.
 sub reserve {
   my ($image, $at, $length) = @_;
   my $piece = (stat $image)[0] == (stat dirname($file))[0] ? 16 << 20 : $length;

@@ -12,6 +12,7 @@ import { convertToNocow, directRunner } from '../../../host/linux/file-systems/c
 import { errorMessage } from '../../../lib/errors.ts';
 import { systemRandom } from '../../../lib/random.ts';
 import { includingSuspend, systemClock } from '../../../lib/time/clock.ts';
+import { readBusyMs } from '../../local/loop-devices.ts';
 import { processOptionsCodec } from '../codecs.ts';
 import { leaseFeedSocketIn } from '../lease-feed.ts';
 import type { Channel, FromReplica, ToReplica } from '../messages.ts';
@@ -40,6 +41,7 @@ async function main(options: ProcessOptions): Promise<void> {
     mountPoint: fuseMountPoint,
     openChannel: (node, endpoint, purpose, signal) =>
       openChannel(endpoint, purpose, signal, peerLink && ((until) => openPeerLink(peerLink.streamsSocket, node, until))),
+    deviceBusyMs: () => readBusyMs(options.volumes),
     clock: systemClock,
     bootClock: includingSuspend(systemClock),
     random: systemRandom,

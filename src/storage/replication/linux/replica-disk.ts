@@ -1,23 +1,20 @@
-import { execFile } from 'node:child_process';
 import { constants, fdatasync } from 'node:fs';
 import { type FileHandle, mkdir, open, rm, stat, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
-import { preloadProgram } from '../../../host/linux/perl/programs.ts';
 import { Semaphore } from '../../../lib/async/semaphore.ts';
 import { ignoring } from '../../../lib/errors.ts';
+import { sync } from '../../../lib/files/sync.ts';
 import { regionBytes } from '../regions.ts';
 import type { OpenFile, ReplicaDisk } from '../replica-disk.ts';
-import { deallocate, preallocate } from './fallocate.ts';
 import { runOn } from './file-commands.ts';
+import { deallocate, extentsOf, preallocate, releaseUnwritten } from './sparse-files.ts';
 import { WriteQueue } from './write-queue.ts';
 import { WriteThread } from './write-thread.ts';
 
-const run = promisify(execFile);
 /** Cheaper per call than the method of FileHandle. */
 const syncDescriptor = promisify(fdatasync);
-const captureProgram = preloadProgram('capture.pl');
 const writeThread = new WriteThread();
 /** Further reads of a file wait, so that a hung disk cannot occupy the thread pool. */
 const readsMax = 4;
@@ -28,15 +25,20 @@ export const linuxReplicaDisk: ReplicaDisk = {
   regionBytes,
   async open(path) {
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    return openFile(await open(path, constants.O_RDWR | constants.O_CREAT, 0o600), path);
+    return openFile(await open(path, constants.O_RDWR | constants.O_CREAT, 0o600));
   },
   inodeOf: async (path) => (await stat(path).catch(ignoring('ENOENT')))?.ino,
   readText: readOptional,
   writeText: writeAtomic,
+  async writeBytes(path, data) {
+    const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    for (let dir = dirname(path); created && dir.startsWith(created); dir = dirname(dir)) await sync(dirname(dir));
+    await writeAtomic(path, data);
+  },
   remove: (path) => rm(path, { force: true }),
 };
 
-function openFile(file: FileHandle, path: string): OpenFile {
+function openFile(file: FileHandle): OpenFile {
   const writes = new WriteQueue(file, writeThread);
   const reads = new Semaphore(readsMax);
 
@@ -49,11 +51,8 @@ function openFile(file: FileHandle, path: string): OpenFile {
       const { bavail, bsize } = await statfs(`/proc/self/fd/${file.fd}`);
       return bavail * bsize;
     },
-    async extents() {
-      if ((await file.stat()).blocks === 0) return [];
-      const { stdout } = await run('perl', [...captureProgram, 'data', path], { maxBuffer: 1 << 28 });
-      return [...stdout.matchAll(/(\d+) (\d+)/g)].map(([, from, to]) => ({ from: Number(from), to: Number(to) }));
-    },
+    extents: (at, length) => extentsOf(file, at, length),
+    releaseUnwritten: () => releaseUnwritten(file),
     read: (at, length) => reads.run(never, () => readRange(file, at, length)),
     write: (at, data) => writes.write(at, data),
     zero: (at, length) => deallocate(file, at, length),

@@ -7,6 +7,7 @@ import { chmod, rm } from 'node:fs/promises';
 import { type AddressInfo, connect as connectPlain, createServer as createPlainServer, type Socket } from 'node:net';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { errorCode } from '../../../lib/errors.ts';
+import { systemClock } from '../../../lib/time/clock.ts';
 import { identityOf, keyFor, type Purpose } from '../connection-keys.ts';
 import type { Channel } from '../messages.ts';
 import { packedChannel } from '../packed-socket.ts';
@@ -44,7 +45,7 @@ export async function openChannel<Sent, Received>(
   const attempt = async (socket: Socket) => {
     const secured = await handshake(socket, key, purpose, bounded(connectMsMax));
     used = socket;
-    return packedChannel<Sent, Received>(secured, messageBytesMax);
+    return packedChannel<Sent, Received>(secured, messageBytesMax, systemClock);
   };
   try {
     const headStart = once(tcp, 'connect', { signal: bounded(headStartMs) });
@@ -108,7 +109,7 @@ export class SecureServer {
     this.#server.maxConnections = connectionsMax;
     this.#server.on('secureConnection', (socket) => {
       const purpose = this.#purposes.get(socket);
-      if (purpose?.file) accept(purpose, packedChannel(socket, messageBytesMax));
+      if (purpose?.file) accept(purpose, packedChannel(socket, messageBytesMax, systemClock));
       else socket.destroy();
     });
     // An unauthenticated client has connected.

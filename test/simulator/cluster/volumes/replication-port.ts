@@ -25,7 +25,7 @@ export function listenForWriters(
 ): void {
   const secret = process.host.files.read(secretFile)!;
   listenTcp(process, port, async (socket) => {
-    const channel = packedChannel<unknown, Purpose & { key: Uint8Array }>(socket, messageBytesMax);
+    const channel = packedChannel<unknown, Purpose & { key: Uint8Array }>(socket, messageBytesMax, process.host.clock);
     // The writer may have given up.
     const first = await nextOf(channel).catch(() => undefined);
     if (!first || !keyFor(secret, first).equals(first.key)) return channel.close();
@@ -43,7 +43,7 @@ export async function connectToReplica(
 ): Promise<ReplicaChannel> {
   const signal = timeoutSignal(process.host.clock, connectMsMax, stopped);
   const socket = await connectTcp(network, process, host, port, signal);
-  const channel = packedChannel<unknown, never>(socket, messageBytesMax);
+  const channel = packedChannel<unknown, never>(socket, messageBytesMax, process.host.clock);
   channel.send({ ...purpose, key });
   try {
     if (!(await abortable(nextOf(channel), signal))) throw systemError('ECONNRESET', 'the key was refused');

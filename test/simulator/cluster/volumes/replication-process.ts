@@ -74,7 +74,11 @@ function replicaDiskOf(host: SimHost): ReplicaDisk {
       return {
         ...file,
         free: async () => host.disk.freeBytes ?? host.disk.totalBytes / 2,
-        extents: async () => [...(data?.pages.keys() ?? [])].map((page) => ({ from: page * 4_096, to: page * 4_096 + 1 })),
+        extents: async (at, length) =>
+          [...(data?.pages.keys() ?? [])]
+            .map((page) => ({ from: Math.max(at, page * 4_096), to: Math.min(at + length, (page + 1) * 4_096) }))
+            .filter(({ from, to }) => from < to),
+        releaseUnwritten: async () => undefined,
         zero: (at, length) => file.write(at, Buffer.alloc(length)),
         allocate: async () => undefined,
         dropCache: async () => undefined,

@@ -39,7 +39,7 @@ test("a follower replica is dropped when it would use the disk's reserve, but no
   const guest = new FollowerReplica(copy, { keepFree: Number.POSITIVE_INFINITY, isUnfit: () => full++ });
   await copy.write(0, data);
   assert.is(await codeOf(guest.write(0, data)), undefined);
-  assert.is(await codeOf(guest.allocate(0, mebibyte)), 'ENOSPC');
+  assert.is(await codeOf(guest.keep(0, mebibyte)), 'ENOSPC');
   assert.is(full, 0);
   assert.is(await codeOf(guest.write(data.length, data)), 'ENOSPC');
   assert.is(full, 1);

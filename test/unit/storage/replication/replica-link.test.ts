@@ -35,7 +35,7 @@ test('without a flush, writes are sent when they are old or large', () => {
   timers[0]!();
   assert.is(sent.length, 1);
 
-  link.send(writeOf(1 << 20));
+  link.send(writeOf(128 << 10));
   assert.is(sent.length, 2);
 });
 

@@ -14,6 +14,7 @@ import {
 import { Follower } from '../../../../src/storage/replication/follower.ts';
 import { covers } from '../../../../src/storage/replication/history.ts';
 import type { FromReplica, ToReplica } from '../../../../src/storage/replication/messages.ts';
+import { ResyncQueue } from '../../../../src/storage/replication/resync-queue.ts';
 import { Writer } from '../../../../src/storage/replication/writer.ts';
 import { EventClock } from '../../../simulator/volumes/event-clock.ts';
 import { channelPair } from '../../../simulator/volumes/simulated-channel.ts';
@@ -80,7 +81,7 @@ class Pair {
     await this.run(this.#followers[node].end(record.term));
     const writer = new Writer({
       ...{ nodeName: node, record, replica: this.disks[node], timeline: `t${record.term}`, clock, logger: silentLogger },
-      bytesPerSecond: 1e9,
+      resyncs: new ResyncQueue(clock),
       bootClock: clock,
       hasQuorum: async () => this.hasQuorum,
       onLease: (untilMs) => {
@@ -139,12 +140,13 @@ test('a scrub finds a damaged block in either replica, in slices, and changes no
     const writer = await pair.begin('a');
     for (const block of [0, 5 * regionBlocks]) await pair.save(writer, block);
     pair.disks[damaged].flip(5 * regionBlocks);
-    const slice = { from: 0, bytes: regionBlocks * blockBytes, bytesPerSecond: 1_000 };
+    const slice = { from: 0, bytes: blockBytes, bytesPerSecond: 1_000 };
     const first = await pair.run(writer.scrub(slice));
     assert.equal(first.differing, { b: 0 });
     assert.equal(await pair.run(writer.scrub({ ...slice, from: first.next! })), {
       next: undefined,
       differing: { b: blockBytes },
+      coversAllData: true,
     });
     assert.not.ok(pair.disks.a.hasSameBytes(pair.disks.b));
   }
@@ -157,7 +159,7 @@ test('a scrub in a term that has just begun for it waits for the other replica',
   await pair.run(first.close());
   const writer = await pair.begin('a', 0);
   const found = await pair.run(writer.scrub({ from: 0, bytes: 1e9, bytesPerSecond: 1e9 }));
-  assert.equal(found, { next: undefined, differing: { b: 0 } });
+  assert.equal(found, { next: undefined, differing: { b: 0 }, coversAllData: true });
 });
 
 test('a replica that was dropped while the writer connected to it joins when it is placed again', async () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { errorCode } from '../../../../src/lib/errors.ts';
-import { deallocate, preallocate } from '../../../../src/storage/replication/linux/fallocate.ts';
+import { deallocate, preallocate } from '../../../../src/storage/replication/linux/sparse-files.ts';
 import { test } from '../../../support/uvu.ts';
 
 const mebibyte = 1 << 20;

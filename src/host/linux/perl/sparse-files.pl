@@ -1,0 +1,103 @@
+# Allocates, frees and finds the blocks of files that the process PID has open. Answers each line with an errno or 0, and its results.
+#   perl sparse-files.pl FALLOCATE PID
+#   allocate DESCRIPTOR OFFSET LENGTH    keeps the content and the size
+#   punch DESCRIPTOR OFFSET LENGTH       makes the range a hole
+#   release DESCRIPTOR OFFSET LENGTH     frees the blocks that were allocated and never written
+#   extents DESCRIPTOR OFFSET LENGTH     results: the start and end of each range that may hold data
+# A request names a descriptor of that process, since the path may refer to another file by then.
+use strict;
+
+my $ENXIO = 6;
+my $FALLOC_FL_KEEP_SIZE = 1;
+my $FALLOC_FL_PUNCH_HOLE = 2;
+my $FIEMAP_EXTENT_LAST = 0x1;
+my $FIEMAP_EXTENT_UNWRITTEN = 0x800;
+my $FIEMAP_FLAG_SYNC = 1;
+my $FS_IOC_FIEMAP = 0xC020660B;
+my $SEEK_DATA = 3;
+
+my ($fallocate, $pid) = map { $_ + 0 } @ARGV;
+$| = 1;
+
+sub min { $_[0] < $_[1] ? $_[0] : $_[1] }
+
+sub fallocate {
+  my ($file, $mode, $offset, $length) = @_;
+  # After a crash, the next process may already be writing to the file.
+  exit if getppid != $pid;
+  return syscall($fallocate, fileno($file), $mode, $offset + 0, $length + 0) == 0 ? 0 : $! + 0;
+}
+
+# btrfs frees an extent only as a whole, and XFS requires free space for the whole request, even where it is already allocated.
+sub allocate {
+  my ($file, $offset, $length) = @_;
+  my $piece = 16 << 20;
+
+  # The last piece comes first, so that a range which the file cannot have fails before it fills the disk.
+  my $last_length = min($length, $piece);
+  my $last_offset = $offset + $length - $last_length;
+  my $errno = fallocate($file, $FALLOC_FL_KEEP_SIZE, $last_offset, $last_length);
+
+  for (my $at = $offset; $at < $last_offset && !$errno; $at += $piece) {
+    $errno = fallocate($file, $FALLOC_FL_KEEP_SIZE, $at, min($last_offset - $at, $piece));
+  }
+  return $errno;
+}
+
+sub punch {
+  my ($file, $offset, $length) = @_;
+  return fallocate($file, $FALLOC_FL_KEEP_SIZE | $FALLOC_FL_PUNCH_HOLE, $offset, $length);
+}
+
+# Without FIEMAP_FLAG_SYNC, an extent whose data is still in the page cache would count as unwritten.
+sub release {
+  my ($file, $at, $length) = @_;
+  my $end = $at + $length;
+  my $count = 256;
+
+  while ($at < $end) {
+    my $request = pack('QQLLLL', $at, $end - $at, $FIEMAP_FLAG_SYNC, 0, $count, 0) . "\0" x (56 * $count);
+    ioctl($file, $FS_IOC_FIEMAP, $request) or return $! + 0;
+    my $mapped = (unpack('QQLL', $request))[3] or last;
+
+    for my $index (0 .. $mapped - 1) {
+      my ($offset, $bytes, $flags) = unpack('Q x8 Q x16 L', substr($request, 32 + 56 * $index, 56));
+      $at = $offset + $bytes;
+      next if ($flags & ~$FIEMAP_EXTENT_LAST) != $FIEMAP_EXTENT_UNWRITTEN;
+      my $errno = punch($file, $offset, $bytes);
+      return $errno if $errno;
+    }
+  }
+  return 0;
+}
+
+# Each range ends at a full MiB, which bounds the calls and the answer however fragmented the file is.
+sub extents {
+  my ($file, $at, $length) = @_;
+  my $end = $at + $length;
+  my $unit = 1 << 20;
+  my @bounds;
+
+  while ($at < $end) {
+    my $from = sysseek($file, $at, $SEEK_DATA);
+    return $! + 0 if !defined $from && $! != $ENXIO;
+    last if !defined $from || $from >= $end;
+
+    $at = min($end, $from - $from % $unit + $unit);
+    if (@bounds && $bounds[-1] == $from) { $bounds[-1] = $at }
+    else { push @bounds, $from + 0, $at }
+  }
+  return (0, @bounds);
+}
+
+my %commands = (allocate => \&allocate, punch => \&punch, release => \&release, extents => \&extents);
+
+sub answer {
+  my ($command, $descriptor, $offset, $length) = @_;
+  open(my $file, '+<', "/proc/$pid/fd/$descriptor") or return $! + 0;
+  return $commands{$command}->($file, $offset + 0, $length + 0);
+}
+
+while (my $request = <STDIN>) {
+  print join(' ', answer(split ' ', $request)), "\n";
+}

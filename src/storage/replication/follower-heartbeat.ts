@@ -1,0 +1,68 @@
+/** Tells the writer that its follower is receiving or working, and whether its disk still completes requests. */
+import type { Clock, Timer } from '../../lib/time/clock.ts';
+import type { FromReplica } from './messages.ts';
+
+export interface FollowerHeartbeatOptions {
+  send(message: FromReplica): void;
+  unsyncedBytes(): number;
+  clock: Clock;
+}
+
+const intervalMs = 500;
+/** A request counts as hung after this time, plus the time for a disk that has suddenly slowed down to write its backlog. */
+export const followerTimeoutMs = 10_000;
+const slowDiskBytesPerMs = 1 << 10;
+
+export class FollowerHeartbeat {
+  readonly #options: FollowerHeartbeatOptions;
+  /** Ages are counted in heartbeats, so that a process that was paused does not blame its disk. */
+  readonly #requests = new Map<Promise<unknown>, { ageMs: number; backlogBytes: number }>();
+  #hasReceived = false;
+  #isStopped = false;
+  #timer: Timer | undefined;
+
+  constructor(options: FollowerHeartbeatOptions) {
+    this.#options = options;
+  }
+
+  /** Call when data has arrived that gets no reply. On a slow link, the next request may be far behind it. */
+  noteReceived(): void {
+    this.#hasReceived = true;
+    this.#schedule();
+  }
+
+  track<T>(request: Promise<T>): Promise<T> {
+    if (this.#requests.has(request)) return request;
+    this.#requests.set(request, { ageMs: 0, backlogBytes: 0 });
+    this.#schedule();
+    return request.finally(() => this.#requests.delete(request));
+  }
+
+  /** Resolves when the tracked requests have finished. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    await Promise.allSettled(this.#requests.keys());
+  }
+
+  #schedule(): void {
+    if (!this.#isStopped) this.#timer ??= this.#options.clock.setTimer(intervalMs, () => this.#beat());
+  }
+
+  #beat(): void {
+    const { send, unsyncedBytes } = this.#options;
+    this.#timer = undefined;
+    if (this.#requests.size === 0 && !this.#hasReceived) return;
+
+    let isHung = false;
+    for (const request of this.#requests.values()) {
+      request.ageMs += intervalMs;
+      request.backlogBytes = Math.max(request.backlogBytes, unsyncedBytes());
+      isHung ||= request.ageMs > followerTimeoutMs + request.backlogBytes / slowDiskBytesPerMs;
+    }
+
+    this.#hasReceived = false;
+    send({ type: 'here', isHung });
+    this.#schedule();
+  }
+}
