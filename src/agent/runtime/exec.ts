@@ -3,7 +3,7 @@
  * capabilities, environment, working directory) and a pid file. The pid is needed to kill it on a timeout, since the runtime's
  * client may die without the process.
  */
-import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import type { ChildProcessByStdio } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
@@ -12,6 +12,7 @@ import type { Readable } from 'node:stream';
 import { isAgentError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
 import { killProcessTree, type ProcessTree, processTreeOf } from '../../host/linux/processes/process-tree.ts';
+import { spawn } from '../../host/linux/processes/spawn.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
 import { withOomScore } from '../../lib/process/oom-score.ts';

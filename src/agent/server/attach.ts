@@ -3,9 +3,9 @@
  * writes every byte there, including a terminal's). Input goes to conmon's attach socket through a small program, since
  * Node.js cannot connect to a socket of type SOCK_SEQPACKET.
  */
-import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
+import { spawn } from '../../host/linux/processes/spawn.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { channels } from '../../protocols/streams/stream-frames.ts';
 import { LineCutter, parseLogLine } from './cri-log.ts';
@@ -40,7 +40,7 @@ export async function serveAttach(found: RunningContainer, flags: StreamFlags, s
     if (relay.stdin.writableEnded && (!container.stdinOnce || container.tty)) setTimeout(() => gone.abort(), answerMs).unref();
   });
   relay?.stdin.on('error', () => {}); // The container has exited, so further input is dropped.
-  relay?.stdin.on('drain', () => socket.resume());
+  socket.resumeWith(relay?.stdin);
   socket.listen(
     head,
     (frame) => {

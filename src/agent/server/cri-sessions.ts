@@ -67,7 +67,7 @@ async function relay(connection: SpdyConnection, flags: StreamFlags, socket: Fra
   const stdout = flags.stdout ? await open('stdout') : undefined;
   const stderr = flags.stderr ? await open('stderr') : undefined;
   const resize = flags.tty ? await open('resize') : undefined;
-  stdin?.on('drain', () => socket.resume());
+  socket.resumeWith(stdin);
   socket.listen(
     head,
     (frame) => passOn(frame, stdin, resize),

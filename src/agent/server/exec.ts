@@ -4,9 +4,9 @@
  * runs on, as in Kubernetes: some clients have no other way to end the input of an upload.
  */
 
-import { spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
 import { processStart, signalProcess } from '../../host/linux/processes/process-identity.ts';
+import { spawn, withOnlyStdio } from '../../host/linux/processes/spawn.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { channels, type Frame } from '../../protocols/streams/stream-frames.ts';
@@ -43,7 +43,7 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
   });
   const stdin = child.stdin;
   stdin?.on('error', () => {}); // The program closed its input, so further input is dropped.
-  stdin?.on('drain', () => socket.resume());
+  socket.resumeWith(stdin);
   socket.listen(
     head,
     (frame) => takeInput(frame, stdin),
@@ -63,7 +63,7 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
 
 /** Passes a frame of input to a program. False: wait for `drain`. */
 export function takeInput(frame: Frame, stdin: Writable | null | undefined): boolean {
-  if (frame.channel === channels.stdin && stdin && !stdin.writableEnded) return stdin.write(Buffer.from(frame.payload));
+  if (frame.channel === channels.stdin && stdin?.writable) return stdin.write(Buffer.from(frame.payload));
   if (frame.channel === channels.close && frame.payload[0] === channels.stdin) stdin?.end();
   return true;
 }
@@ -82,7 +82,8 @@ export async function pump(source: Readable | null, channel: number, socket: Fra
 async function onTerminal(exec: ExecCommand, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
   // Loaded lazily, as most nodes never need it.
   const { spawn: spawnPty } = await import('@lydell/node-pty');
-  const terminal = spawnPty(exec.command, exec.args, { cols: 80, rows: 24, encoding: null, name: 'xterm' });
+  const { command, args, env } = withOnlyStdio(exec.command, exec.args);
+  const terminal = spawnPty(command, args, { env, cols: 80, rows: 24, encoding: null, name: 'xterm' });
   const client = { pid: terminal.pid, start: (await processStart(terminal.pid)) ?? '' };
   const over = new AbortController();
   const inner = new TerminalSize(commandSize(exec.processId), over.signal);

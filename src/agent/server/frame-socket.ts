@@ -3,7 +3,7 @@
  * stays in the socket.
  */
 
-import type { Duplex } from 'node:stream';
+import type { Duplex, Writable } from 'node:stream';
 import { drained } from '../../lib/streams/drained.ts';
 import type { Status } from '../../machinery/status.ts';
 import {
@@ -24,7 +24,7 @@ export class FrameSocket {
     this.#socket = socket;
   }
 
-  /** `onFrame` returns false to pause until `resume`. `onEnd` is called once, for whatever reason. */
+  /** `onFrame` returns false to pause: see `resumeWith`. `onEnd` is called once, for whatever reason. */
   listen(head: Buffer, onFrame: (frame: Frame) => boolean, onEnd: () => void): void {
     const take = (chunk: Buffer) => {
       try {
@@ -53,8 +53,9 @@ export class FrameSocket {
     if (this.#socket.destroyed) end();
   }
 
-  resume(): void {
-    this.#socket.resume();
+  /** Reads on when `input` takes more data, or never will. A paused socket would not notice that the client has left. */
+  resumeWith(input: Writable | null | undefined): void {
+    for (const event of ['drain', 'finish', 'close']) input?.on(event, () => this.#socket.resume());
   }
 
   /** False: wait for `drained`. */

@@ -4,11 +4,12 @@
  * address, like a client in the network, so ports on the pod's loopback stay private. Each side may finish first and still read the other
  * (half-close), and sees a reset when the other one breaks off.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { type Duplex, finished } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { spawn } from '../../host/linux/processes/spawn.ts';
 import { socketAddress } from '../../host/linux/socket-address.ts';
 import { hostPort } from '../../lib/net/addresses.ts';
 import { failure } from '../../machinery/status.ts';

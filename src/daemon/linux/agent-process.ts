@@ -3,9 +3,10 @@
  * responding.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { isDeepStrictEqual } from 'node:util';
 import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from '../../agent/agent-options.ts';
+import { spawn } from '../../host/linux/processes/spawn.ts';
 import { type Deferred, deferred } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { entryFile } from '../../lib/process/entry-points.ts';

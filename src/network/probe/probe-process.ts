@@ -1,5 +1,4 @@
 /** The agent's side of probe.pl. */
-import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { AgentError } from '../../host/errors.ts';
@@ -7,6 +6,7 @@ import type { Executor } from '../../host/executor.ts';
 import { inNetwork } from '../../host/linux/executor/system-calls.ts';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { spawn } from '../../host/linux/processes/spawn.ts';
 import { socketAddress } from '../../host/linux/socket-address.ts';
 import type { Family } from '../../lib/net/addresses.ts';
 

@@ -1,10 +1,10 @@
 /** Starts the capture process from the agent. */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { AgentError } from '../../host/errors.ts';
 import type { Runner } from '../../host/linux/file-systems/copy-on-write.ts';
+import { spawn } from '../../host/linux/processes/spawn.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import { oomScores, setOomScore } from '../../lib/process/oom-score.ts';
 import type { CaptureMessage, CaptureProgress } from './capture-process.ts';

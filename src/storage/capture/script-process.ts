@@ -1,7 +1,8 @@
 /** Runs a command of capture.pl. */
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
+import { spawn } from '../../host/linux/processes/spawn.ts';
 import { CaptureError } from './errors.ts';
 
 /** The script is next to this file in the sources, and next to the bundle in a build. */

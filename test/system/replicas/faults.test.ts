@@ -1,14 +1,15 @@
 /** Faults under running pods: damaged blocks, a read-only file system, a blocked port, a disk or a mirror process that hangs. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
+import { pathsOf } from '../../../src/config/config.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
 import { mirrorPort } from '../../../src/machinery/volumes/replica-status.ts';
 import { Node as Host } from '../../support/lab-node.ts';
 import { test } from '../../support/uvu.ts';
-import { Cluster, type Node } from './cluster.ts';
+import { Cluster, type Node, nodes } from './cluster.ts';
 import { Database } from './database.ts';
 
 const cluster = new Cluster();
@@ -22,6 +23,21 @@ test.before(async () => {
   await Promise.all([local, flipped, hung].map((database) => database.create()));
 });
 test.after(() => lab.vanish());
+
+/** The IDs of the processes that have files in this directory open. */
+function holdersOf(dir: string): Set<string> {
+  // It fails for processes that end meanwhile, and still lists the others.
+  const { stdout } = spawnSync('sh', ['-c', 'find /proc/[0-9]*/fd -lname "$0/*"', dir], { encoding: 'utf8' });
+  return new Set(stdout.match(/(?<=^\/proc\/)\d+/gm));
+}
+
+test('only the daemons have files of their stores open', async () => {
+  for (const node of nodes) {
+    const { store } = pathsOf(cluster.dataPath(node));
+    // A new child has its parent's descriptors for a moment.
+    await lab.eventually(`one process holds ${store}`, async () => holdersOf(store).size === 1 || undefined);
+  }
+});
 
 /** Overwrites one block in the middle of the table, as a failing disk would. */
 function damageTable(file: string): void {

@@ -1,9 +1,9 @@
 /** Runs tasks in a separate process, one at a time. */
 
-import { spawn } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { withoutKeys } from '../../../backup/targets/s3-credentials.ts';
+import { spawn } from '../../../host/linux/processes/spawn.ts';
 import { abortable } from '../../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';

@@ -1,8 +1,8 @@
 /** Runs Debian's git for one repository: bounded in time and size, without hooks, submodules or user configuration. */
 
-import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { spawn } from '../../../host/linux/processes/spawn.ts';
 import { tolerating } from '../../../lib/errors.ts';
 import { proxyFor, proxyVariables } from '../../../lib/net/proxy.ts';
 import { NodeError } from '../../../lib/node-error.ts';

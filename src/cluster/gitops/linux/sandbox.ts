@@ -2,16 +2,17 @@
  * Runs kustomize and Helm as an unprivileged user, in their own namespaces. Their root directory is a tmpfs with only the binaries
  * and the given files. So they cannot read the node's files, and decrypted input never reaches a disk, even after a crash.
  */
-import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { getCACertificates } from 'node:tls';
 import { perlProgram } from '../../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../../host/linux/perl/system-call-table.ts';
+import { findProgram } from '../../../host/linux/processes/find-program.ts';
+import { spawn } from '../../../host/linux/processes/spawn.ts';
 import { proxyVariables } from '../../../lib/net/proxy.ts';
 import { trustSystemCas } from '../../../lib/net/system-trust.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
-import { findProgram, notInstalled } from './find-program.ts';
+import { notInstalled } from './find-program.ts';
 
 /** A program that exceeds one of these fails. */
 const memoryBytesMax = 1 << 30;

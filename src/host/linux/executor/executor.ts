@@ -3,7 +3,7 @@
  * ones fail with 'ExecutorBusy'. If the executor process dies, its commands are killed and fail with 'ExecutorLost', and a new process
  * starts at once for the queued ones. A process that no longer answers is killed.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { BoundedQueue } from '../../../lib/async/bounded-queue.ts';
 import { type Deferred, deferred } from '../../../lib/async/deferred.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
@@ -15,6 +15,7 @@ import { AgentError } from '../../errors.ts';
 import type { CommandOptions, CommandResult, DetachOptions, Executor } from '../../executor.ts';
 import { perlProgram } from '../perl/programs.ts';
 import { callNumbers } from '../perl/system-call-table.ts';
+import { spawn } from '../processes/spawn.ts';
 import { type DetachRequest, type ExecutorReply, encodeRequest, type RunRequest, replyOf } from './executor-protocol.ts';
 
 export interface ExecutorOptions {

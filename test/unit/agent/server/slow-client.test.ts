@@ -6,7 +6,8 @@ import * as assert from 'uvu/assert';
 import type { ContainerRuntime } from '../../../../src/agent/runtime/container-runtime.ts';
 import { serveExec } from '../../../../src/agent/server/exec.ts';
 import { FrameSocket } from '../../../../src/agent/server/frame-socket.ts';
-import { channels, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
+import { channels, encodeFrames, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
+import { settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 
 const bundle = mkdtempSync(join(tmpdir(), 'kontiki-slow-client-'));
@@ -40,6 +41,18 @@ test('a client that pauses gets all output of a command that has ended meanwhile
 
 test('also of one on a terminal, which holds the last of it when the command has ended', async () => {
   assert.is(await received(80_000, { tty: true, pauseMs: 400 }), 80_000);
+});
+
+test('input that a command never reads does not hide that the client has left', async () => {
+  const client = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
+  for (const frame of encodeFrames(channels.stdin, Buffer.alloc(8 << 20))) client.push(frame);
+  client.push(null);
+  const runtime = { commandFor: async () => ({ command: 'true', args: [] }) };
+  const request = { target: { id: 'i', bundle }, argv: ['true'], stdin: true, stdout: true, stderr: true, tty: false };
+
+  await serveExec(runtime as unknown as ContainerRuntime, request, new FrameSocket(client), Buffer.alloc(0));
+  await settle();
+  assert.ok(client.destroyed);
 });
 
 test.run();

@@ -1,0 +1,56 @@
+import { type ChildProcess, spawn as nodeSpawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { spawn as spawnPty } from '@lydell/node-pty';
+import { Level } from 'level';
+import * as assert from 'uvu/assert';
+import { spawn } from '../../../../../src/host/linux/processes/spawn.ts';
+import { test } from '../../../../support/uvu.ts';
+
+const listDescriptors = ['-c', 'ls /proc/$$/fd; :'];
+const linesOf = async (child: ChildProcess) => (await text(child.stdout!)).trim().split('\n');
+
+test('a child gets its stdio, and no descriptor of LevelDB or of a terminal', async () => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'kontiki-spawn-'));
+  await using database = new Level(dir.path);
+  await database.open();
+  const terminal = spawnPty('cat', [], {});
+
+  try {
+    assert.ok((await linesOf(nodeSpawn('sh', listDescriptors))).length > 3, 'the libraries leak descriptors');
+    assert.equal(await linesOf(spawn('sh', listDescriptors)), ['0', '1', '2']);
+    assert.equal(await linesOf(spawn('sh', listDescriptors, { stdio: ['ignore', 'pipe', 'ignore', 'pipe'] })), [
+      '0',
+      '1',
+      '2',
+      '3',
+    ]);
+  } finally {
+    terminal.kill('SIGKILL');
+    await new Promise((resolve) => terminal.onExit(resolve));
+  }
+});
+
+test('arguments and the environment arrive unchanged, also with a locale that is not installed', async () => {
+  const child = spawn('/usr/bin/env', ['-u', 'B', 'A=$HOME; "a b"'], { env: { LC_ALL: 'xx_XX' } });
+  const [lines, errors] = await Promise.all([linesOf(child), text(child.stderr)]);
+
+  // Node.js adds this variable in a coverage run.
+  assert.equal(
+    lines.filter((line) => !line.startsWith('NODE_V8_COVERAGE=')),
+    ['LC_ALL=xx_XX', 'A=$HOME; "a b"'],
+  );
+  assert.is(errors, '');
+});
+
+test('a missing program fails with ENOENT', async () => {
+  for (const command of ['kontiki-missing', '/kontiki/missing']) {
+    const [error] = await once(spawn(command, []), 'error');
+    assert.is(error.code, 'ENOENT');
+  }
+});
+
+test.run();
