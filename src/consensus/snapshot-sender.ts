@@ -13,7 +13,9 @@ import type { SnapshotMeta } from './types.ts';
 export const chunkBytesMax = 256 << 10;
 /** How many items may be unacknowledged. */
 export const windowItems = 4;
-const resendMs = 300;
+const resendMsMin = 300;
+/** An item counts as lost once it would have crossed a link of 1 Mbit/s. Earlier copies would only queue behind it, and fill the link. */
+const slowBytesPerMs = 125;
 /** The transfer fails after this long without a response. The log retains the entries after the snapshot for as long. */
 export const silenceMsMax = 30_000;
 
@@ -100,6 +102,9 @@ export class SnapshotSender {
     const nowMs = this.#options.nowMs();
     if (this.#unacked.length === 0) return;
     if (nowMs - this.#lastContactMs > silenceMsMax) this.fail('the follower is not responding');
+
+    const sizes = this.#unacked.map((item) => (item.type === 'chunk' ? item.data.byteLength : 0));
+    const resendMs = Math.max(resendMsMin, Math.max(...sizes) / slowBytesPerMs);
     if (nowMs - this.#sentMs < resendMs || nowMs - this.#lastContactMs < resendMs) return;
     this.#sentMs = nowMs;
     for (const [offset, item] of this.#unacked.entries()) this.#options.send(this.#base + offset, item);

@@ -213,6 +213,7 @@ export class Pulls {
         try {
           const waiting = {
             queueTimeoutMs: isLast ? queueTimeoutMs.last : queueTimeoutMs.first,
+            isLastResort: isLast,
             progress: progress.bind(undefined, 'machines'),
           };
           const sent = await (await sources)?.download(diffIds[at]!, file, waiting, fetchSignal);

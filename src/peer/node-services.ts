@@ -8,7 +8,6 @@ import type { Network } from '../host/interfaces.ts';
 import { imagesService, type Requester } from '../images/index.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
-import { timeoutSignal } from '../lib/time/clock.ts';
 import { answeredFor } from '../records/links.ts';
 import { replicationService } from '../storage/index.ts';
 import type { ServiceHandler } from '../transport/types.ts';
@@ -22,9 +21,6 @@ import type { Peer } from './peer.ts';
 import type { PeerThreadOptions } from './peer-protocol.ts';
 import { serveStreams } from './streams-server.ts';
 import { relayedServices } from './voter-relay.ts';
-
-/** A witness may have a slow link, and nothing waits for its snapshot. */
-const snapshotTimeoutMs = { node: 120_000, witness: 30 * 60_000 };
 
 export async function startServices(
   { clock, random, sockets, network }: Host,
@@ -105,8 +101,7 @@ export async function startServices(
   if (options.raftDir !== undefined) {
     // For a member that must replace its state, and for a witness that compacts its log.
     const serveState: ServiceHandler = (from, stream) => {
-      const signal = timeoutSignal(clock, snapshotTimeoutMs[holders.isWitness(from) ? 'witness' : 'node']);
-      sendState(stateMachine, stream, signal).catch((error: unknown) =>
+      sendState(stateMachine, stream, clock).catch((error: unknown) =>
         logger.warn({ error, from }, 'failed to send a complete snapshot'),
       );
     };

@@ -74,7 +74,7 @@ export async function createNode(options: NodeOptions): Promise<CreatedNode> {
       }),
     ],
     connectionEncrypters: [nativeTls(options.gate)],
-    streamMuxers: [muxerFactory],
+    streamMuxers: [() => muxerFactory()],
     connectionManager: {
       // Twice as many as members, because two may dial each other at the same time.
       maxConnections: 2_560,

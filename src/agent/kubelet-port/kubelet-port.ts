@@ -8,6 +8,7 @@ import type { TLSSocket } from 'node:tls';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { tcpKeepalive } from '../../lib/net/keepalive.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
 import {
   authenticatedGroup,
@@ -70,7 +71,7 @@ export class KubeletPort {
     this.#server?.setSecureContext(context);
     if (this.#server || this.#closed) return;
     const limits = { handshakeTimeout: headMsMax, headersTimeout: headMsMax, connectionsCheckingInterval: headMsMax };
-    const server = createServer({ ...context, ...limits, requestCert: true, rejectUnauthorized: false });
+    const server = createServer({ ...context, ...limits, ...tcpKeepalive, requestCert: true, rejectUnauthorized: false });
     server.maxConnections = connectionsMax;
     server.keepAliveTimeout = keepAliveMs;
     server.on('request', (request, response) => void this.#serve(request, response));

@@ -12,6 +12,7 @@ import type { Duplex } from 'node:stream';
 import { type SecureContextOptions, type TLSSocket, Server as TlsServer } from 'node:tls';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { tcpKeepalive } from '../../lib/net/keepalive.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
 import { failure } from '../../machinery/status.ts';
@@ -120,7 +121,9 @@ export class Listeners {
     const { server, host } = this.#main;
     const { port } = server.address() as AddressInfo;
     const isServed = host === '::' || host === address || (host === '0.0.0.0' && isIPv4(address));
-    const further = isServed ? undefined : new Server({ noDelay: true }, (socket) => server.emit('connection', socket));
+    const further = isServed
+      ? undefined
+      : new Server({ ...tcpKeepalive, noDelay: true }, (socket) => server.emit('connection', socket));
     if (further) await listening(further, () => further.listen({ host: address, port }));
     return () => {
       further?.close();
@@ -132,6 +135,7 @@ export class Listeners {
   #secureServer(tls: TlsFiles): Http2WithHttp1 {
     const server = http2.createSecureServer({
       ...secureContext(tls),
+      ...tcpKeepalive,
       allowHTTP1: true,
       requestCert: true,
       rejectUnauthorized: false,
@@ -321,6 +325,8 @@ export class Listeners {
     const events = server as http.Server;
     events.keepAliveTimeout = keepAliveTimeoutMs;
     events.headersTimeout = headersTimeoutMs;
+    // Node.js would end the upload of a volume after five minutes. The handler has deadlines for ordinary requests.
+    events.requestTimeout = 0;
     fixEarlyRequests(events);
     events.on('request', (request: IncomingMessage, response: ServerResponse) => {
       if (request.httpVersionMajor < 2) {

@@ -5,6 +5,8 @@ import { pipeline } from 'node:stream/promises';
 import { Semaphore } from '../../lib/async/semaphore.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { systemClock } from '../../lib/time/clock.ts';
+import { StallTimeout } from '../../lib/time/stall-timeout.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import { agentBlobsPath, type BlobInventory } from '../../machinery/pods/imported-images.ts';
 import { serviceUnavailable } from '../../machinery/status.ts';
@@ -19,8 +21,8 @@ import type { Inventories } from './placement.ts';
 /** A slower node counts as unreachable. */
 const inventoryMs = 10_000;
 const writeMs = 55_000;
-/** A slower copy starts again later. */
-const copyMs = 30 * 60_000;
+/** A copy without progress for this long starts again later. After the last byte, the receiver still syncs and verifies the blob. */
+const copyStallMs = 30 * 60_000;
 const nodesAtOnce = 64;
 
 export class BlobNodes {
@@ -88,13 +90,15 @@ export class BlobNodes {
   }
 
   async copyTo(nodeName: string, blob: StoredBlob, callerSignal: AbortSignal): Promise<void> {
-    const signal = AbortSignal.any([callerSignal, AbortSignal.timeout(copyMs)]);
+    using stall = new StallTimeout(systemClock, copyStallMs, callerSignal);
+    const { signal } = stall;
     const content = await this.read(blob, signal);
     const request = this.#request(nodeName, 'POST', `id=${blob.id}&size=${blob.sizeBytes}`, signal);
 
     try {
-      await Promise.all([responseTo(request), pipeline(content, request)]);
+      await Promise.all([responseTo(request), pipeline(stall.watch(content), request)]);
     } finally {
+      content.destroy();
       request.destroy();
     }
   }

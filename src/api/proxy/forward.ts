@@ -7,6 +7,7 @@ import { type Duplex, pipeline, type Readable } from 'node:stream';
 import { createBrotliDecompress, createGunzip, createInflate } from 'node:zlib';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
+import { drained } from '../../lib/streams/drained.ts';
 import { failure, StatusError, serviceUnavailable } from '../../machinery/status.ts';
 import type { Exchange } from '../requests/exchange.ts';
 import { relay } from '../streams/port-forward.ts';
@@ -169,7 +170,11 @@ export async function forwardUpgrade(
     return;
   }
   stream.on('error', () => stream.destroy());
-  const onAbort = () => stream.destroy();
+  const onAbort = () => {
+    stream.destroy();
+    // The relay may be waiting for a client that reads nothing.
+    socket.destroy();
+  };
   signal.addEventListener('abort', onAbort, { once: true });
   socket.write(headOf(response, site?.path, []));
   if (head.length > 0) socket.unshift(head);
@@ -202,7 +207,7 @@ function headOf(response: IncomingMessage, path: string | undefined, more: strin
 async function relayBody(response: IncomingMessage, socket: Duplex): Promise<void> {
   for await (const chunk of response as AsyncIterable<Buffer>) {
     if (socket.destroyed) return;
-    if (!socket.write(chunk)) await new Promise<void>((resolve) => socket.once('drain', resolve).once('close', resolve));
+    if (!socket.write(chunk)) await drained(socket);
   }
   socket.end();
 }

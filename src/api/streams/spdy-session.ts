@@ -113,7 +113,8 @@ export async function closedWithin(connection: SpdyConnection, closed: Promise<v
   const stop = new AbortController();
   const wait = async () => {
     await delay(clock, lingerMs, stop.signal);
-    await connection.close();
+    // A client that has stopped reading never lets this finish.
+    void connection.close();
     await delay(clock, closeTimeoutMs, stop.signal);
     connection.destroy();
   };

@@ -7,7 +7,8 @@
 import type { Entry } from '../../consensus/types.ts';
 import { abortable, type Deferred, deferred } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
-import { type Clock, delay, timeoutSignal } from '../../lib/time/clock.ts';
+import { type Clock, delay } from '../../lib/time/clock.ts';
+import { StallTimeout } from '../../lib/time/stall-timeout.ts';
 import type { OfferedSnapshot } from '../../peer/log/snapshot-head.ts';
 import type { LogPosition } from '../../store/store.ts';
 
@@ -15,8 +16,8 @@ import type { LogPosition } from '../../store/store.ts';
 const heldEntriesMax = 20_000;
 const heldBytesMax = 64 << 20;
 const retryMs = 1_000;
-/** An attempt that takes longer restarts. */
-const attemptTimeoutMs = 120_000;
+/** An attempt without progress for this long restarts. */
+const stallMs = 120_000;
 
 /** The part of the store that a repair needs. */
 export interface RepairedStore {
@@ -146,7 +147,8 @@ export class StateRepair {
   async #replace(): Promise<string> {
     const { store, clock } = this.#options;
     const abort = new AbortController();
-    const signal = AbortSignal.any([abort.signal, this.#stop.signal, timeoutSignal(clock, attemptTimeoutMs)]);
+    using stall = new StallTimeout(clock, stallMs, AbortSignal.any([abort.signal, this.#stop.signal]));
+    const { signal } = stall;
     const lastIndex = store.applied.index;
     const attempt: Attempt = { abort, ended: deferred(), held: [], heldBytes: 0, lastIndex, reached: undefined };
     this.#attempt = attempt;
@@ -154,9 +156,11 @@ export class StateRepair {
       const { from, index, term, chunks } = await this.#options.fetch(signal);
       // Earlier entries were not kept, and the log may not have them any more.
       if (index < lastIndex) throw new Error(`the snapshot ends at index ${index}, but this node has applied ${lastIndex}`);
-      await store.restore({ index, term }, this.#inLog(attempt, index, chunks, signal));
+      await store.restore({ index, term }, this.#inLog(attempt, index, stall.watch(chunks), signal));
       return from;
     } finally {
+      // A refused snapshot is unread, and its sender would keep waiting.
+      abort.abort(new Error('the attempt has ended'));
       // Also runs after a failure: the old state then applies these entries and keeps up with consensus.
       const held = attempt.held.filter((entry) => entry.index > store.applied.index);
       this.#attempt = undefined;

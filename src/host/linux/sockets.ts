@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { chmodSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { tcpKeepalive } from '../../lib/net/keepalive.ts';
 import type { Sockets } from '../host.ts';
 
 export const linuxSockets: Sockets = {
@@ -29,7 +30,7 @@ export async function listenTcp(
   { address, port }: { address: string; port: number },
   onConnection: (client: Socket, address: string) => void,
 ) {
-  const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true };
+  const options = { ...tcpKeepalive, allowHalfOpen: true, noDelay: true, pauseOnConnect: true };
   const server = createServer(options, (client) => onConnection(client, client.remoteAddress ?? '')).listen({
     host: address,
     port,

@@ -35,12 +35,16 @@ export interface LayerSourcesOptions {
 export interface Waiting {
   /** How long to wait in a node's upload queue. */
   queueTimeoutMs: number;
+  /** No registry can supply the layer. */
+  isLastResort?: boolean;
   /** Called with the number of bytes just received from the network. */
   progress: (bytes: number) => void;
 }
 
 /** Minimum throughput. A slower node is dropped, and the next one resumes the transfer. */
-const slowest = { bytes: 512 * 1024, ms: 10_000 };
+const usualPace = { bytes: 512 * 1024, ms: 10_000 };
+/** The last source of a layer is dropped only when it sends nothing. */
+const anyPace = { bytes: 1, ms: 60_000 };
 const chunkBytes = 256 * 1024;
 
 class PartialLayer {
@@ -108,7 +112,8 @@ export class LayerSources {
     for (let node = this.#next(diffId, tried); node; node = this.#next(diffId, tried)) {
       tried.add(node.id);
       if (!isResumed) await beginAnew();
-      if (!(await this.#receive(node, diffId, part, waiting, signal))) continue;
+      const slowest = waiting.isLastResort && !this.#next(diffId, tried) ? anyPace : usualPace;
+      if (!(await this.#receive(node, diffId, part, { ...waiting, slowest }, signal))) continue;
       const nodes = part.from.map(({ nodeName }) => nodeName);
       if (part.digest() === diffId) return { sizeBytes: part.bytes, nodes };
       this.#options.logger.warn(
@@ -137,7 +142,7 @@ export class LayerSources {
     node: ImagePeer,
     diffId: string,
     part: PartialLayer,
-    { queueTimeoutMs, progress }: Waiting,
+    { queueTimeoutMs, progress, slowest }: Waiting & { slowest: typeof usualPace },
     signal: AbortSignal,
   ): Promise<boolean> {
     const { own, ask, clock, logger } = this.#options;

@@ -3,18 +3,22 @@ import { addAbortSignal, type Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { StateMachine } from '../../consensus/types.ts';
 import type { Sockets } from '../../host/host.ts';
+import type { Clock } from '../../lib/time/clock.ts';
+import { StallTimeout } from '../../lib/time/stall-timeout.ts';
 import { type OfferedSnapshot, readOffered, snapshotHead } from './snapshot-head.ts';
 
+/** A receiver that reads nothing for this long loses the stream. */
+const stallMs = 120_000;
+
 /** Sends the snapshot and ends the stream. Rejects and destroys the stream when this peer does not trust its own state. */
-export async function sendState(
-  stateMachine: Pick<StateMachine, 'snapshot'>,
-  stream: Duplex,
-  signal: AbortSignal,
-): Promise<void> {
+export async function sendState(stateMachine: Pick<StateMachine, 'snapshot'>, stream: Duplex, clock: Clock): Promise<void> {
+  using stall = new StallTimeout(clock, stallMs);
+  const { signal } = stall;
+
   stream.resume();
   try {
     const { index, term, chunks } = await stateMachine.snapshot(signal);
-    await pipeline(Readable.from(withHead(index, term, chunks)), stream, { signal });
+    await pipeline(Readable.from(withHead(index, term, stall.watch(chunks)), { objectMode: false }), stream, { signal });
   } catch (error) {
     stream.destroy();
     throw error;

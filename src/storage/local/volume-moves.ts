@@ -52,6 +52,8 @@ function isAtStep(volume: PersistentVolume, { to, step }: Move): boolean {
 export class VolumeMoves {
   readonly #options: VolumeMovesOptions;
   readonly #queue: WorkQueue;
+  /** Cancels the running copies, by the names of their volumes. */
+  readonly #copying = new Map<string, AbortController>();
 
   constructor(options: VolumeMovesOptions) {
     const { clock, logger, volumes } = options;
@@ -60,6 +62,7 @@ export class VolumeMoves {
     volumes.onChange(({ type, object }) => {
       const local = localVolumeOf(object);
       if (!local) return;
+      if (type === 'deleted' || moveOf(object)?.to !== options.nodeName) this.#copying.get(object.metadata.name)?.abort();
       if (type !== 'deleted') this.#queue.add(object.metadata.name);
       else if (local.node !== options.nodeName && isDeleted(object)) {
         this.#dropDeleted(object).catch((error) => logger.warn({ error }, 'failed to remove the local copy of a deleted volume'));
@@ -103,7 +106,7 @@ export class VolumeMoves {
     const local = volume && localVolumeOf(volume);
     if (!local) return;
     const move = moveOf(volume);
-    if (move?.to === nodeName) return this.#copy(volume, move, signal);
+    if (move?.to === nodeName) return this.#copyUntilCancelled(volume, move, signal);
     if (local.node !== nodeName) return this.#dropCopies(name, local.handle, signal);
     // It is adopted even if it is about to move again: the next node copies the volume itself.
     await copies.adopt(local.handle);
@@ -156,6 +159,20 @@ export class VolumeMoves {
     if (volume.status?.phase === 'Pending') return;
     if (!(await copies.hasCopy(handle)) || isMissing(volume) || !(await ifFound(client.get(nodes, node)))) return;
     await copies.forget(handle, { type: 'object-deleted', kind: 'PersistentVolume', name: volume.metadata.name });
+  }
+
+  /** A cancelled move must not keep waiting for its source, since other moves wait for its slot. */
+  async #copyUntilCancelled(volume: PersistentVolume, move: Move, signal: AbortSignal): Promise<void> {
+    const cancel = new AbortController();
+    this.#copying.set(volume.metadata.name, cancel);
+    try {
+      await this.#copy(volume, move, AbortSignal.any([signal, cancel.signal]));
+    } catch (error) {
+      // The change that cancelled the move has queued the volume again.
+      if (!cancel.signal.aborted) throw error;
+    } finally {
+      this.#copying.delete(volume.metadata.name);
+    }
   }
 
   async #copy(volume: PersistentVolume, move: Move, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 import * as assert from 'uvu/assert';
 import { StateRepair, type StateRepairOptions } from '../../../../src/cluster/state/state-repair.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { delay } from '../../../../src/lib/time/clock.ts';
 import { Store } from '../../../../src/store/index.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
@@ -110,6 +111,26 @@ test('an unsolicited snapshot from the leader takes precedence and counts as the
   assert.is(repair.reason, undefined);
   assert.equal(reasons, ['odd', undefined]);
   await repair.stop();
+});
+
+test('a slow snapshot may take as long as it needs', async () => {
+  async function* slowly(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      for (const part of [chunk.subarray(0, 1), chunk.subarray(1)]) {
+        await delay(clock, 100_000);
+        yield part;
+      }
+    }
+  }
+  const fetch: StateRepairOptions['fetch'] = async () => {
+    const { index, term, chunks } = healthy.snapshot();
+    return { from: 'two', index, term, chunks: slowly(chunks) };
+  };
+  const { store, healthy, repair, clock } = await odd(100, { fetch });
+
+  repair.distrust('odd');
+  await clock.until(() => repair.reason === undefined, 'the repair', 3_600_000);
+  assert.is(store.stateHash(), healthy.stateHash());
 });
 
 test.run();

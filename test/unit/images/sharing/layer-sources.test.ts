@@ -67,4 +67,26 @@ test('a node that becomes slow is dropped, and the next one is asked only for th
   }
 });
 
+test('a slow node is kept when nothing else can supply the layer', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-layer-'));
+  const clock = new ManualClock();
+  async function* slowly(): AsyncGenerator<Buffer> {
+    for await (const piece of pieces(zstdCompressSync(layer))) {
+      yield piece;
+      await clock.advance(20_000);
+    }
+  }
+  const ask = async () => ({ head: { sizeBytes: layer.length }, rest: new ByteSource(slowly(), () => new Error('cut off')) });
+  const sources = new LayerSources({ own: 'own', ask, clock, logger: silentLogger });
+  sources.add(node('slow'), [diffId], 0);
+
+  try {
+    const waiting = { queueTimeoutMs: 1_000, isLastResort: true, progress: () => undefined };
+    const sent = await sources.download(diffId, join(dir, 'layer'), waiting, new AbortController().signal);
+    assert.equal(sent, { sizeBytes: layer.length, nodes: ['slow'] });
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
 test.run();
