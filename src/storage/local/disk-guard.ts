@@ -8,6 +8,7 @@ import { mkdir, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { cowArguments, cowFileSystemOf, setNocow, unshare } from '../../host/linux/file-systems/copy-on-write.ts';
+import { readLoopDevices } from '../../host/linux/file-systems/loop-devices.ts';
 import { loopMounts } from '../../host/linux/file-systems/mounts.ts';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
 import { DetachedProcess, versionOf } from '../../host/linux/processes/detached-process.ts';
@@ -15,7 +16,6 @@ import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import { isPaused } from '../capture/pause-marker.ts';
-import { readLoopDevices } from './loop-devices.ts';
 import { replicasDir, storedVolumes } from './stored-volumes.ts';
 
 export interface DiskGuardOptions {

@@ -6,10 +6,10 @@ import { type FileHandle, open, readFile, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { AgentError, isAgentError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
+import { readLoopDevices } from '../../host/linux/file-systems/loop-devices.ts';
 import { sparedName } from '../../host/linux/processes/orphans.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
-import { readLoopDevices } from './loop-devices.ts';
 import { fullDisk } from './volume-files.ts';
 
 export interface FileSystemCheckOptions {

@@ -1,5 +1,6 @@
 /** Reports this node's volumes that are read-only or stalled: an annotation on the PersistentVolume and a Warning Event on the PVC. */
 
+import type { IoProgress, LoopDevice } from '../../host/linux/file-systems/loop-devices.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -18,7 +19,6 @@ import {
   stallTimeoutMs,
 } from '../../machinery/volumes/io-fault.ts';
 import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
-import type { IoProgress, LoopDevice } from './loop-devices.ts';
 
 export interface IoMonitorOptions {
   nodeName: string;

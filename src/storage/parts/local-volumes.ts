@@ -1,6 +1,7 @@
 /** The volumes on this node's own disk, replicated or not. */
 
 import { join } from 'node:path';
+import { readLoopDevices } from '../../host/linux/file-systems/loop-devices.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { type Clock, includingSuspend } from '../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
@@ -9,7 +10,6 @@ import { pausedVolumes } from '../local/disk-guard.ts';
 import { IoMonitor } from '../local/io-monitor.ts';
 import { LocalDisk } from '../local/local-disk.ts';
 import { LocalVolumes } from '../local/local-volumes.ts';
-import { readLoopDevices } from '../local/loop-devices.ts';
 import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../local/node-queries.ts';
 import { replicasDir, volumesDir } from '../local/stored-volumes.ts';
 import { removeTemporary } from '../local/temporary-dirs.ts';

@@ -5,8 +5,8 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { type LoopDevice, readLoopDevices } from '../../../src/host/linux/file-systems/loop-devices.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
-import { type LoopDevice, readLoopDevices } from '../../../src/storage/local/loop-devices.ts';
 import { suite } from '../../support/uvu.ts';
 
 const test = suite<{ dir: string; undo: (() => void)[] }>('loop devices');

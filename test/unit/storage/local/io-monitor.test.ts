@@ -2,13 +2,13 @@
 
 import * as assert from 'uvu/assert';
 import { ioFaults } from '../../../../src/cluster/alerts/io-fault-rules.ts';
+import type { LoopDevice } from '../../../../src/host/linux/file-systems/loop-devices.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { ioFaultAnnotation, ioFaultFix, ioFaultOf, stallTimeoutMs } from '../../../../src/machinery/volumes/io-fault.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import { IoMonitor } from '../../../../src/storage/local/io-monitor.ts';
-import type { LoopDevice } from '../../../../src/storage/local/loop-devices.ts';
 import { explainPod } from '../../../../src/why/pods/pod.ts';
 import { Sources } from '../../../../src/why/sources.ts';
 import { explainClaim } from '../../../../src/why/volumes/claim.ts';

@@ -5,7 +5,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { tolerating } from '../../lib/errors.ts';
+import { tolerating } from '../../../lib/errors.ts';
 
 export interface IoProgress {
   isPending: boolean;
