@@ -1,5 +1,6 @@
 import type { GarbagePolicy, RegistrySettings, SharedImages } from '../images/index.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
+import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { RuntimeName } from '../machinery/pods/runtime-names.ts';
 import type { BuiltIn } from '../machinery/settings/built-ins.ts';
 import type { ConfiguredDevice } from '../machinery/settings/devices.ts';
@@ -65,6 +66,7 @@ export interface AgentOptions extends RegistrySettings {
   balancerAddresses?: readonly string[];
   /** The built-ins that are turned off. */
   disabled?: readonly BuiltIn[];
+  pendingDefaults?: PendingDefaults;
   /** DNS servers for pods with dnsPolicy ClusterFirst. Default: the built-in cluster DNS. */
   clusterDns?: string[];
   /** Built-in cluster DNS: static hosts, and upstream servers by suffix. */
@@ -115,13 +117,14 @@ export function nodeIpsOf(
 }
 
 /**
- * Messages from the daemon to its agent: a ping, daemon ready (see `waits`), the kubelet port's certificate, node shutdown, or a
- * new LoadBalancer IP pool.
+ * Messages from the daemon to its agent: a ping, daemon ready (see `waits`), the kubelet port's certificate, node shutdown, a trial
+ * pod, or a new LoadBalancer IP pool.
  */
 export type DaemonMessage =
   | 'how are you'
   | 'begin'
   | 'end your pods'
+  | 'try a pod'
   | { tls: TlsFiles }
   | { tokenKey: string }
   | { balancerAddresses: readonly string[] };
@@ -136,3 +139,5 @@ export interface AgentAnswer {
   /** A debugger is attached and may pause the agent. */
   debugged: boolean;
 }
+
+export type AgentMessage = AgentAnswer | typeof podsEnded | { trialPod: { problem?: string } };

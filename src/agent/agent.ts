@@ -5,6 +5,7 @@ import { timeoutSignal } from '../lib/time/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import { type AgentContext, type AgentDependencies, agentContextOf } from './composition/context.ts';
 import { agentParts } from './parts.ts';
+import { tryPod } from './pods/linux/trial-pod.ts';
 
 /** Without quorum the agent stops after this timeout and leaves its network condition unchanged. */
 const withdrawMs = 1_000;
@@ -18,6 +19,8 @@ export interface Agent {
   balanceAt(addresses: readonly string[]): void;
   /** Resolves once existing pods are adopted. The API need not be available yet. */
   start(): Promise<void>;
+  /** Runs a trial pod. Resolves with the reason if it fails. */
+  tryPod(): Promise<string | undefined>;
   /** Graceful node shutdown. Resolves once all pods have stopped or the grace period is over. */
   endPods(): Promise<void>;
   /** Ends the pod network probe and removes its results from the Node. Called before `stop`, while the API client works. Never rejects. */
@@ -45,6 +48,8 @@ export async function assembleAgent(parts: typeof agentParts, contextOf: (lifeti
       statusUpdater.refresh();
     },
     balanceAt,
+    // A CRI runtime cannot import the image.
+    tryPod: async () => (context.cri ? undefined : tryPod({ ...context, manager })),
     endPods: () => switchOff.endPods(manager),
     async start() {
       await start();

@@ -19,7 +19,7 @@ import { createHttpClient } from '../machinery/client/http-client.ts';
 import { observeApiRequest } from '../machinery/metrics/agent-metrics.ts';
 import { createNodeNetwork } from '../network/index.ts';
 import { type Agent, createAgent } from './agent.ts';
-import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from './agent-options.ts';
+import { type AgentMessage, type AgentOptions, type DaemonMessage, podsEnded } from './agent-options.ts';
 import { readHostInfo } from './capacity/host-info.ts';
 import { ownsKernel } from './capacity/kernel-defaults.ts';
 import { createCgroups } from './cgroups/cgroups.ts';
@@ -45,9 +45,14 @@ async function main(): Promise<void> {
   if (!options.waits) begin();
   let isSwitchedOff = false;
   /** A send to a daemon that has just exited fails; `orphaned` handles the exit. */
-  const sendToDaemon = (message: AgentAnswer | typeof podsEnded) =>
-    process.send?.(message, undefined, undefined, () => undefined);
+  const sendToDaemon = (message: AgentMessage) => process.send?.(message, undefined, undefined, () => undefined);
   const endPods = () => agent?.endPods().then(() => sendToDaemon(podsEnded));
+  const running = Promise.withResolvers<Agent>();
+  async function tryPod(): Promise<void> {
+    const problem = await (await running.promise).tryPod();
+    // The next agent repeats an interrupted trial.
+    if (!isStopping) sendToDaemon({ trialPod: { problem } });
+  }
   // Installed before anything that takes time, since the daemon uses it to check that this thread responds.
   process.on('message', (order: DaemonMessage) => {
     if (typeof order === 'object') {
@@ -63,6 +68,7 @@ async function main(): Promise<void> {
       return agent?.signTokensWith(tokenKey);
     }
     if (order === 'begin') return begin();
+    if (order === 'try a pod') return void tryPod();
     if (order === 'end your pods') {
       isSwitchedOff = true;
       return void (started && endPods());
@@ -95,7 +101,7 @@ async function main(): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   await succeedAgent(options.agentSocket);
   await raiseInotifyInstances(podsMax, logger);
-  const cgroups = await createCgroups({ root: options.cgroupRoot });
+  const cgroups = await createCgroups({ root: options.cgroupRoot, allowsSwap: options.pendingDefaults?.includes('no-swap') });
   // Started while this process is small, because a fork copies its memory map.
   executor = await createExecutor({ logger, clock: daemonClock(process.ppid), prepare: (pid) => succeedExecutor(cgroups, pid) });
   const node = await readHostInfo({ dataDir, podsMax, ...(capacity ? { capacity } : {}) });
@@ -160,6 +166,7 @@ async function main(): Promise<void> {
 
   await agent.start();
   started = true;
+  running.resolve(agent);
   if (isSwitchedOff) await endPods();
 }
 

@@ -12,6 +12,7 @@ import type { TlsFiles } from '../machinery/access/credentials.ts';
 import type { ActiveAlert } from '../machinery/active-alerts.ts';
 import type { Client } from '../machinery/client/client.ts';
 import type { RecordDecision } from '../machinery/decisions.ts';
+import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { KindDefinition } from '../machinery/kind.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kind-types.ts';
 import type { NodeHealth } from '../machinery/node-health.ts';
@@ -39,6 +40,7 @@ export type Explain<Answer = object> = (asked: {
 }) => Promise<Answer>;
 
 export interface ApiOptions {
+  pendingDefaults?(): PendingDefaults;
   store: ClusterStore;
   kinds: KindDefinition[];
   agents: AgentConnector;

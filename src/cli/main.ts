@@ -6,8 +6,11 @@ import { failureText } from './terminal/failure-text.ts';
 tolerateClosedPipes();
 try {
   // A fast path: scripts call this often, and it needs none of the commands.
-  if (process.argv.length === 3 && process.argv[2] === '--version') process.stdout.write(`${version}\n`);
-  else {
+  if (process.argv.length === 3 && process.argv[2] === '--version') {
+    const isBeingInstalled = process.env.KONTIKI_SERVICE && process.env.KONTIKI_FILE?.endsWith('.next');
+    if (isBeingInstalled) await (await import('./nodes/upgrade-check.ts')).refuseUnconfirmedUpgrade();
+    process.stdout.write(`${version}\n`);
+  } else {
     const { programFor } = await import('./frequent.ts');
     const program = (await programFor(process.argv[2] ?? '')) ?? (await import('./program.ts')).kontikiProgram();
     await program.parseAsync();

@@ -52,7 +52,7 @@ ${sections.join('\n\n')}
 
 ## Aliases from earlier releases
 
-These spellings keep working. \`--help\` lists them; \`-h\` does not. \`upgrade pause\`, \`resume\`, \`rollback\` and \`status\` always mean the command: for a release binary with such a name, use \`upgrade start\`.
+These spellings keep working. \`--help\` lists them; \`-h\` does not. \`upgrade check\`, \`defaults\`, \`pause\`, \`resume\`, \`rollback\` and \`status\` always mean the command: for a release binary with such a name, use \`upgrade start\`.
 
 | Alias | Same as |
 |---|---|

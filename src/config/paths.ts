@@ -25,6 +25,7 @@ export function pathsOf(dataDir: string) {
     quorumFile: `${dataDir}/run/quorum.json`,
     quorumAlertFile: `${dataDir}/run/quorum-alert.json`,
     disabledBuiltIns: `${dataDir}/run/disabled-built-ins`,
+    adoptedDefaults: `${dataDir}/run/adopted-defaults`,
     controlSocket: `${dataDir}/run/control.sock`,
     rpcSocket: `${dataDir}/run/door.sock`,
     kubeconfig: `${dataDir}/admin.kubeconfig`,

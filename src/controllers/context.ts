@@ -10,6 +10,7 @@ import { Informer, type InformerOptions } from '../machinery/client/informer.ts'
 import { LoopProgress } from '../machinery/client/loop-progress.ts';
 import { SharedInformerCaches } from '../machinery/client/shared-informer-caches.ts';
 import type { RecordDecision } from '../machinery/decisions.ts';
+import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kind-types.ts';
 import type { NodeHealth } from '../machinery/node-health.ts';
 import type { MovedTag } from '../machinery/pods/image-digests.ts';
@@ -74,6 +75,7 @@ export interface ControllerOptions {
   readonly isFencingEnabled?: boolean | undefined;
   /** The cluster setting `builtIns.disable`. */
   readonly disabled?: readonly BuiltIn[] | undefined;
+  readonly pendingDefaults?: PendingDefaults;
   /** Signs CertificateSigningRequests. If omitted, none are approved or signed. */
   readonly certificates?: CertificateSigner;
   /** Checks a policy's expressions against the kinds they match. If omitted, there are no warnings. */

@@ -5,6 +5,7 @@ import { kinds } from '../api/kinds/index.ts';
 import type { Api, ApiOptions } from '../api/types.ts';
 import { activeAlerts } from '../cluster/alerts/index.ts';
 import type { SnapshotSource } from '../cluster/backup/index.ts';
+import type { NodeDefaults } from '../cluster/defaults/node.ts';
 import type { HistoryReconciler } from '../cluster/history/index.ts';
 import type { OpenedCluster } from '../cluster/membership/bootstrap.ts';
 import type { HealthTable } from '../cluster/membership/health-table.ts';
@@ -51,6 +52,7 @@ export function auditPart({ config, openAudit, defer, clock, logger }: PartConte
 }
 
 interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPart>, Pick<ApiOptions, 'parts' | 'threadMetrics'> {
+  defaults: NodeDefaults;
   state: StateReplica;
   health: HealthTable;
   disk: DiskSpace;
@@ -69,6 +71,7 @@ export async function apiPart(node: Node & ApiNeeds) {
   const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
   const frontProxy = await frontProxyOf(ca, node.host);
   const api: Api = createApi({
+    pendingDefaults: () => node.defaults.pending,
     kinds,
     store: encryption.store,
     nodeHealth: health,

@@ -3,6 +3,7 @@
 import type { Api } from '../api/types.ts';
 import { alertsPart } from '../cluster/alerts/index.ts';
 import { backupPart, formerNodesPart, snapshotsPart, workerBackupPart } from '../cluster/backup/index.ts';
+import { defaultsPart, loadDefaultsPart, workerDefaultsPart } from '../cluster/defaults/index.ts';
 import { gitopsPart } from '../cluster/gitops/index.ts';
 import { closeHistoryPart, historyPart, openHistoryPart } from '../cluster/history/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
@@ -61,6 +62,7 @@ interface ControlPlaneLater extends Partial<ReturnType<typeof leadershipPart>> {
 export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(auditPart)
   .add(loadPeerPart)
+  .add(loadDefaultsPart)
   .add(loadAgentPart)
   .add(storePart)
   .add(remotePart)
@@ -76,6 +78,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(openClusterPart)
   .add(proxyBypassPart)
   .add(settingsPart)
+  .add(defaultsPart)
   .add(progressPart)
   .add(metricsPart)
   .add(journalPart)
@@ -111,12 +114,14 @@ export const worker = new Role<
   .add(workerPeerPart)
   .add(quorumPart)
   .add(agentApiPart)
+  .add(loadDefaultsPart)
   .add(loadAgentPart)
   .add(agentPart)
   .add(progressPart)
   .add(removalPart)
   .add(workerKeysPart)
   .add(workerSettingsPart)
+  .add(workerDefaultsPart)
   .add(workerBackupPart)
   .add(remotePart)
   .add(workerUpgradePart)

@@ -1,8 +1,10 @@
 /** Lists what other hosts can reach on each interface. It is computed from the rules and sockets in the kernel; no packet is sent. */
+
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { errorMessage } from '../lib/errors.ts';
 import { type Family, families, hostPort } from '../lib/net/addresses.ts';
+import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import { vxlanPort } from '../machinery/network/tunnel-ports.ts';
 import type { HostChain, Link } from '../network/index.ts';
 import {
@@ -25,6 +27,7 @@ import {
 import { type Finding, good, hint, warning } from './finding.ts';
 
 export interface ExposedNode {
+  pendingDefaults?: PendingDefaults;
   nodeIp: string;
   externalIp?: string | undefined;
 }

@@ -5,10 +5,12 @@ import { containerFailure } from '../cluster/membership/linux/pod-checks.ts';
 import { checkStart } from '../cluster/membership/linux/start-checks.ts';
 import { readMembershipFile } from '../cluster/membership/membership-file.ts';
 import { type NodeConfig, pathsOf } from '../config/config.ts';
+import { readAdoptedDefaults } from '../data-dir/adopted-defaults.ts';
 import { readIdentity } from '../data-dir/identity.ts';
 import { runningDaemon } from '../data-dir/linux/lock.ts';
 import { linuxFiles, linuxHost } from '../host/linux/index.ts';
 import { NodeError } from '../lib/node-error.ts';
+import { pendingBeside } from '../machinery/defaults/table.ts';
 import { probeKernel } from '../network/index.ts';
 import { examineBackupTarget, examineWriteTracking } from './backups.ts';
 import { examineContainerRuntime } from './container-runtime.ts';
@@ -28,6 +30,8 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
   // A witness runs no pods.
   if (config.witness || readIdentity(linuxFiles, pathsOf(config.dataDir))?.witness)
     return [examineDisk(config), ...(await examineStart(config))];
+
+  const pendingDefaults = pendingBeside(readAdoptedDefaults(linuxFiles, pathsOf(config.dataDir)));
   return [
     examinePrograms(config.agent.runtime),
     examineKernel(probeKernel(config.cluster.podCidr)),
@@ -38,14 +42,14 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
     ...(await examineVolumeDisk(pathsOf(config.dataDir).agent)),
     ...examineHostSystem(config),
     ...examineFirewall(config, readFirewalls(config), runningDaemon(pathsOf(config.dataDir)) !== undefined),
-    ...(await examineExposure({ nodeIp: config.nodeIp, externalIp: config.nodeExternalIp })),
+    ...(await examineExposure({ nodeIp: config.nodeIp, externalIp: config.nodeExternalIp, pendingDefaults })),
     ...(await examineStart(config)),
     ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),
     ...(await examinePodNetwork(config.agent)),
     ...(await examineKubeletPort(config)),
     ...(await examineBackupTarget(config)),
     ...(await examineWriteTracking()),
-    ...examineRegistries(config.agent),
+    ...examineRegistries(config.agent, pendingDefaults),
     ...examineDevices(config.agent.devices),
     ...examineAppArmor(),
   ];

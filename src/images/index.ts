@@ -47,3 +47,7 @@ export { platformsFor } from './platform.ts';
 // For HTTP probes, which read responses with it.
 
 export { ByteSource } from './byte-source.ts';
+
+// For the trial pod of an upgrade.
+
+export { programArchive } from './program-archive.ts';

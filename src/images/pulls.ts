@@ -115,7 +115,8 @@ export class Pulls {
       return new Endpoints({ reference, only: await loopback.endpointFor(reference), clock, logger });
 
     const registries = this.#registries.read();
-    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, registries, clock, logger });
+    const { pendingDefaults } = this.#options;
+    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, registries, pendingDefaults, clock, logger });
   }
 
   #credentialsFor(reference: Reference, credentials: Keyring): (PullCredentials | undefined)[] {
@@ -123,7 +124,14 @@ export class Pulls {
     const { domain } = reference;
     if (loopback && domain === importedDomain) return [loopback.credentialsFor(reference)];
 
-    const endpoints = endpointsOf(domain, registryMirrors, insecureRegistries, credentials, this.#registries.lastValid());
+    const endpoints = endpointsOf(
+      domain,
+      registryMirrors,
+      insecureRegistries,
+      credentials,
+      this.#registries.lastValid(),
+      this.#options.pendingDefaults,
+    );
     return endpoints.map((one) => one.credentials);
   }
 

@@ -2,6 +2,7 @@
 
 import type { AgentError } from '../host/errors.ts';
 import type { IdMapping } from '../host/linux/file-systems/user-namespaces.ts';
+import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { Healthcheck } from '../machinery/pods/image-inspection.ts';
 
 /** The relevant run settings of the OCI image config. */
@@ -71,6 +72,7 @@ export interface RegistrySettings {
   registryMirrors?: RegistryMirrors;
   /** The path of a registries.yaml, which need not exist. Not its content: it has passwords, and every user can read the agent's options. */
   registriesFile?: string;
+  pendingDefaults?: PendingDefaults;
 }
 
 /** A user of images, mounted or not: a pod. */

@@ -11,3 +11,6 @@ export const kubernetesVersion = `v1.${kubernetesMinor}.0+kontiki${version}`;
 
 /** The Kontiki version within a `kubernetesVersion`; undefined for other distributions. */
 export const versionIn = (reported: string | undefined) => /\+kontiki(.+)$/.exec(reported ?? '')?.[1];
+
+/** A build between two releases, such as 1.0.0-20270101000000.g1a2b3c4d, came after the one in its name. */
+export const isAtLeast = (one: string, release: string): boolean => one.localeCompare(release, 'en', { numeric: true }) >= 0;

@@ -39,6 +39,8 @@ export function upgradeLines({ version, to, isPaused, endedMs, now, running, lef
   const hasEnded = endedMs !== undefined;
   const state = isPaused ? '; paused: run kontiki upgrade resume' : now === undefined ? '' : `; in progress on ${now}`;
   if (to === 'old') {
+    if (hasEnded && failure?.what === 'stuck')
+      return ['the rollback is incomplete; to repeat it: kontiki upgrade rollback', ...why];
     if (hasEnded) return failure ? [`the upgrade to ${version} was rolled back`, ...why] : [];
     const rest = left.length > 0 ? `; the new version still runs on ${listed(left)}` : '';
     return [`the upgrade to ${version} is being rolled back${rest}${state}`, ...why];

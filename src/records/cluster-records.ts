@@ -22,8 +22,10 @@ export interface ProgramFacts {
   /** 'kontiki': the single binary, run by a service that restarts it, so that the cluster can replace it. */
   owner: 'kontiki' | 'apt' | 'other';
   architecture: Architecture;
-  /** The binary's build: its version and a prefix of its checksum. */
+  /** The binary's build: its version and a prefix of its checksum. A new binary omits it until its trial pod has run. */
   build?: string;
+  /** The answer to UpgradeSpec.rollbackCheck: the previous binary's version, and what it refuses. */
+  rollback?: { check: string; version?: string; problem?: string };
   /** The upgrade that this node could not install, or rolled back by itself. */
   failed?: {
     order: string;

@@ -7,6 +7,7 @@ import type { BackupSettings } from '../backup/targets/index.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { HistoryFile } from '../history/archive.ts';
 import type { AccessView, Revocation } from '../machinery/access/user-access.ts';
+import type { DefaultName } from '../machinery/defaults/table.ts';
 import type { UpgradeReport } from '../machinery/upgrade-report.ts';
 import type { UsageAnswer } from '../machinery/usage.ts';
 import type { LogRole, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
@@ -151,8 +152,10 @@ export const calls = {
   'GET /upgrade': call<undefined, Upgrade>(everyone),
   'POST /upgrade': call<{ files: string[] }, StartedUpgrade>(admins),
   'POST /upgrade/part': call<UploadChunk, { has: number }>(admins, 2 * 1024 * 1024),
-  'POST /upgrade/change': call<{ undo?: boolean; paused?: boolean }, Upgrade>(admins),
+  'POST /upgrade/change': call<{ undo?: boolean; force?: boolean; paused?: boolean }, Upgrade>(admins),
   'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),
+  'GET /defaults': call<undefined, { pending: DefaultName[] }>(admins),
+  'POST /defaults/adopt': call<{ names: DefaultName[] }, Empty>(admins),
 
   // Backup
   'POST /backup/resume': call<undefined, { wasPaused: boolean }>(admins),

@@ -19,19 +19,19 @@ export class SoloNode {
   readonly dir = mkdtempSync(join(tmpdir(), 'ktk-solo-'));
   readonly dataDir = join(this.dir, 'data');
   readonly #command: string;
-  readonly #config = join(this.dir, 'kontiki.yaml');
+  readonly configFile = join(this.dir, 'kontiki.yaml');
   readonly #kubeconfig = join(this.dir, 'kubeconfig');
   readonly #log = join(this.dir, 'log');
-  readonly #namespace: string;
+  readonly namespace: string;
   #daemon: ChildProcess | undefined;
 
   /** `command` is the launcher of a checkout or of an installed package. `agent` adds to that section of the configuration. */
   constructor(command: string, agent: object = {}) {
     this.#command = resolve(command);
     const name = this.dir.slice(-6);
-    this.#namespace = `ktk-solo-${name}`;
+    this.namespace = `ktk-solo-${name}`;
     writeFileSync(
-      this.#config,
+      this.configFile,
       JSON.stringify({
         nodeName: 'solo',
         dataDir: this.dataDir,
@@ -40,8 +40,8 @@ export class SoloNode {
       }),
     );
     const ip = (...words: string[]) => execFileSync('ip', words);
-    const inside = (words: string) => ip('-n', this.#namespace, ...words.split(' '));
-    ip('netns', 'add', this.#namespace);
+    const inside = (words: string) => ip('-n', this.namespace, ...words.split(' '));
+    ip('netns', 'add', this.namespace);
     inside('link set lo up');
     inside('link add eth0 type veth peer name eth0-peer');
     inside('address add 10.99.0.1/24 dev eth0');
@@ -54,7 +54,7 @@ export class SoloNode {
 
   /** `kontiki WORDS`, with the node's configuration. */
   kontiki(...words: string[]): Promise<Outcome> {
-    return this.#run(this.#command, ...words, '--config', this.#config);
+    return this.#run(this.#command, ...words, '--config', this.configFile);
   }
 
   /** Runs kubectl as administrator. Throws its error output. */
@@ -68,7 +68,7 @@ export class SoloNode {
   async start(variables: Record<string, string> = {}): Promise<void> {
     mkdirSync(this.dataDir, { recursive: true, mode: 0o700 });
     const log = openSync(this.#log, 'w');
-    const words = [this.network, this.#command, 'up', '--config', this.#config];
+    const words = [this.network, this.#command, 'up', '--config', this.configFile];
     const daemon = spawn('nsenter', words, { stdio: ['ignore', log, log], env: { ...process.env, ...variables } });
     this.#daemon = daemon;
     const timeout = AbortSignal.timeout(startMs);
@@ -97,11 +97,16 @@ export class SoloNode {
 
   /** The argument of nsenter for the node's network. */
   get network(): string {
-    return `--net=/run/netns/${this.#namespace}`;
+    return `--net=/run/netns/${this.namespace}`;
   }
 
   log(): string {
     return readFileSync(this.#log, 'utf8');
+  }
+
+  /** Resolves when the daemon has ended by itself. */
+  async exited(): Promise<void> {
+    if (this.#daemon && !hasEnded(this.#daemon)) await once(this.#daemon, 'exit', { signal: AbortSignal.timeout(startMs) });
   }
 
   async stop(): Promise<void> {
@@ -116,9 +121,9 @@ export class SoloNode {
   async close(): Promise<void> {
     await this.stop();
     const { code, stderr } = await this.kontiki('reset', '--yes');
-    const links = execFileSync('ip', ['-n', this.#namespace, '-j', 'link'], { encoding: 'utf8' });
+    const links = execFileSync('ip', ['-n', this.namespace, '-j', 'link'], { encoding: 'utf8' });
     const left = (JSON.parse(links) as { ifname: string }[]).filter(({ ifname }) => /^(kontiki|ktk)/.test(ifname));
-    execFileSync('ip', ['netns', 'delete', this.#namespace]);
+    execFileSync('ip', ['netns', 'delete', this.namespace]);
     rmSync(this.dir, { recursive: true });
     if (code !== 0 || left.length > 0) throw new Error(`the node was not cleaned up: ${stderr}${JSON.stringify(left)}`);
     requireRemovalReport(stderr, this.dataDir);

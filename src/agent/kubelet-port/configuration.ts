@@ -15,7 +15,7 @@ export function kubeletConfiguration(options: AgentOptions, clusterDNS: readonly
     maxPods: options.podsMax,
     podLogsDir: '/var/log/pods',
     containerLogMaxSize: `${logBytesMax / 1024 ** 2}Mi`,
-    containerLogMaxFiles: logFilesMax,
+    containerLogMaxFiles: logFilesMax(options.pendingDefaults),
     clusterDomain,
     clusterDNS,
     ...(resolvConf !== undefined && { resolvConf }),

@@ -44,6 +44,7 @@ export class PodManager {
   readonly #listed = Promise.withResolvers<void>();
   #unknownEnded: Promise<void> | undefined;
   #running: Promise<void>[] = [];
+  #trial: PodWorker | undefined;
 
   constructor(parts: PodManagerParts, random: Random) {
     this.#parts = { ...parts, preempt: (pod, shortage, signal) => preempt(this.all(), pod, shortage, signal) };
@@ -51,7 +52,7 @@ export class PodManager {
     const fieldSelector = `spec.nodeName=${options.nodeName}`;
     this.#informer = new Informer({ client, clock, random, logger, resource: pods, fieldSelector });
     this.#static = new StaticPods(parts, {
-      workers: () => [...this.#workers.values()].filter(({ record }) => record.static),
+      workers: () => [...this.#workers.values()].filter((worker) => worker.record.static && worker !== this.#trial),
       add: (pod) => this.#add(new PodWorker({ pod, static: true, parts: this.#parts })),
       seen: () => (this.#hasSynced ? this.#informer.list() : undefined),
     });
@@ -80,6 +81,14 @@ export class PodManager {
     await this.#static.stop();
     await Promise.all([...this.#workers.values()].map((worker) => worker.detach()));
     await Promise.all(this.#running);
+  }
+
+  /** Starts a static pod that has no mirror pod and preempts nothing. The caller ends it; after a crash, the next agent does. */
+  startTrial(pod: Pod): PodWorker {
+    this.#stop.signal.throwIfAborted();
+    this.#trial = new PodWorker({ pod, static: true, parts: { ...this.#parts, preempt: async () => 'the node is full' } });
+    this.#add(this.#trial);
+    return this.#trial;
   }
 
   /** Finds a worker by pod name. If a terminating pod and a newer one share the name, returns the newer. */

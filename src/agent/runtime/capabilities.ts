@@ -1,5 +1,7 @@
 /** A container's Linux capabilities: the usual defaults with the pod's changes, limited to what this host can grant. */
+
 import { readFile } from 'node:fs/promises';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { isComposePod } from '../../machinery/pods/anonymous-volumes.ts';
 import type { Container, Pod } from '../../machinery/types.ts';
 
@@ -72,16 +74,22 @@ export interface CapabilityRequest {
   drop: readonly string[];
 }
 
+const bare = (name: string) => name.toUpperCase().replace(/^CAP_/, '');
+
 /** A capability that is both added and dropped is dropped. Compose services keep it, as in Docker. */
-export function capabilityRequest(pod: Pod, { securityContext }: Container): CapabilityRequest {
+export function capabilityRequest(
+  pod: Pod,
+  { securityContext }: Container,
+  pendingDefaults?: PendingDefaults,
+): CapabilityRequest {
   const { add = [], drop = [] } = securityContext?.capabilities ?? {};
-  const dropped = isComposePod(pod) ? drop.filter((name) => !add.includes(name)) : drop;
+  const keepsAdded = isComposePod(pod) || pendingDefaults?.includes('dropped-capabilities');
+  const dropped = keepsAdded ? drop.filter((name) => !add.map(bare).includes(bare(name))) : drop;
   return { privileged: securityContext?.privileged === true, add, drop: dropped };
 }
 
 /** Sorted `CAP_…` names, limited to this host's bounding set. */
 export function containerCapabilities(request: CapabilityRequest, bounding: ReadonlySet<string>): string[] {
-  const bare = (name: string) => name.toUpperCase().replace(/^CAP_/, '');
   const adds = request.add.map(bare);
   const drops = request.drop.map(bare);
   let set = new Set(request.privileged || adds.includes('ALL') ? all : defaults);

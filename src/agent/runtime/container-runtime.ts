@@ -13,10 +13,11 @@ import { endProcesses } from '../../host/linux/processes/orphans.ts';
 import { processStart, signalProcess } from '../../host/linux/processes/process-identity.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { RuntimeName } from '../../machinery/pods/runtime-names.ts';
 import type { Cgroups } from '../cgroups/cgroups.ts';
 import type { CgroupLimits } from '../cgroups/types.ts';
-import { rotateLog } from '../pod-facts/linux/log-rotation.ts';
+import { logBytesMax, logFilesMax, rotateLog } from '../pod-facts/linux/log-rotation.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { cdiEdits } from './cdi/cdi-devices.ts';
 import { CompiledFilters } from './compiled-filters.ts';
@@ -186,8 +187,13 @@ export class ContainerRuntime implements PodRuntime {
     return execIn(this, this.#options.executor, target, argv, options);
   }
 
-  async rotateLog(paths: PodPaths, container: string, { attempt }: { attempt: number }): Promise<void> {
-    await rotateLog(paths, container, attempt);
+  async rotateLog(
+    paths: PodPaths,
+    container: string,
+    { attempt }: { attempt: number },
+    pendingDefaults?: PendingDefaults,
+  ): Promise<void> {
+    await rotateLog(paths, container, attempt, logBytesMax, logFilesMax(pendingDefaults));
   }
 
   async update(id: string, bundle: string, limits: CgroupLimits): Promise<void> {

@@ -12,6 +12,7 @@ import { readRegular } from '../../host/linux/file-systems/guest-files.ts';
 import { toolData } from '../../host/linux/tools.ts';
 import { lazily } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { runtimeDefault } from './default-seccomp.ts';
 import type { Condition, OciSeccompArg, SeccompProfile } from './seccomp-profile.ts';
 
@@ -106,7 +107,8 @@ export interface SeccompOptions {
 export class SeccompProfiles {
   readonly #options: Required<SeccompOptions>;
   /** A failure is not cached: the package may be installed later. */
-  readonly #default = lazily(() => readProfile(this.#options.defaultFile).then(runtimeDefault));
+  readonly #podman = lazily(() => readProfile(this.#options.defaultFile));
+  readonly #default = lazily(() => this.#podman().then(runtimeDefault));
 
   constructor(options: SeccompOptions) {
     this.#options = {
@@ -122,7 +124,11 @@ export class SeccompProfiles {
    * The filter for a container with these `capabilities`; undefined: none. Without a profile a container gets RuntimeDefault. AgentError
    * 'ContainerConfig' when the profile is not available.
    */
-  async filter(wanted: WantedProfile | undefined, capabilities: ReadonlySet<string>): Promise<OciSeccomp | undefined> {
+  async filter(
+    wanted: WantedProfile | undefined,
+    capabilities: ReadonlySet<string>,
+    pendingDefaults?: PendingDefaults,
+  ): Promise<OciSeccomp | undefined> {
     const { supported, compat, dir, kubeletDir } = this.#options;
     const type = wanted?.type ?? 'RuntimeDefault';
     if (type === 'Unconfined') return undefined;
@@ -136,7 +142,8 @@ export class SeccompProfiles {
       return translateProfile(await readProfile(join(home, inside)), { capabilities, compat });
     }
     if (type !== 'RuntimeDefault') throw invalid(`unknown type "${type}"`);
-    return translateProfile(await this.#default(), { capabilities, compat });
+    const profile = pendingDefaults?.includes('seccomp-profile') ? this.#podman() : this.#default();
+    return translateProfile(await profile, { capabilities, compat });
   }
 }
 

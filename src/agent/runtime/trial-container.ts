@@ -48,7 +48,8 @@ const timeoutMs = 10_000;
 const shortage = /no space left|quota exceeded|cannot allocate memory|temporarily unavailable|too many open files/i;
 
 /** Machine code for `exit(0)`. */
-const exitProgram = process.arch === 'arm64' ? '000080d2a80b80d2010000d4' : '31ffb83c0000000f05';
+const exitCode = process.arch === 'arm64' ? '000080d2a80b80d2010000d4' : '31ffb83c0000000f05';
+export const exitProgram = (): Buffer => executable(process.arch, Buffer.from(exitCode, 'hex'));
 
 const exits = { overlay: 71, noexec: 72, runtime: 73, killed: 74 };
 /** On some file systems the overlay is mounted, but read-only. */
@@ -116,7 +117,7 @@ async function cleanUp({ scratchDir, cgroup }: TrialOptions, { all }: Hierarchie
 async function writeBundle({ scratchDir, cgroup }: TrialOptions, { version }: Hierarchies): Promise<void> {
   await mkdir(scratchDir, { mode: 0o700 });
   for (const name of ['lower', 'upper', 'work', 'root']) await mkdir(join(scratchDir, name));
-  await writeFile(join(scratchDir, 'lower/exit'), executable(process.arch, Buffer.from(exitProgram, 'hex')), { mode: 0o700 });
+  await writeFile(join(scratchDir, 'lower/exit'), exitProgram(), { mode: 0o700 });
   await writeFile(join(scratchDir, 'config.json'), JSON.stringify(trialSpec(cgroup, version, await readBoundingSet())));
 }
 

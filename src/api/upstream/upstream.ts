@@ -15,6 +15,7 @@ import { trustSystemCas } from '../../lib/net/system-trust.ts';
 import { unreachable } from '../../lib/net/unreachable-addresses.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
 import type { Clock } from '../../lib/time/clock.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
 import type { AddressDestination, Destination } from './destinations.ts';
 import { certificateError } from './server-certificate.ts';
@@ -69,6 +70,7 @@ export interface UpstreamOptions {
   clock: Clock;
   /** Closes all connections. */
   closing: AbortSignal;
+  pendingDefaults?(): PendingDefaults;
 }
 
 export class Upstreams {
@@ -168,13 +170,14 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
 }
 
 /** Rejects after 10 s. */
-async function dial(destination: Destination, { agents, clock, closing }: UpstreamOptions): Promise<Duplex> {
+async function dial(destination: Destination, { agents, clock, closing, pendingDefaults }: UpstreamOptions): Promise<Duplex> {
   const late = new AbortController();
   const timer = clock.setTimer(dialMs, () => late.abort(new Error(`connection timed out after ${dialMs / 1000} s`)));
   const signal = AbortSignal.any([closing, late.signal]);
   try {
     if (destination.type === 'address') {
-      const tunnel = destination.url && outgoingTunnel(destination.url, signal);
+      const url = pendingDefaults?.().includes('http-proxy') ? undefined : destination.url;
+      const tunnel = url && outgoingTunnel(url, signal);
       return await (tunnel ?? connected(destination, signal));
     }
     if (destination.type === 'agent') return await agents.connect(destination.nodeName, signal);

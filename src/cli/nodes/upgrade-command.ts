@@ -3,47 +3,71 @@
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { digestOf } from '../../lib/files/file-digest.ts';
+import { needsConfirmation } from '../../machinery/defaults/impact.ts';
 import { upgradeLines } from '../../machinery/upgrade-report.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { type ClusterCall, callCluster, withCluster } from '../client/cluster-call.ts';
-import { commandFailed, usageError } from '../terminal/errors.ts';
+import { commandFailed } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { upgradeStatusCodec } from './codecs.ts';
-import { upgradeRequestedText, upgradeState, upgradeText } from './upgrade-text.ts';
+import { addDefaultsCommand } from './defaults-command.ts';
+import { checkUpgrade } from './upgrade-check.ts';
+import { preflight } from './upgrade-preflight.ts';
+import { checkText, upgradeRequestedText, upgradeState, upgradeText } from './upgrade-text.ts';
 
 const partBytes = 2 ** 20;
 /** How often the upload may fall back to an earlier offset, as after a failover, before the command gives up. */
 const rewindsMax = 3;
 /** Timeout for the server's checks. */
-const startTimeoutMs = 60_000;
+const checksTimeoutMs = 90_000;
 
 export function addUpgradeCommand(program: Command): void {
   const upgrade = program.command('upgrade').description('run, pause and roll back rolling upgrades');
   const command = (usage: string, description: string) => withAccess(upgrade.command(usage).description(description));
+  withOutput(
+    command(
+      'check',
+      'show what an upgrade to this binary would affect. Run it with the new binary; it exits with 1 if the upgrade needs a confirmation',
+    ),
+  ).action(check);
   command(
     'start <files...>',
     'start a rolling upgrade from a release binary. Pass one binary per architecture. The upgrade rolls back if a node fails its health check',
-  ).action(start);
+  )
+    .option('--yes', 'upgrade even if the check finds affected objects')
+    .action(start);
   withOutput(command('status', "show each node's version and the progress of the upgrade")).action(status);
   command('pause', 'pause the upgrade before the next node').action((access: AccessOptions) => change(access, { paused: true }));
   command('resume', 'resume a paused upgrade').action((access: AccessOptions) => change(access, { paused: false }));
-  command('rollback', 'roll all nodes back to the previous version').action((access: AccessOptions) =>
-    change(access, { undo: true }),
-  );
+  command('rollback', 'roll all nodes back to the previous version. It is refused if that version would not work')
+    .option('--force', 'skip the check. A node whose previous version refuses its configuration file still does not roll back')
+    .action((options: AccessOptions & { force?: boolean }) => change(options, { undo: true, force: options.force }));
+  addDefaultsCommand(upgrade);
 }
 
-async function start(files: string[], access: AccessOptions): Promise<void> {
+async function check(options: AccessOptions & { output?: string }): Promise<void> {
+  const isJson = wantsJson(options);
+  const result = await checkUpgrade(options);
+
+  if (isJson) print(result);
+  else process.stdout.write(checkText(result));
+  if (result.changes.some(needsConfirmation)) process.exitCode = 1;
+}
+
+async function start(files: string[], access: AccessOptions & { yes?: boolean }): Promise<void> {
+  await preflight(files, access);
+
   const ordered = await withCluster(access, async (call) => {
     const names: string[] = [];
     for (const file of files) names.push(await withProgress(`uploading ${file}`, send(file, call)));
-    return withProgress('verifying the release', call('POST /upgrade', { files: names }, startTimeoutMs));
+    return withProgress('verifying the release', call('POST /upgrade', { files: names }, checksTimeoutMs));
   });
   process.stdout.write(upgradeRequestedText(ordered));
 }
 
-async function change(access: AccessOptions, wanted: { paused: boolean } | { undo: true }): Promise<void> {
-  const { upgrade } = await callCluster(access, 'POST /upgrade/change', wanted);
+async function change(access: AccessOptions, wanted: { paused: boolean } | { undo: true; force?: boolean }): Promise<void> {
+  const { upgrade } = await callCluster(access, 'POST /upgrade/change', wanted, checksTimeoutMs);
   for (const line of upgrade ? upgradeLines(upgrade) : []) process.stdout.write(`${line}\n`);
 }
 
@@ -59,9 +83,7 @@ async function status(access: AccessOptions & { output?: string }): Promise<void
 
 /** Resolves with the uploaded file's name: its checksum. */
 async function send(path: string, call: ClusterCall): Promise<string> {
-  await using file = await open(path).catch((error: unknown) => {
-    throw usageError(`cannot read the release binary ${path}; usage: kontiki upgrade start FILE...`, error);
-  });
+  await using file = await open(path);
   const [sha256, { size }] = [await digestOf(path), await file.stat()];
   const buffer = Buffer.alloc(partBytes);
   for (let from = 0, rewinds = 0; from < size; ) {

@@ -1,9 +1,11 @@
 /** The output for versions and upgrades. */
 
+import { type Impact, needsConfirmation } from '../../machinery/defaults/impact.ts';
 import { type UpgradeReport, upgradeLines } from '../../machinery/upgrade-report.ts';
 import { listed } from '../../machinery/words.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
+import type { UpgradeCheck } from './upgrade-check.ts';
 
 export function upgradeRequestedText({ version, nodes, apt, others }: StartedUpgrade): string {
   const get = nodes.length === 1 ? `will be upgraded to ${version}` : `will be upgraded to ${version}, one at a time`;
@@ -39,4 +41,24 @@ export function upgradeText({ newest, versions }: Versions, upgrade?: UpgradeRep
   const rest =
     versions.length === 1 ? ['all nodes run the same version'] : upgrade?.endedMs === undefined && upgrade ? [] : [next];
   return `${[...lines, ...progress, ...rest].join('\n')}\n`;
+}
+
+export function impactText({ name, release, change, fix, isEnforced, objects }: Impact): string {
+  const title = `${name} (${release}${isEnforced ? ', enforced' : ''}): ${change}`;
+  const details =
+    objects.length > 0 ? ['may affect:', ...objects.map((one) => `  ${one}`), `fix: ${fix}`] : ['no affected object found'];
+  return `${[title, ...details].join('\n  ')}\n`;
+}
+
+export function checkText({ version, changes }: UpgradeCheck): string {
+  const enforced = changes.filter(needsConfirmation);
+  const kept = changes.filter(({ isEnforced }) => !isEnforced).map(({ name }) => name);
+
+  const lines =
+    enforced.length > 0
+      ? [`${version} enforces these changes, to protect security or data:\n`, ...enforced.map(impactText)]
+      : [`found no object that the upgrade to ${version} affects`];
+  if (kept.length > 0)
+    lines.push(`these defaults change only when you adopt them with kontiki upgrade defaults: ${kept.join(', ')}`);
+  return `${lines.join('\n')}\n`;
 }

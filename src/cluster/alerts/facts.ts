@@ -6,6 +6,9 @@ import type { Api } from '../../api/types.ts';
 import { TimeSlicer } from '../../lib/async/time-slicer.ts';
 import { asBuffer } from '../../lib/text/bytes.ts';
 import type { Clock } from '../../lib/time/clock.ts';
+import { type Impact, impactsOf } from '../../machinery/defaults/impact.ts';
+import { surveyOf } from '../../machinery/defaults/survey.ts';
+import { isEnforced, type PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
 import { daemonSets, deployments, ingresses, persistentVolumes, secrets, statefulSets } from '../../machinery/resources.ts';
@@ -37,6 +40,7 @@ import {
   wrongClocks,
 } from './rules.ts';
 import { slowDisks, slowNetwork } from './slow-network.ts';
+import { enforcedChanges, ignoredSettings } from './upgrade-rules.ts';
 import { damagedBackups, degradedVolumes, type MirroredVolume, unresolvedReplicas } from './volume-rules.ts';
 
 export interface FactsOptions {
@@ -45,10 +49,12 @@ export interface FactsOptions {
   members: () => Promise<MemberView[]>;
   health: NodeHealth;
   manifests: () => readonly ManifestStatus[];
+  defaults: { pending: PendingDefaults };
+  shared: { ignoredKeys: readonly string[] };
   clock: Clock;
 }
 
-/** Certificates and clocks change slowly, and cost more to check. */
+/** Certificates, clocks and the objects of changed defaults change slowly, and cost more to check. */
 const slowMs = 10 * 60_000;
 const askMs = 5_000;
 /** A container with more restarts, the last one recent, counts as crash-looping. */
@@ -59,7 +65,7 @@ const noneEnded: { revision: number; keys: ReadonlySet<string> } = { revision: 0
 export class Facts {
   readonly #options: FactsOptions;
   readonly #turns: TimeSlicer;
-  #slow: { check: Findings; atMs: number } | undefined;
+  #slow: { check: Findings; impacts: Impact[] | undefined; atMs: number } | undefined;
   /** The pods with a terminated container, as of a revision. */
   #ended = noneEnded;
 
@@ -69,7 +75,7 @@ export class Facts {
   }
 
   async check(): Promise<Findings> {
-    const { store, api, members, health, manifests, clock } = this.#options;
+    const { store, api, members, health, manifests, defaults, shared, clock } = this.#options;
     const known = await members();
     const nodes = health.list().filter((view) => !view.isWitness);
     const client = api.client();
@@ -80,14 +86,19 @@ export class Facts {
         access: expiringAccess(api.certificates.live(), clock.wallMs()),
         clocks: await this.#clocks(known),
       };
-      this.#slow = { check, atMs: clock.monotonicMs() };
+      // A kind that cannot be listed must not silence the other alerts. `kontiki upgrade defaults` reports the error.
+      const impacts = await impactsOf(defaults.pending.filter(isEnforced), surveyOf(client)).catch(() => undefined);
+      this.#slow = { check, impacts, atMs: clock.monotonicMs() };
     }
+    const unadopted = this.#slow.impacts?.filter(({ name }) => defaults.pending.includes(name));
     const backups = await backupReport(store, client, clock);
     const { items: volumes } = await client.list(persistentVolumes, { resourceVersion: '0' });
     const mirrored = mirroredAmong(volumes);
     return {
       ...this.#slow.check,
       [lostNodesArea]: lostNodes(known),
+      defaults: unadopted && enforcedChanges(unadopted),
+      settings: ignoredSettings(shared.ignoredKeys),
       clones: clonedNodes(health.list()),
       quorum: quorumAtRisk(known),
       network: slowNetwork(nodes, new Set(known.filter(votes).map(({ name }) => name))),

@@ -8,6 +8,7 @@ import { alertCodec } from '../../rpc/codecs.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
+import type { NodeDefaults } from '../defaults/node.ts';
 import { manifestStatus } from '../gitops/index.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import type { HealthTable } from '../membership/health-table.ts';
@@ -41,14 +42,16 @@ interface Needs extends PartContext, AlertsPlatform {
   health: HealthTable;
   explain: Explain;
   shared: SettingsWatcher;
+  defaults: NodeDefaults;
   quorum: QuorumMonitor;
   remote: (peer: string) => RpcClient;
 }
 
 export function alertsPart(node: Needs) {
-  const { config, state, encryption, api, administration, health, explain, shared, clock, logger } = node;
+  const { config, state, encryption, api, administration, health, explain, shared, defaults, clock, logger } = node;
   const manifests = () => manifestStatus(encryption.store.local);
-  const facts = new Facts({ store: state.local, api, members: () => administration.list(), health, manifests, clock });
+  const members = () => administration.list();
+  const facts = new Facts({ store: state.local, api, members, health, manifests, defaults, shared, clock });
   node.run(
     new AlertReconciler({
       nodeName: config.nodeName,

@@ -3,6 +3,7 @@
 import { mutex } from '../../lib/async/keyed-mutex.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { Reconciler } from '../part.ts';
 import type { ImageSource } from './image-archive.ts';
 import type { BackupScheduler, BackupSchedulerOptions } from './node.ts';
@@ -10,6 +11,7 @@ import type { BackupScheduler, BackupSchedulerOptions } from './node.ts';
 interface Options extends Pick<BackupSchedulerOptions, 'nodeName' | 'records' | 'clusterId' | 'clock' | 'logger'> {
   source: ImageSource;
   agentSocket: string;
+  pendingDefaults(): PendingDefaults;
   scheduler: Pick<BackupScheduler, 'settings' | 'reportImageProblem'>;
 }
 
@@ -20,13 +22,15 @@ const recheckMs = 6 * 3_600_000;
 /** The next attempt continues with the images that are still missing. */
 const saveMsMax = 3_600_000;
 
-export function imageBackups({ source, agentSocket, scheduler, nodeName, records, clusterId, clock, logger }: Options) {
+export function imageBackups(options: Options) {
+  const { source, agentSocket, scheduler, nodeName, records, clusterId, pendingDefaults, clock, logger } = options;
   const serialized = mutex();
   let last: { input: string; untilMs: number; problem?: string } | undefined;
 
   async function save(signal: AbortSignal, isRequested: boolean): Promise<void> {
     const { place, skipImages } = scheduler.settings ?? {};
-    if (!place || skipImages) return scheduler.reportImageProblem(undefined, signal);
+    if (!place || skipImages || pendingDefaults().includes('image-backups'))
+      return scheduler.reportImageProblem(undefined, signal);
 
     const images = await source.list(agentSocket, timeoutSignal(clock, pollMs, signal));
     if (images.length === 0 && !last) return;

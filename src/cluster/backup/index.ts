@@ -1,10 +1,12 @@
 /** Scheduled backups of the cluster state. Targets, formats and encryption are in src/backup; restores are in recovery/. */
+
 import type { Api } from '../../api/types.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { pathsOf } from '../../config/paths.ts';
 import type { SettingsRecord } from '../../records/cluster-records.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterKeys } from '../../store/index.ts';
+import type { NodeDefaults } from '../defaults/node.ts';
 import type { Updates } from '../membership/worker-part.ts';
 import type { PartContext } from '../part.ts';
 import { knownBackup } from '../settings/backup-target-file.ts';
@@ -34,7 +36,7 @@ export interface BackupPlatform {
   createImageSource?(): ImageSource;
 }
 
-type Node = PartContext & BackupPlatform;
+type Node = PartContext & BackupPlatform & { defaults: NodeDefaults };
 
 /** Starts before the API, which serves snapshots. */
 export function snapshotsPart(node: PartContext & { state: StateReplica; encryption: { clusterKeys: ClusterKeys } }) {
@@ -105,7 +107,17 @@ function startImageBackups(node: Node, cluster: Pick<BackupSchedulerOptions, 're
   if (!source || config.agent.runtimeEndpoint) return undefined;
 
   const { agentSocket } = pathsOf(config.dataDir);
-  const images = imageBackups({ ...cluster, source, agentSocket, scheduler: backups, nodeName: config.nodeName, clock, logger });
+  const pendingDefaults = () => node.defaults.pending;
+  const images = imageBackups({
+    ...cluster,
+    source,
+    pendingDefaults,
+    agentSocket,
+    scheduler: backups,
+    nodeName: config.nodeName,
+    clock,
+    logger,
+  });
   node.run(images.task);
   return images;
 }

@@ -1,13 +1,16 @@
 /** GitOps: each control-plane node copies its manifests directory into the store. The leader applies those, Git repositories and HelmCharts. */
+
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { User } from '../../api/requests/user.ts';
 import type { Api } from '../../api/types.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { secrets } from '../../machinery/resources.ts';
 import { disabledBuiltIns } from '../../machinery/settings/built-ins.ts';
 import type { ClusterStore } from '../../store/types.ts';
+import type { NodeDefaults } from '../defaults/node.ts';
 import type { PartContext } from '../part.ts';
 import type { SettingsWatcher } from '../settings/node.ts';
 import type { Cluster } from './applying.ts';
@@ -27,7 +30,10 @@ export { failedHelmCharts, manifestStatus } from './report.ts';
 const user: User = { name: 'system:manifests', groups: ['system:masters', authenticatedGroup] };
 
 export interface GitopsPlatform {
-  gitops: Programs & { fs: DirectoryFs; openGit(directory: string, access: Access): GitSession };
+  gitops: Programs & {
+    fs: DirectoryFs;
+    openGit(directory: string, access: Access, pendingDefaults: PendingDefaults): GitSession;
+  };
 }
 
 /** The cluster interface for the leader's reconciler. */
@@ -51,7 +57,8 @@ export function clusterOf({ api, store }: { api: Api; store: ClusterStore }): Cl
 }
 
 export function gitopsPart(
-  node: PartContext & GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: SettingsWatcher },
+  node: PartContext &
+    GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: SettingsWatcher; defaults: NodeDefaults },
 ) {
   const { api, shared, gitops, paths, host, clock } = node;
   const { store } = node.encryption;
@@ -68,7 +75,7 @@ export function gitopsPart(
     const repositories = new Repositories({
       configured: () => shared.now.manifests.repositories,
       secret: (namespace, name, signal) => api.client(user).get(secrets, name, { namespace, signal }),
-      openGit: (access) => gitops.openGit(paths.repositories, access),
+      openGit: (access) => gitops.openGit(paths.repositories, access, node.defaults.pending),
       watch: [(listener) => shared.onChange(listener)],
       clock,
       logger,

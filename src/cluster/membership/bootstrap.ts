@@ -5,6 +5,7 @@ import { assert } from '../../lib/assert.ts';
 import { randomUuid } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { delay, timeoutSignal } from '../../lib/time/clock.ts';
+import { defaultNames } from '../../machinery/defaults/table.ts';
 import {
   type CaRecord,
   caKey,
@@ -20,6 +21,7 @@ import { putOwnFacts } from '../../records/member-record.ts';
 import { caOf, createCa } from '../../records/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { DaemonContext } from '../context.ts';
+import { adoptedRecord } from '../defaults/record.ts';
 import { Encryption } from '../state/index.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { hostOverlaps, withSecondFamily } from './cidrs.ts';
@@ -82,6 +84,7 @@ async function bootstrapCluster(
   const operations = [
     settingsRecord.put(settings),
     caRecord.put(ca),
+    adoptedRecord.put(defaultNames),
     memberRecords.at(self.id).put(self),
     nodeNameRecords.at(self.nodeName).put(self.id),
   ];

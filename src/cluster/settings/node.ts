@@ -31,6 +31,7 @@ export class SettingsWatcher {
   #object: Omit<SettingsUpdate, 'loadBalancer'> = { held: [] };
   #held: readonly ClusterSection[] = [];
   #overridden: readonly string[] = [];
+  #ignored: readonly string[] = [];
   #ownBackup = false;
   #isThere = false;
   #nextRead = deferred<void>();
@@ -52,6 +53,11 @@ export class SettingsWatcher {
    */
   get sharedAddress(): string | undefined {
     return this.#held.includes('api') ? this.#now.api.sharedAddress : undefined;
+  }
+
+  /** The keys of the object that this release does not know, or whose values it refuses. */
+  get ignoredKeys(): readonly string[] {
+    return this.#ignored;
   }
 
   report(): SettingsReport {
@@ -106,9 +112,14 @@ export class SettingsWatcher {
     if (problems.length > 0) {
       // The values are omitted: they may be secrets.
       const keys = problems.map(({ path }) => path);
-      logger.error({ keys }, 'a section of the cluster settings is invalid: keeping its previous values');
+      logger.error(
+        { keys },
+        'ignoring unknown keys of the cluster settings; a section with an invalid value keeps its previous ones',
+      );
     }
     const held = heldSections(spec);
+    const unknownSections = Object.keys(spec ?? {}).filter((name) => !held.includes(name as ClusterSection));
+    this.#ignored = [...problems.map(({ path }) => path), ...unknownSections];
     const mark = object?.metadata.annotations?.[backupOfFiles];
     const isShared = held.includes('backup');
     this.#object = { held, ...(isShared && { backup: ofCluster.backup }), ...(mark !== undefined && { backupOfFiles: mark }) };

@@ -29,14 +29,16 @@ function onlyInFile(file: ClusterPart, name: ClusterSection): object {
   return Object.fromEntries(Object.entries(file[name]).filter(([key]) => !Object.hasOwn(shared, key)));
 }
 
-/** An invalid section falls back to `before`. Only another release or a restored state can cause one. */
+/** Unknown keys are skipped, and a section with an invalid value falls back to `before`. Only another release can write either. */
 export function effectiveSettings(file: ClusterPart, spec: Spec, before = file): { now: ClusterPart; problems: Problem[] } {
   const problems: Problem[] = [];
   const sections = clusterSections.map((name) => {
     if (spec?.[name] === undefined) return [name, file[name]];
     const checked = checkSettings({ [name]: spec[name] });
     problems.push(...checked.problems);
-    const decided = (checked.problems.length > 0 ? before : (checked.value as ClusterPart))[name];
+    // The checked value lacks the unknown keys.
+    const isInvalid = checked.problems.length > 0 && checkSettings(checked.value).problems.length > 0;
+    const decided = (isInvalid ? before : (checked.value as ClusterPart))[name];
     return [name, { ...onlyInFile(file, name), ...decided }];
   });
   return { now: Object.fromEntries(sections) as ClusterPart, problems };

@@ -1,29 +1,42 @@
 /** The calls that start, pause and roll back an upgrade, and report its progress. src/rpc/table.ts says who may make them. */
 
 import { NodeError } from '../../lib/node-error.ts';
-import { type Random, randomBytes } from '../../lib/random.ts';
-import type { UpgradeReport } from '../../machinery/upgrade-report.ts';
+import { randomBytes } from '../../lib/random.ts';
+import type { UpgradeProblem, UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { Architecture, MemberRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
 import type { Handlers } from '../../rpc/table.ts';
-import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import type { StoreReader } from '../../store/types.ts';
 import type { Binaries, StoredBinary } from './linux/binary-store.ts';
 import { isUpgradable, runsNew } from './plan.ts';
 import { type UpgradeRecord, upgradeRecord } from './record.ts';
+import { type RollbackCheckOptions, rollbackProblems } from './rollback-check.ts';
 
-export interface UpgradeHandlerOptions {
+export interface UpgradeHandlerOptions extends RollbackCheckOptions {
   ownId: string;
-  store: ClusterStore;
   files: Binaries;
-  random: Random;
 }
 
 const refusal = (message: string) => new NodeError('UpgradeRefused', message);
 
 export type UpgradeHandlers = Handlers<'GET /upgrade' | `POST /upgrade${'' | '/part' | '/file' | '/change'}`>;
 
-export function upgradeHandlers({ ownId, store, files, random }: UpgradeHandlerOptions): UpgradeHandlers {
+export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers {
+  const { ownId, store, files, random } = options;
+  const newId = () => randomBytes(random, 8).toString('hex');
+
+  async function checkRollback(signal: AbortSignal): Promise<void> {
+    await store.barrier(signal);
+    const record = upgradeRecord.get(store);
+    if (!record || (record.to === 'old' && !stuckNode(record, membersIn(store)))) return;
+
+    const problems = await rollbackProblems(record, options, signal);
+    if (problems.length === 0) return;
+    const fix = 'correct this and try again; to skip the check: kontiki upgrade rollback --force';
+    throw refusal(`nothing was rolled back, because the previous version would not work:\n  ${problems.join('\n  ')}\n${fix}`);
+  }
+
   return {
     'GET /upgrade': async () => ({ upgrade: upgradeReport(store) ?? null }),
     'POST /upgrade/part': async (part) => ({ has: await files.add(part) }),
@@ -36,7 +49,7 @@ export function upgradeHandlers({ ownId, store, files, random }: UpgradeHandlerO
       const kept: StoredBinary[] = [];
       for (const name of request.files) kept.push(await files.finish(name));
       const record: UpgradeRecord = {
-        id: randomBytes(random, 8).toString('hex'),
+        id: newId(),
         version: versionOf(kept),
         files: Object.fromEntries(kept.map(({ architecture, version: _version, ...file }) => [architecture, file])),
         holder: ownId,
@@ -51,11 +64,14 @@ export function upgradeHandlers({ ownId, store, files, random }: UpgradeHandlerO
       return ordered;
     },
     'POST /upgrade/change': async (change, signal) => {
+      if (change.undo && !change.force) await checkRollback(signal);
       for (;;) {
         await store.barrier(signal);
         const { value: present, unchanged } = upgradeRecord.read(store);
         if (!present) throw refusal('no upgrade has been started yet');
-        const operations = [upgradeRecord.put(changed(present, change))];
+        // A node tries each ID only once.
+        const isRetry = change.undo && stuckNode(present, membersIn(store));
+        const operations = [upgradeRecord.put(changed(isRetry ? { ...present, id: newId(), to: 'new' } : present, change))];
         if ((await store.write({ conditions: [unchanged], operations }, signal)).ok)
           return { upgrade: upgradeReport(store) ?? null };
       }
@@ -101,6 +117,14 @@ export function changed(record: UpgradeRecord, { undo, paused }: { undo?: boolea
   return paused ? { ...rest, paused: true } : rest;
 }
 
+/** A node that could not roll back. */
+function stuckNode(record: UpgradeRecord, members: readonly MemberRecord[]): UpgradeProblem | undefined {
+  const stuck = members.find(
+    ({ program }) => program?.failed?.what === 'stuck' && program.failed.order === record.id && runsNew(record, program),
+  );
+  return stuck && { node: stuck.nodeName, what: 'stuck', detail: stuck.program?.failed?.detail };
+}
+
 const membersByName = (store: Pick<StoreReader, 'list'>) => membersIn(store).sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
 
 /** Undefined if there has been no upgrade. */
@@ -116,5 +140,5 @@ export function upgradeReport(store: Pick<StoreReader, 'get' | 'list'>): Upgrade
   const now = members.find(({ id }) => id === turn)?.nodeName;
   const running = names(true);
   const left = to === 'new' ? names(false) : running;
-  return { version, to, isPaused: paused === true, endedMs, now, running, left, failure };
+  return { version, to, isPaused: paused === true, endedMs, now, running, left, failure: stuckNode(record, members) ?? failure };
 }

@@ -1,7 +1,11 @@
 /** Rolling upgrades: the leader selects one node at a time, and that node replaces its own binary. */
+
+import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { Api } from '../../api/types.ts';
 import type { NodeHealth } from '../../machinery/node-health.ts';
+import type { ClusterSettings } from '../../machinery/types.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
+import { settingsObjectKey } from '../../records/settings-object.ts';
 import type { RpcClient } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { PartContext, Task } from '../part.ts';
@@ -19,20 +23,39 @@ export interface UpgradePlatform {
   openBinaries(directory: string): Binaries;
 }
 
-type Node = PartContext & UpgradePlatform & { self: MemberRecord; remote(peer?: string): RpcClient };
-
-function nodeUpgrade({ identity: { id }, openProgram, onReplaced: restart, clock, logger }: Node, channel: UpgradeChannel): Task {
-  return new NodeUpgrade({ id, program: openProgram(), channel, restart, clock, logger: logger.child({ part: 'upgrade' }) });
+interface Node extends PartContext, UpgradePlatform {
+  self: MemberRecord;
+  agent: { tryPod(): Promise<string | undefined> };
+  remote(peer?: string): RpcClient;
 }
 
-export function upgradePart(node: Node & { state: { cluster: ClusterStore }; api: Api; health: NodeHealth }) {
-  const { api, health, host } = node;
-  const [store, ownId, logger] = [node.state.cluster, node.identity.id, node.logger.child({ part: 'upgrade' })];
+function nodeUpgrade(node: Node, channel: UpgradeChannel, settings?: () => object | undefined): Task {
+  return new NodeUpgrade({
+    id: node.identity.id,
+    program: node.openProgram(),
+    channel,
+    settings,
+    tryPod: () => node.agent.tryPod(),
+    restart: node.onReplaced,
+    clock: node.clock,
+    logger: node.logger.child({ part: 'upgrade' }),
+  });
+}
+
+export function upgradePart(node: Node & { encryption: { store: ClusterStore }; api: Api; health: NodeHealth }) {
+  const { api, health, host, clock } = node;
+  const [store, ownId, logger] = [node.encryption.store, node.identity.id, node.logger.child({ part: 'upgrade' })];
   const files = node.openBinaries(node.paths.upgrade);
   node.whileLeading(() => [new UpgradeReconciler({ store, api, health, ownId, clock: host.alignedClock, logger })]);
+
+  const isDead = (nodeName: string) => health.get(nodeName)?.verdict === 'dead';
+  const settings = () => {
+    const record = store.get(settingsObjectKey);
+    return record && (objectOf(record) as ClusterSettings).spec;
+  };
   return {
-    upgrade: nodeUpgrade(node, storeChannel(store, node.self, files, node.remote)),
-    handlers: upgradeHandlers({ ownId, store, files, random: host.random }),
+    upgrade: nodeUpgrade(node, storeChannel(store, node.self, files, node.remote), settings),
+    handlers: upgradeHandlers({ ownId, store, files, isDead, clock, random: host.random }),
   };
 }
 

@@ -17,6 +17,7 @@ const downloadsMax = 20;
 /** A slow link needs several attempts. Each resumes where the last one ended. */
 const downloadTimeoutMs = 5 * 60_000;
 const detailMax = 300;
+const rollbackProblemMax = 4_000;
 
 /** How a node learns of an upgrade. channels.ts has one for each role. */
 export interface UpgradeChannel {
@@ -35,6 +36,10 @@ export interface NodeUpgradeOptions {
   id: string;
   program: Program;
   channel: UpgradeChannel;
+  /** Resolves with the reason if no new pod starts. A witness has no pods. */
+  tryPod?(): Promise<string | undefined>;
+  /** The spec of ClusterSettings. Only control-plane nodes have it. */
+  settings?(): object | undefined;
   /** Stops the daemon. The service manager then starts the installed binary. */
   restart: () => void;
   clock: Clock;
@@ -45,6 +50,9 @@ export interface NodeUpgradeOptions {
 export class NodeUpgrade extends Reconciler {
   readonly #options: NodeUpgradeOptions;
   #ends = false;
+  #trialPod: 'running' | { problem: string | undefined } | undefined;
+  #rollback: ProgramFacts['rollback'];
+  #hasNews = false;
 
   constructor(options: NodeUpgradeOptions) {
     const { channel, clock, logger } = options;
@@ -64,8 +72,16 @@ export class NodeUpgrade extends Reconciler {
     await channel.register?.(() => program.facts, signal);
     if (program.file === undefined || this.#ends) return;
     await program.works();
-    const order = await channel.order(program.facts, signal);
-    const { architecture, build, failed } = program.facts;
+    const order = await channel.order(this.#facts(), signal);
+
+    if (program.awaitsPod) await this.#advancePodTrial(order);
+    if (this.#ends) return;
+    if (order) await this.#checkRollback(order);
+    if (this.#hasNews) await channel.report(this.#facts(), signal);
+    this.#hasNews = false;
+
+    const { build } = program;
+    const { architecture, failed } = program.facts;
     const file = order?.files[architecture];
     if (!order || !file) return;
     const isNew = build === file.build;
@@ -93,6 +109,7 @@ export class NodeUpgrade extends Reconciler {
         if (version !== order.version)
           throw new NodeError('UpgradeRefused', `version mismatch: the binary reports ${cutText(version, 80)}`);
       }
+      await program.checkConfig(order.to === 'old' ? '.old' : '.next');
     } catch (error) {
       return refuse(error);
     }
@@ -108,6 +125,59 @@ export class NodeUpgrade extends Reconciler {
     this.#ends = true;
     logger.info({ from: build, to: order.to === 'new' ? file.build : 'the previous version' }, 'restarting with another version');
     this.#options.restart();
+  }
+
+  #facts(): ProgramFacts {
+    return { ...this.#options.program.facts, ...(this.#rollback && { rollback: this.#rollback }) };
+  }
+
+  /** The pod runs in the background, so that a rollback need not wait for it. */
+  async #advancePodTrial(order: UpgradeSpec | undefined): Promise<void> {
+    const { id, program, tryPod, restart, logger } = this.#options;
+    if (!order) return;
+
+    if (tryPod && order.turn === id && order.to === 'new') {
+      this.#trialPod ??= this.#startTrialPod(tryPod);
+      if (this.#trialPod === 'running') return;
+
+      const { problem } = this.#trialPod;
+      if (problem !== undefined) {
+        logger.error({ problem }, 'rolling back: a new pod does not start with this version');
+        const detail = cutText(`a new pod did not start: ${problem}`, detailMax);
+        await program.goBack();
+        // The previous version reads this, and reports it.
+        await program.refuse({ order: order.id, build: program.build ?? '', failed: { what: 'refused', detail } });
+        this.#ends = true;
+        return restart();
+      }
+    }
+
+    await program.endPodTrial();
+    this.#hasNews = true;
+  }
+
+  #startTrialPod(tryPod: () => Promise<string | undefined>): 'running' {
+    void tryPod().then((problem) => {
+      this.#trialPod = { problem };
+      this.now();
+    });
+    return 'running';
+  }
+
+  async #checkRollback({ rollbackCheck: check, changed, files }: UpgradeSpec): Promise<void> {
+    const { id, program, settings } = this.#options;
+    const isUpgraded = changed.includes(id) && program.build === files[program.facts.architecture]?.build;
+    if (!isUpgraded || check === undefined || check === this.#rollback?.check) return;
+
+    let version: string | undefined;
+    try {
+      version = await program.versionOf('.old');
+      await program.checkConfig('.old', settings?.());
+      this.#rollback = { check, version };
+    } catch (error) {
+      this.#rollback = { check, version, problem: cutText(errorMessage(error), rollbackProblemMax) };
+    }
+    this.#hasNews = true;
   }
 
   async #download(holder: string, { sha256, bytes }: ProgramFile, signal: AbortSignal): Promise<void> {

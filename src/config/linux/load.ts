@@ -1,4 +1,5 @@
 /** Loads the configuration of this host from a file. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
@@ -9,13 +10,11 @@ import { NodeError } from '../../lib/node-error.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { configOn, type NodeConfig, type NodeKeys } from '../config.ts';
 import { type Setting, settingsOf } from '../reference.ts';
+import { configVariable, installedConfig, usualConfig } from './config-file.ts';
 
-/** The configuration of the Debian package, and every command's default. */
-export const installedConfig = '/etc/kontiki/config.yaml';
-/** Overrides the default file. `kontiki dev shell` sets it, so that commands there use that peer. */
-export const configVariable = 'KONTIKI_CONFIG';
+export { configVariable, installedConfig };
+
 export const configHelp = `the daemon's configuration file; default: $${configVariable}, else ${installedConfig}, or the built-in defaults if there is no such file`;
-const usualConfig = () => process.env[configVariable] || (existsSync(installedConfig) ? installedConfig : undefined);
 
 /** Throws NodeError 'InvalidConfig' with every problem and its path. Without any file it returns the defaults. `keys` override the file. */
 export function loadConfig(file = usualConfig(), keys: NodeKeys = {}): NodeConfig {

@@ -1,12 +1,13 @@
 /** ACME client (RFC 8555) that orders certificates with the http-01 challenge. */
 import { createHash, createHmac, createPublicKey, type KeyObject, sign } from 'node:crypto';
-import { outgoingFetch } from '../../lib/http/fetch.ts';
+import { directFetch, outgoingFetch } from '../../lib/http/fetch.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import { bindingAnnotation } from '../../routing/ingress/acme.ts';
 import { ControllerError } from '../errors.ts';
 
 export interface AcmeOptions {
   directory: string;
+  ignoresProxy?: boolean;
   /** The account key, ECDSA P-256. */
   key: KeyObject;
   contact?: string;
@@ -107,9 +108,13 @@ export class AcmeClient {
     }
   }
 
+  #request(url: string, init: RequestInit): Promise<Response> {
+    return this.#options.ignoresProxy ? directFetch(url, init) : outgoingFetch(url, init);
+  }
+
   async #start(signal: AbortSignal): Promise<Directory> {
     if (this.#directory && this.#account) return this.#directory;
-    const response = await outgoingFetch(this.#options.directory, { signal: bounded(signal) });
+    const response = await this.#request(this.#options.directory, { signal: bounded(signal) });
     if (!response.ok) throw refused(`the ACME directory returned status ${response.status}`);
     this.#directory = (await response.json()) as Directory;
     if (this.#account) return this.#directory;
@@ -176,7 +181,7 @@ export class AcmeClient {
     signal: AbortSignal,
   ): Promise<{ location: string; body: T; text: string }> {
     for (let attempt = 0; ; attempt++) {
-      const response = await outgoingFetch(url, {
+      const response = await this.#request(url, {
         method: 'POST',
         headers: { 'content-type': 'application/jose+json' },
         body: this.#signed(url, payload, await this.#takeNonce(signal)),
@@ -203,7 +208,7 @@ export class AcmeClient {
     const known = this.#nonce;
     this.#nonce = undefined;
     if (known) return known;
-    const response = await outgoingFetch(this.#directory!.newNonce, { method: 'HEAD', signal: bounded(signal) });
+    const response = await this.#request(this.#directory!.newNonce, { method: 'HEAD', signal: bounded(signal) });
     return response.headers.get('replay-nonce') ?? '';
   }
 

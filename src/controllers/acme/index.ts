@@ -118,6 +118,7 @@ export function acmeController(context: ControllerContext): Controller {
     if (known) return known;
     const made = new AcmeClient({
       directory,
+      ignoresProxy: context.options.pendingDefaults?.includes('http-proxy'),
       ...(await accountOf(directory, signal)),
       onAccount: async (address, signal) => {
         const metadata = { annotations: { [accountAnnotation]: address } };

@@ -70,6 +70,7 @@ export function startControllerManager(
     trashRetention: given.trashRetention,
     backsUpAllVolumes: given.backsUpAllVolumes,
     disabled: given.disabled,
+    pendingDefaults: given.pendingDefaults,
     isFencingEnabled: given.isFencingEnabled,
     apiAddresses: () => ask('apiAddresses', null),
     isMember: (nodeName) => ask('isMember', nodeName),

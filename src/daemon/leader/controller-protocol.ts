@@ -1,10 +1,12 @@
 /** The protocol between the daemon and the controller manager. The notice `begin` starts the controllers and names the keys to skip. */
+
 import type { MessagePort, Worker } from 'node:worker_threads';
 import type { CertificateSigner, ControllerOptions } from '../../controllers/index.ts';
 import type { LogLevel } from '../../lib/logging/logger.ts';
 import type { ThreadStack } from '../../lib/process/thread-stack.ts';
 import type { Activity } from '../../lib/process/watchdog.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { NodeHealthView } from '../../machinery/node-health.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
@@ -39,6 +41,7 @@ export interface ControllerManagerOptions {
   backsUpAllVolumes?: boolean;
   isFencingEnabled: boolean | undefined;
   disabled: readonly BuiltIn[] | undefined;
+  pendingDefaults?: PendingDefaults;
   nodeName: string;
   logLevel: LogLevel;
 }

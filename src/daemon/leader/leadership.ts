@@ -1,5 +1,7 @@
 /** Runs what only the leader runs, for one term at a time: the controllers, the bootstrap objects, and the parts' leader tasks. */
+
 import { isDeepStrictEqual } from 'node:util';
+import type { NodeDefaults } from '../../cluster/defaults/node.ts';
 import { ensureSettings } from '../../cluster/settings/index.ts';
 import type { SettingsWatcher } from '../../cluster/settings/node.ts';
 import type { Encryption } from '../../cluster/state/encryption.ts';
@@ -25,6 +27,7 @@ interface Needs
   encryption: Encryption;
   settings: SettingsRecord;
   shared: SettingsWatcher;
+  defaults: NodeDefaults;
 }
 
 export function leadershipPart(node: Needs) {
@@ -120,7 +123,7 @@ class Leadership {
 
   /** New settings restart the controllers, as a new leader does. That is rare, and no controller has to watch them. */
   async #runControllers(prepared: Promise<void>, signal: AbortSignal): Promise<void> {
-    const { shared, logger } = this.#node;
+    const { shared, defaults, logger } = this.#node;
     const current = () => ({
       scheduler: shared.now.scheduler,
       balancerAddresses: shared.now.loadBalancer.addresses,
@@ -129,13 +132,15 @@ class Leadership {
       backsUpAllVolumes: shared.backup?.allVolumes ?? shared.now.backup.allVolumes,
       disabled: disabledBuiltIns(shared.now.builtIns),
       isFencingEnabled: shared.now.fencing.enabled,
+      pendingDefaults: defaults.pending,
     });
     while (!signal.aborted) {
       const settings = current();
       const change = new AbortController();
-      const unwatch = shared.onChange(() => {
+      const onChange = () => {
         if (!isDeepStrictEqual(settings, current())) change.abort(new Error('the settings changed'));
-      });
+      };
+      const watches = [shared.onChange(onChange), defaults.onChange(onChange)];
       try {
         await runControllers({ ...this.#controllerOptions(), ...settings, prepared }, AbortSignal.any([signal, change.signal]));
       } catch (error) {
@@ -143,7 +148,7 @@ class Leadership {
         throw error;
       } finally {
         this.controllers = undefined;
-        unwatch();
+        for (const unwatch of watches) unwatch();
       }
       if (!signal.aborted) logger.info({}, 'restarting the controllers with new settings');
     }

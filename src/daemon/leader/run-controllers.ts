@@ -1,4 +1,5 @@
 /** Runs the controller manager under a watchdog, and serves its calls. */
+
 import { kinds } from '../../api/kinds/index.ts';
 import type { Api } from '../../api/types.ts';
 import type { HealthTable } from '../../cluster/membership/health-table.ts';
@@ -11,6 +12,7 @@ import { silenceMsMax, Watchdog, type WatchedPart } from '../../lib/process/watc
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
 import type { LoopReport, Work } from '../../machinery/client/loop-progress.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { KindDefinition } from '../../machinery/kind.ts';
 import type { Resource } from '../../machinery/resources.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
@@ -40,6 +42,7 @@ export interface RunControllersOptions {
   /** See ControllerOptions. */
   isFencingEnabled?: boolean;
   disabled?: readonly BuiltIn[];
+  pendingDefaults?: PendingDefaults;
   keys: { readonly credentials: Credentials; onChange(listener: () => void): () => void };
   certificates: CertificateSigner;
   /** Records the controllers' decisions. */
@@ -91,6 +94,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     trashRetention: options.trashRetention,
     backsUpAllVolumes: options.backsUpAllVolumes,
     disabled: options.disabled,
+    pendingDefaults: options.pendingDefaults,
     isFencingEnabled: options.isFencingEnabled,
     nodeName,
     logLevel,

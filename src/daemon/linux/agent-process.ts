@@ -5,7 +5,13 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { isDeepStrictEqual } from 'node:util';
-import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from '../../agent/agent-options.ts';
+import {
+  type AgentAnswer,
+  type AgentMessage,
+  type AgentOptions,
+  type DaemonMessage,
+  podsEnded,
+} from '../../agent/agent-options.ts';
 import { spawn } from '../../host/linux/processes/spawn.ts';
 import { type Deferred, deferred } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -15,6 +21,7 @@ import { Watchdog } from '../../lib/process/watchdog.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
 import type { AgentHandle } from '../platform.ts';
 
@@ -86,12 +93,15 @@ export class AgentProcess implements AgentHandle {
   #tokenKey: string | undefined;
   #balancerAddresses: readonly string[] | undefined;
   #disabled: readonly BuiltIn[];
+  #pendingDefaults: PendingDefaults;
+  #trialPod: Deferred<string | undefined> | undefined;
   /** Resolves when the pods have stopped. Undefined until the host shuts down. */
   #podsEnded: Deferred<void> | undefined;
 
   constructor(options: AgentProcessOptions) {
     this.#options = options;
     this.#disabled = options.agent.disabled ?? [];
+    this.#pendingDefaults = options.agent.pendingDefaults ?? [];
     this.#processes = options.processes ?? linuxProcesses(options.entry);
   }
 
@@ -143,6 +153,23 @@ export class AgentProcess implements AgentHandle {
     this.#child?.kill('SIGTERM');
   }
 
+  setPendingDefaults(pending: PendingDefaults): void {
+    if (isDeepStrictEqual(pending, this.#pendingDefaults)) return;
+
+    this.#pendingDefaults = pending;
+    this.#options.logger.info({ pending }, 'restarting the agent with other defaults; containers keep running');
+    this.#child?.kill('SIGTERM');
+  }
+
+  async tryPod(): Promise<string | undefined> {
+    this.#trialPod = deferred();
+    if (this.#child) send(this.#child, 'try a pod');
+
+    const problem = await this.#trialPod.promise;
+    this.#trialPod = undefined;
+    return problem;
+  }
+
   async endPods(): Promise<void> {
     const { clock, agent } = this.#options;
     const graceMs = agent.switchOffGrace?.totalMs ?? 0;
@@ -172,9 +199,10 @@ export class AgentProcess implements AgentHandle {
     while (!signal.aborted) {
       const startedMs = clock.monotonicMs();
       const disabled = this.#disabled;
-      const outcome = await this.#runOnce({ ...agent, disabled });
+      const pendingDefaults = this.#pendingDefaults;
+      const outcome = await this.#runOnce({ ...agent, disabled, pendingDefaults });
       if (signal.aborted) return;
-      if (disabled !== this.#disabled) continue;
+      if (disabled !== this.#disabled || pendingDefaults !== this.#pendingDefaults) continue;
 
       waitMs = clock.monotonicMs() - startedMs > pauseMs.resetAfter ? pauseMs.first : backoffMs(1, waitMs, pauseMs.most);
       logger.warn({ code: 'AgentExited', outcome, waitMs }, 'the agent exited and will be restarted');
@@ -192,6 +220,7 @@ export class AgentProcess implements AgentHandle {
       if (this.#tokenKey !== undefined) send(child, { tokenKey: this.#tokenKey });
       if (this.#balancerAddresses) send(child, { balancerAddresses: this.#balancerAddresses });
       if (this.#podsEnded) send(child, 'end your pods');
+      if (this.#trialPod) send(child, 'try a pod');
       const watch = this.#startWatchdog(child);
       const end = (outcome: string) => {
         watch.stop();
@@ -206,9 +235,10 @@ export class AgentProcess implements AgentHandle {
     const { clock, logger } = this.#options;
     let answer = deferred<void>();
     this.#lastAnswer = noAnswer;
-    child.on('message', (message) => {
+    child.on('message', (message: AgentMessage) => {
       if (message === podsEnded) return this.#podsEnded?.resolve();
-      this.#lastAnswer = message as AgentAnswer;
+      if ('trialPod' in message) return this.#trialPod?.resolve(message.trialPod.problem);
+      this.#lastAnswer = message;
       answer.resolve();
     });
     const watch = new Watchdog({

@@ -12,6 +12,12 @@ export async function outgoingFetch(url: string | URL, init: RequestInit, own?: 
   return fetch(url, { ...init, dispatcher: own ?? (await sharedDispatcher()) } as RequestInit);
 }
 
+/** Trusts the host's CAs, and ignores the proxy variables. */
+export function directFetch(url: string, init: RequestInit): Promise<Response> {
+  trustSystemCas();
+  return fetch(url, init);
+}
+
 function sharedDispatcher(): Promise<Dispatcher> {
   shared ??= import('./dispatcher.ts').then(({ openDispatcher }) => openDispatcher({ rejectUnauthorized: true }));
   return shared;

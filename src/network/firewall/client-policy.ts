@@ -1,5 +1,7 @@
 /** Decides which clients outside the cluster reach Services and pods, from the host's firewall and interfaces (docs/adr/0050). Pure. */
+
 import { type Family, familyOf, firstOf, formatAddress, parseAddress } from '../../lib/net/addresses.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { type ClientFilter, type FilterRule, type Match, noFilter } from '../pod/client-filter.ts';
 import type { Link } from '../pod/ip-tool.ts';
 import { privateCidrs } from '../pod/ranges.ts';
@@ -10,6 +12,7 @@ export interface HostFacts {
   links: readonly Link[];
   nodeIp: string;
   externalIp?: string | undefined;
+  pendingDefaults?: PendingDefaults;
 }
 
 const allow = (...matches: Match[]): FilterRule => ({ matches, allows: true });
@@ -41,6 +44,7 @@ export function clientFilterOf(facts: HostFacts, family: Family): ClientFilter {
   const filter = { published: denials, anyAddress: [], internal: [...routed, deny()], nodeInterfaces };
   // Docker's FORWARD DROP alone closes no port of the host.
   if (!input.some(closesHost)) return filter;
+  if (facts.pendingDefaults?.includes('service-firewall')) return filter;
 
   const onNodeInterface = nodeInterfaces.length > 0 ? allow(on(...nodeInterfaces)) : allow();
   const subnets = outerLinks(facts.links).flatMap((link) => subnetsOf(link, family).map((cidr) => ({ name: link.ifname, cidr })));

@@ -23,8 +23,17 @@ export function hostNetworkPart(context: NetworkContext & { announcer: AddressAn
     restore: () => announcer.repair(),
   });
 
-  const { nodeIp, nodeExternalIp: externalIp, servicesBypassFirewall: isBypassed } = options;
-  const clientFilter = new ClientFilterSync({ network, executor, nodeIp, externalIp, isBypassed, clock, logger });
+  const { nodeIp, nodeExternalIp: externalIp, servicesBypassFirewall: isBypassed, pendingDefaults } = options;
+  const clientFilter = new ClientFilterSync({
+    network,
+    executor,
+    nodeIp,
+    externalIp,
+    isBypassed,
+    pendingDefaults,
+    clock,
+    logger,
+  });
   kernel.subscribe({ name: 'the client filter', on: ['firewall', 'routes'], restore: () => clientFilter.refresh() });
 
   const refreshFirewall = keepFirewallOpen(context, statusUpdater.nodes, () => clientFilter.refresh());

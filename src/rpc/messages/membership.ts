@@ -96,6 +96,8 @@ export interface ClusterFacts {
 
 /** The current members. `index` is a committed log entry that is at least as new as this list. */
 export interface MemberUpdate {
+  /** Omitted by earlier releases. */
+  adoptedDefaults?: string[];
   index: number;
   members: Pick<MemberRecord, 'id' | 'addresses' | 'nodeName' | 'log'>[];
   /** Changes when this node needs a new certificate: see caMark. Earlier releases omit this and the next field. */

@@ -37,4 +37,6 @@ export interface UpgradeSpec {
   turn?: string;
   /** The peers that are upgraded and not rolled back. */
   changed: string[];
+  /** With each new value, upgraded nodes report whether they could roll back. */
+  rollbackCheck?: string;
 }

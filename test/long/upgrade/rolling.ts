@@ -1,13 +1,22 @@
-/** Upgrades a release's daemons to the current build one by one and rolls them back, while clients write and containers run. */
+/**
+ * Upgrades a release's daemons to the current build one by one and rolls them back, while clients write and containers run. After
+ * each direction, every pod is replaced.
+ */
+
+import type { ChildProcess } from 'node:child_process';
 import { copyFileSync, existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import type { LabPeer } from '../../../src/cli/lab-state/state.ts';
+import { saveLab } from '../../../src/cli/lab-state/state.ts';
+import { defaultNames, defaultsOf, isEnforced } from '../../../src/machinery/defaults/table.ts';
 import { configMaps, pods } from '../../../src/machinery/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { unpackRelease } from '../../support/programs.ts';
+import { proxyVariables, setUpBehaviors, writeNodeFiles } from './behavior-setup.ts';
+import { expectBehaviors } from './behaviors.ts';
 import { type Postponed, Writers } from './writers.ts';
 
 const writersCount = 6;
@@ -21,6 +30,8 @@ const tolerations = ['not-ready', 'unreachable'].map((what) => ({
   tolerationSeconds: 300,
 }));
 const inNamespace = { namespace: 'default' };
+/** These lack features that the cases of behaviors.ts use. */
+const earlyReleases = ['32b177d', '1061250c', 'e16c4e04', '6004f112'];
 
 export interface Rolled {
   writes: number;
@@ -38,10 +49,32 @@ const stops = 'the server is shutting down';
 export async function rollOver(release: string): Promise<Rolled> {
   const lab = new Lab();
   const old = unpackRelease(release, join(lab.dir, 'release'));
+  const hasBehaviors = !earlyReleases.includes(release);
+  const oldDefaults = defaultsOf((await run(old, '--version')).trim());
+  let mirror: ChildProcess | undefined;
   try {
-    await run(old, 'dev', 'up', '--peers', '4', '--dir', lab.dir);
+    const variables = hasBehaviors ? proxyVariables : {};
+    const assignments = Object.entries(variables).map((pair) => pair.join('='));
+    const config = hasBehaviors ? ['--config', writeNodeFiles(lab)] : [];
+    await run('env', ...assignments, old, 'dev', 'up', '--peers', '4', '--dir', lab.dir, ...config);
+    saveLab({ ...lab.state, env: { ...lab.state.env, ...variables } });
+
     const [workers, voters] = await byRole(lab);
-    const before = await startPods(lab);
+    await importImage(lab);
+    let before = await startPods(lab);
+    const replacePods = async () => {
+      assert.equal(await containers(lab), before, 'no container was replaced or restarted');
+      await lab.ok(['delete', 'pods', '--all', '--grace-period=1']);
+      before = await startPods(lab);
+    };
+
+    // A worker gets the defaults from the control plane, so its pods show both.
+    const target = { lab, nodeName: workers[0]!.name };
+    if (hasBehaviors) {
+      mirror = await setUpBehaviors(lab, old);
+      await expectBehaviors(target, oldDefaults);
+    }
+
     const writers = new Writers(lab.state, voters, writersCount);
     const [first, second] = voters as [LabPeer, LabPeer];
     const [worker] = workers as [LabPeer];
@@ -74,8 +107,17 @@ export async function rollOver(release: string): Promise<Rolled> {
         const status = await run('./kontiki', 'upgrade', 'status', '-o', 'json', '--config', first.configFile);
         return JSON.parse(status).versions.length === 1 || undefined;
       });
+
+      await replacePods();
+      if (hasBehaviors) {
+        await expectBehaviors(target, [...oldDefaults, ...defaultNames.filter(isEnforced)]);
+        await run('./kontiki', 'upgrade', 'defaults', '--adopt', 'all', '--yes', '--config', first.configFile);
+        await expectBehaviors(target, defaultNames);
+      }
+
       postponed = writers.postponed;
       for (const peer of [...voters, ...workers]) await replace(peer, './kontiki', old);
+      await replacePods();
     } finally {
       await writers.end();
     }
@@ -89,12 +131,12 @@ export async function rollOver(release: string): Promise<Rolled> {
       writers.made.filter((name) => !stored.has(name)),
       [],
     );
-    assert.equal(await containers(lab), before, 'no container was replaced or restarted');
     return { writes: writers.made.length, postponed: writers.postponed.map(({ message }) => message) };
   } catch (error) {
     console.error(`the daemons' logs are in ${keepLogs(lab)}`);
     throw error;
   } finally {
+    mirror?.kill();
     await lab.down();
   }
 }
@@ -130,16 +172,19 @@ export async function run(command: string, ...words: string[]): Promise<string> 
   return stdout;
 }
 
-/** Starts one pod on each node. */
-async function startPods(lab: Lab): Promise<string[]> {
+async function importImage(lab: Lab): Promise<void> {
   const archive = join(lab.dir, 'image.tar');
   writeImageArchive(archive, busyboxImage('busybox:1'));
   await lab.kontiki('dev', 'image', 'import', archive);
+}
+
+/** Starts one pod on each node. */
+async function startPods(lab: Lab): Promise<string[]> {
   const client = lab.client();
   for (const { name } of lab.state.peers) {
     const containers = [{ name: 'main', image: 'busybox:1', command: ['httpd', '-f', '-p', '8080', '-h', '/bin'] }];
     const spec = { nodeName: name, containers, tolerations };
-    await client.create(pods, { metadata: { name: `on-${name}` }, spec }, inNamespace);
+    await client.create(pods, { metadata: { name: `on-${name}`, labels: { app: `on-${name}` } }, spec }, inNamespace);
   }
   client.close();
   await lab.ok(['wait', '--for=condition=Ready', 'pod', '--all', `--timeout=${timeoutMs / 1000}s`], { timeoutMs });
@@ -149,7 +194,7 @@ async function startPods(lab: Lab): Promise<string[]> {
 async function containers(lab: Lab): Promise<string[]> {
   const columns =
     '{range .items[*]}{.metadata.name} {.status.containerStatuses[0].containerID} {.status.containerStatuses[0].restartCount}{"\\n"}{end}';
-  const output = await lab.ok(['get', 'pods', '-o', `jsonpath=${columns}`]);
+  const output = await lab.ok(['get', 'pods', '-l', 'app', '-o', `jsonpath=${columns}`]);
   const lines = output.trim().split('\n');
   assert.is(lines.length, 4);
   return lines;

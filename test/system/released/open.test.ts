@@ -3,12 +3,17 @@
  * file is a release, named by its commit; its clusters existed only for this test. A release without such data is only run beside
  * the current build (main.ts).
  */
+
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import * as assert from 'uvu/assert';
-import type { KubeObject } from '../../../src/machinery/types.ts';
+import { callDaemon } from '../../../src/cli/client/control-client.ts';
+import { pathsOf } from '../../../src/config/paths.ts';
+import { versionIn } from '../../../src/lib/version.ts';
+import { defaultsOf, pendingBeside } from '../../../src/machinery/defaults/table.ts';
+import type { KubeObject, Node } from '../../../src/machinery/types.ts';
 import { SoloNode } from '../../support/solo-node.ts';
 import { test } from '../../support/uvu.ts';
 
@@ -59,6 +64,11 @@ async function demandAll(node: SoloNode, release: string): Promise<void> {
     return [...differences(object, found.get(keyOf(object)), `${object.kind} ${namespace}/${name}`)].slice(0, 3);
   });
   assert.equal(problems, []);
+
+  const { status } = items.find(({ kind }) => kind === 'Node') as Node;
+  const { pending } = await callDaemon(pathsOf(node.dataDir).controlSocket, 'GET /defaults');
+  assert.equal(pending, pendingBeside(defaultsOf(versionIn(status?.nodeInfo?.kubeletVersion) ?? '0.1.0')));
+
   const token = readFileSync(join(here, release, 'token'), 'utf8').trim();
   const who = [
     '--kubeconfig=/dev/null',

@@ -153,6 +153,8 @@ async function startNode(number: number, join?: DaemonOptions['join']) {
       signTokensWith: nothing,
       balanceAt: nothing,
       disable: nothing,
+      setPendingDefaults: nothing,
+      tryPod: done,
     }),
     createVipAssigner: () => ({
       prepare: nothing,

@@ -31,6 +31,7 @@ GET /cluster                    yes  -       -    yes  -    yes  -
 GET /cluster/backups            yes  -       -    yes  yes  yes  yes
 GET /cluster/facts              -    -       -    yes  yes  yes  -
 GET /cluster/members            yes  -       -    own  own  yes  yes
+GET /defaults                   yes  refuse  yes  yes  -    yes  -
 GET /manifests/prune            yes  refuse  yes  yes  -    yes  -
 GET /cluster/quorum-alert       yes  -       -    yes  -    yes  -
 GET /members                    yes  relay   yes  yes  yes  yes  yes
@@ -54,6 +55,7 @@ POST /cluster/log               yes  -       -    yes  own  yes  -
 POST /cluster/program           yes  -       -    yes  -    yes  own
 POST /cluster/record            yes  -       -    yes  own  yes  -
 POST /cluster/serves            yes  -       -    yes  own  yes  -
+POST /defaults/adopt            yes  refuse  yes  yes  -    yes  -
 POST /kubeconfig                yes  refuse  yes  yes  -    yes  -
 POST /manifests/prune           yes  refuse  yes  yes  -    yes  -
 POST /members/add               yes  refuse  yes  yes  -    yes  -

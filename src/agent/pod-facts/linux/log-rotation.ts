@@ -2,18 +2,20 @@
  * Limits the size of a container's log, as a kubelet does: a full file is renamed to `N.log.YYYYMMDD-hhmmss`, and its writer opens a new
  * one without losing a line. Older files are compressed. `kubectl logs` reads only the current file.
  */
+
 import { constants, createReadStream, createWriteStream, existsSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { ignoring, tolerating } from '../../../lib/errors.ts';
+import type { PendingDefaults } from '../../../machinery/defaults/table.ts';
 import type { PodPaths } from '../record.ts';
 
 /** A larger log is rotated. It is checked every few seconds. */
 export const logBytesMax = 10 * 1024 * 1024;
 /** For each run, with the current file. The oldest is deleted. */
-export const logFilesMax = 5;
+export const logFilesMax = (pendingDefaults?: PendingDefaults): number => (pendingDefaults?.includes('rotated-logs') ? 2 : 5);
 
 /** Earlier releases used the suffix `.1`, which sorts first. */
 const rotatedPattern = /\.log\.(1|\d{8}-\d{6})(\.gz)?$/;
@@ -35,12 +37,12 @@ export async function lastRotatedFile(file: string): Promise<string | undefined>
 }
 
 /** Renames the log if it is full. Its writer must then reopen it. */
-export async function renameFullLog(file: string, bytesMax = logBytesMax): Promise<boolean> {
+export async function renameFullLog(file: string, bytesMax = logBytesMax, filesMax = logFilesMax()): Promise<boolean> {
   const size = await sizeOf(file);
   if (size === undefined || size <= bytesMax) return false;
 
   const older = await rotatedFiles(file);
-  const kept = older.slice(2 - logFilesMax);
+  const kept = older.toReversed().slice(0, filesMax - 2);
   for (const each of older) {
     if (!kept.includes(each)) await rm(each, { force: true });
     else if (!each.endsWith('.gz')) await compress(each);
@@ -73,7 +75,13 @@ async function compress(file: string): Promise<void> {
 const sizeOf = async (file: string): Promise<number | undefined> => (await stat(file).catch(ignoring('ENOENT')))?.size;
 
 /** Rotates a log that conmon writes. True when it was rotated. */
-export async function rotateLog(paths: PodPaths, container: string, attempt: number, bytesMax = logBytesMax): Promise<boolean> {
+export async function rotateLog(
+  paths: PodPaths,
+  container: string,
+  attempt: number,
+  bytesMax = logBytesMax,
+  filesMax = logFilesMax(),
+): Promise<boolean> {
   const file = paths.log(container, attempt);
   const size = await sizeOf(file);
   if (size !== undefined && size <= bytesMax) return false;
@@ -85,7 +93,7 @@ export async function rotateLog(paths: PodPaths, container: string, attempt: num
   // The monitor has exited, so nothing is written any more.
   if (!control) return false;
   // An agent that died before the next line has left the monitor with the renamed file.
-  await renameFullLog(file, bytesMax);
+  await renameFullLog(file, bytesMax, filesMax);
   await control.write('2 0 0\n');
   return true;
 }

@@ -16,6 +16,7 @@ import {
   tokenPrefix,
 } from '../../../records/cluster-records.ts';
 import { encryptedBy, encryptionKeysKey, type StoreImage, type StoreRevision } from '../../../store/index.ts';
+import { adoptedRecord, defaultsOfNode } from '../../defaults/record.ts';
 import { RecoveryError } from './errors.ts';
 
 /** More than any cluster can write. Revisions have 48 bits, which last until the year 2109. */
@@ -64,6 +65,7 @@ export function forceNewCluster(
   const members: MemberRecord[] = [];
   const keys = new Set<string>();
   const discarded = new Set(discardEncrypted ? [encryptionKeysKey] : []);
+  const inherited = new Set<string>();
   let settings: SettingsRecord | undefined;
   for (const chunk of image.records) {
     for (const { key, value } of chunk) {
@@ -71,6 +73,7 @@ export function forceNewCluster(
       if (discardEncrypted && encryptedBy(value) !== undefined) discarded.add(key);
       if (key.startsWith(memberPrefix)) members.push(decodeJson(value));
       if (key === settingsKey) settings = decodeJson(value);
+      if (key.startsWith(nodePrefix)) for (const name of defaultsOfNode({ value })) inherited.add(name);
     }
   }
   if (!settings || !keys.has(caKey)) {
@@ -80,12 +83,15 @@ export function forceNewCluster(
   const others = new Set(fenced.map(({ nodeName }) => nodeName).filter((name) => name !== self.nodeName));
   const nodes = [...others].filter((name) => keys.has(`${nodePrefix}${name}`));
   const gone = new Set(nodes.map((name) => `${nodePrefix}${name}`));
+  // Without the record, only the Nodes that are dropped here show which defaults the cluster has.
+  const recordsDefaults = inherited.size > 0 && !keys.has(adoptedRecord.key);
   return {
     revision: initialRevision(image.revision, nowMs),
     drops: (key) => droppedPrefixes.some((prefix) => key.startsWith(prefix)) || gone.has(key) || discarded.has(key),
     puts: new Map([
       [settingsKey, encodeRecord({ ...settings, clusterId })],
       ...(ca && discarded.has(caKey) ? [[caKey, encodeRecord(ca)] as const] : []),
+      ...(recordsDefaults ? [[adoptedRecord.key, Buffer.from(JSON.stringify([...inherited]))] as const] : []),
       [memberKey(self.id), encodeRecord(self)],
       [nodeNameKey(self.nodeName), Buffer.from(JSON.stringify(self.id))],
     ]),

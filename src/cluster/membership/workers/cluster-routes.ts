@@ -25,6 +25,7 @@ import type { SettingsUpdate } from '../../../rpc/messages/settings.ts';
 import type { AnswersQuestions } from '../../../rpc/questions.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
+import { adoptedRecord } from '../../defaults/record.ts';
 import { orderIn, upgradeRecord } from '../../upgrade/record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
 import { membersOf } from '../member-list.ts';
@@ -116,14 +117,15 @@ function latestMembers(store: ClusterStore): (worker: string | undefined) => Mem
   };
 }
 
-type CommonUpdate = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade'>;
+type CommonUpdate = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade' | 'adoptedDefaults'>;
 
 /** The part of an update that is the same for all workers, read once per revision. */
 function latestCommonUpdate(store: StoreReader): () => CommonUpdate {
   let latest: { revision: number; news: CommonUpdate } | undefined;
   return () => {
     if (latest?.revision !== store.revision) {
-      latest = { revision: store.revision, news: { ...keyUpdate(store), upgrade: orderIn(store) } };
+      const news = { ...keyUpdate(store), upgrade: orderIn(store), adoptedDefaults: adoptedRecord.get(store) };
+      latest = { revision: store.revision, news };
     }
     return latest.news;
   };
@@ -153,7 +155,8 @@ async function* memberUpdates(
       wake();
     },
   });
-  const stopFollowing = watchRecords(store.local, [caKey, signingKeysKey, settingsObjectKey, upgradeRecord.key], wake);
+  const keys = [caKey, signingKeysKey, settingsObjectKey, upgradeRecord.key, adoptedRecord.key];
+  const stopFollowing = watchRecords(store.local, keys, wake);
   signal.addEventListener('abort', wake, { once: true });
   let lastSent = '';
   try {

@@ -13,7 +13,7 @@ import type { ProgramFile, UploadChunk } from '../../../rpc/messages/upgrade.ts'
 const bytesMax = 400 * 2 ** 20;
 /** At most 20 MB/s: pods need the network too. */
 const pace = { bytes: 2 ** 20, pauseMs: 50 };
-const headBytes = 8_192;
+export const headBytes = 8_192;
 const partial = '.part';
 
 const refusal = (message: string) => new NodeError('UpgradeRefused', message);

@@ -3,7 +3,7 @@
  *   kontiki.next    the new binary on trial; `kontiki` is then a script that starts it and counts the starts
  *   kontiki.old     the previous binary
  *   kontiki.starts  one line per trial start; deleting it ends the trial
- *   kontiki.works   exists once the new daemon works
+ *   kontiki.works   exists once the new daemon works; not empty once its trial pod has run
  *   kontiki.trial   the upgrade's ID and outcome
  */
 
@@ -13,6 +13,7 @@ import { access, link, open, rename, rm, writeFile } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
+import { configFileOf } from '../../../config/linux/config-file.ts';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
 import { tryParse } from '../../../lib/collections/json.ts';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -63,8 +64,14 @@ export class InstalledBinary {
     this.#known = { owner, architecture, ...(build ? { build } : {}) };
   }
 
+  get build(): string | undefined {
+    return this.#known.build;
+  }
+
   get facts(): ProgramFacts {
     const trial = this.#refused ?? this.#trial();
+    // Leaders of all releases wait for the new build, so they also wait for the pod.
+    if (this.awaitsPod) return { ...this.#known, build: undefined };
     if (!trial || (trial.build === this.#known.build && !trial.failed)) return this.#known;
     return { ...this.#known, failed: { order: trial.order, ...(trial.failed ?? { what: 'returned' }) } };
   }
@@ -101,6 +108,20 @@ export class InstalledBinary {
     return stdout.trim();
   }
 
+  /** Asks a binary about this node's configuration file and the cluster's `settings`. Throws NodeError 'UpgradeRefused'. */
+  async checkConfig(suffix: '.next' | '.old', settings?: object): Promise<void> {
+    const program = `${this.#binaryPath()}${suffix}`;
+    const file = configFileOf(process.argv);
+
+    const refusals = [
+      file && (await configRefusal(program, file)),
+      // The settings have the keys of that file. They contain secrets, so they are not written to disk.
+      settings &&
+        (await configRefusal(program, '/dev/stdin', JSON.stringify(settings)))?.replace('/dev/stdin', 'ClusterSettings'),
+    ].filter(Boolean);
+    if (refusals.length > 0) throw new NodeError('UpgradeRefused', refusals.join('\n'));
+  }
+
   /** `next` must be complete. It runs at the next start. */
   async try(trial: Trial): Promise<void> {
     const binaryPath = this.#binaryPath();
@@ -120,9 +141,18 @@ export class InstalledBinary {
   /** Signals that the daemon works: see trialScript. */
   async works(): Promise<void> {
     if (!this.isOnTrial) return;
-    if (this.#trial()?.build === this.#known.build) await writeFile(`${this.#binaryPath()}.works`, '');
+    if (this.#trial()?.build === this.#known.build) await writeFile(`${this.#binaryPath()}.works`, '', { flag: 'a' });
     // The old binary is back.
     else await this.#remove('.next', '.starts', '.works');
+  }
+
+  /** This is the new binary, and no pod has run under it yet. */
+  get awaitsPod(): boolean {
+    return this.isOnTrial && this.#trial()?.build === this.#known.build && !readIfExists(`${this.file}.works`);
+  }
+
+  endPodTrial(): Promise<void> {
+    return writeFile(`${this.#binaryPath()}.works`, 'pod\n');
   }
 
   get isOnTrial(): boolean {
@@ -182,6 +212,20 @@ export class InstalledBinary {
     await rename(`${this.#binaryPath()}${from}`, `${this.#binaryPath()}${to}`);
     await sync(dirname(this.#binaryPath()));
   }
+}
+
+/** Undefined if the program accepts the file. */
+function configRefusal(program: string, file: string, input = ''): Promise<string | undefined> {
+  // A child's standard input is a socket, which cannot be opened by name. A pipe can.
+  const args = ['-c', 'cat | "$0" config check "$1"', program, file];
+
+  return new Promise((resolve) => {
+    const child = execFile('sh', args, { timeout: unpackTimeoutMs }, (error, _stdout, stderr) => {
+      resolve(error ? stderr.trim() || errorMessage(error) : undefined);
+    });
+    // The exit code tells why a program did not read its input.
+    child.stdin?.on('error', () => undefined).end(input);
+  });
 }
 
 /**

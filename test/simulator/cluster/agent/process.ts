@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import type { Agent } from '../../../../src/agent/agent.ts';
-import { type AgentAnswer, type AgentOptions, type DaemonMessage, podsEnded } from '../../../../src/agent/agent-options.ts';
+import { type AgentMessage, type AgentOptions, type DaemonMessage, podsEnded } from '../../../../src/agent/agent-options.ts';
 import { AgentProcess } from '../../../../src/daemon/linux/agent-process.ts';
 import type { AgentHandle } from '../../../../src/daemon/platform.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
@@ -41,7 +41,7 @@ function spawn(daemon: SimProcess, options: AgentOptions, createVolumes: CreateC
 
 class AgentMain {
   readonly #process: SimProcess;
-  readonly #send: (message: AgentAnswer | typeof podsEnded) => void;
+  readonly #send: (message: AgentMessage) => void;
   readonly #exiting = new AbortController();
   readonly #begun = Promise.withResolvers<void>();
   readonly #started = Promise.withResolvers<Agent>();
@@ -49,7 +49,7 @@ class AgentMain {
   #tokenKey: string | undefined;
   #isStopping = false;
 
-  constructor(process: SimProcess, send: (message: AgentAnswer | typeof podsEnded) => void) {
+  constructor(process: SimProcess, send: (message: AgentMessage) => void) {
     this.#process = process;
     this.#send = send;
   }
@@ -79,6 +79,8 @@ class AgentMain {
     else if (message === 'begin') this.#begun.resolve();
     else if (message === 'end your pods')
       void this.#started.promise.then((agent) => agent.endPods()).then(() => this.#send(podsEnded));
+    // The simulated runtime cannot import the trial pod's image.
+    else if (message === 'try a pod') void this.#started.promise.then(() => this.#send({ trialPod: {} }));
     else if ('tokenKey' in message) {
       this.#tokenKey = message.tokenKey;
       this.#agent?.signTokensWith(message.tokenKey);

@@ -16,6 +16,9 @@ class SimBinary extends InstalledBinary {
   override async versionOf(suffix: '.next' | '.old'): Promise<string> {
     return headIn(`${this.file}${suffix}`)!.version;
   }
+
+  /** All versions accept the same keys. */
+  override async checkConfig(): Promise<void> {}
 }
 
 /** Chooses the binary as the trial script of an upgrade does, without that script's timeouts. */

@@ -147,6 +147,10 @@ export class AgentLab {
     this.#agent = undefined;
   }
 
+  tryPod(): Promise<string | undefined> {
+    return this.#agent!.tryPod();
+  }
+
   /** Terminates the pods as in a graceful node shutdown. */
   async endPods(): Promise<void> {
     await this.#agent?.endPods();

@@ -220,7 +220,9 @@ test('what an older release or a restored state has left wrong does not count; t
   await write({ alerts: { receivers: [{ type: 'pigeon' }] }, history: { keep: '2d' } });
   assert.equal([a.now.alerts.receivers[0]?.url, a.now.history.keep], ['https://of.file/a', '2d']);
   await write({ alerts: { receivers: [] }, colours: 7 });
-  assert.equal(a.now.alerts.receivers, []);
+  assert.equal([a.now.alerts.receivers, a.ignoredKeys], [[], ['colours']]);
+  await write({ backup: { to: '/mnt/nas', keepYearly: 7 } });
+  assert.equal([a.now.backup.to, a.ignoredKeys], ['/mnt/nas', ['backup.keepYearly']]);
   a.close();
 });
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { BinaryStore, headOf } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
 import { InstalledBinary } from '../../../../src/cluster/upgrade/linux/own-program.ts';
-import { NodeUpgrade } from '../../../../src/cluster/upgrade/node.ts';
+import { NodeUpgrade, type NodeUpgradeOptions } from '../../../../src/cluster/upgrade/node.ts';
 import { createLogger } from '../../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
@@ -40,7 +40,7 @@ async function kept(content: Buffer) {
 async function node(
   content: Buffer,
   fileOverrides?: Partial<UpgradeSpec['files']['amd64']>,
-  there?: { binaryPath: string; build: string },
+  there?: { binaryPath: string; build: string } & Pick<NodeUpgradeOptions, 'tryPod' | 'settings'>,
   /** Which request for the upgrade spec gets no reply. */
   silentAt = -1,
 ) {
@@ -61,6 +61,8 @@ async function node(
   let questions = 0;
   const part = new NodeUpgrade({
     id: 'me',
+    tryPod: there?.tryPod,
+    settings: there?.settings,
     program: new InstalledBinary(
       { KONTIKI_FILE: binaryPath, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' },
       'file:///x',
@@ -147,6 +149,60 @@ test('what is damaged, or does not run here, is refused, and the daemon runs on'
     await part.reconcile(signal);
     assert.is(seen.fetches, 2, 'it does not try again');
   }
+});
+
+/** A node that has just restarted with version 2. */
+async function onTrial(options: Pick<NodeUpgradeOptions, 'tryPod' | 'settings'>) {
+  const { part, binaryPath } = await node(programOf('2'));
+  await part.reconcile(signal);
+  writeFileSync(`${binaryPath}.starts`, 'a start\n');
+
+  const factsOf = (build: string) =>
+    new InstalledBinary({ KONTIKI_FILE: binaryPath, KONTIKI_BUILD: build, KONTIKI_SERVICE: 'runit' }).facts;
+  return { ...(await node(programOf('2'), undefined, { binaryPath, build: '2-b', ...options })), factsOf };
+}
+
+test('the new build is reported only after a pod has started', async () => {
+  const pod = Promise.withResolvers<undefined>();
+  const { part, seen, factsOf } = await onTrial({ tryPod: () => pod.promise });
+  await part.reconcile(signal);
+  assert.equal([factsOf('2-b').build, seen.facts], [undefined, undefined]);
+
+  pod.resolve(undefined);
+  await part.reconcile(signal);
+  assert.equal([factsOf('2-b').build, seen.facts?.build], ['2-b', '2-b']);
+});
+
+test('if no pod starts, the previous version returns and reports why', async () => {
+  const { part, seen, binaryPath, factsOf } = await onTrial({ tryPod: async () => 'no overlay' });
+  await part.reconcile(signal);
+  await part.reconcile(signal);
+
+  assert.equal([seen.restarts, readFileSync(binaryPath)], [1, programOf('1')]);
+  assert.match(factsOf('1-b').failed?.detail ?? '', 'no overlay');
+});
+
+test('a rollback does not wait for the trial pod', async () => {
+  const { part, seen, binaryPath, order } = await onTrial({ tryPod: () => new Promise(() => {}) });
+  await part.reconcile(signal);
+  order.to = 'old';
+  await part.reconcile(signal);
+
+  assert.equal([seen.restarts, readFileSync(binaryPath)], [1, programOf('1')]);
+});
+
+test('the previous binary is asked about the settings, and does not return while it refuses the configuration', async () => {
+  const { part, seen, binaryPath, order } = await onTrial({ settings: () => ({ newSetting: 1 }) });
+  writeFileSync(`${binaryPath}.old`, programOf('1', 'echo 1; [ "$1" != config ] || ! grep new "$3" >&2'));
+  order.rollbackCheck = 'first';
+  await part.reconcile(signal);
+  assert.equal(seen.facts?.rollback, { check: 'first', version: '1', problem: '{"newSetting":1}' });
+
+  process.env.KONTIKI_CONFIG = `${binaryPath}.yaml`;
+  writeFileSync(process.env.KONTIKI_CONFIG, 'newKey: 1');
+  order.to = 'old';
+  await part.reconcile(signal).finally(() => delete process.env.KONTIKI_CONFIG);
+  assert.equal([seen.restarts, seen.facts?.failed], [0, { order: 'o', what: 'stuck', detail: 'newKey: 1' }]);
 });
 
 test('nothing happens without its turn', async () => {

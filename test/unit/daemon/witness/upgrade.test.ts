@@ -71,7 +71,10 @@ async function other() {
     clock: systemClock,
   });
   const control = new ControlServer(
-    { ...cluster, ...upgradeHandlers({ ownId: 'h', store, files, random: systemRandom }) },
+    {
+      ...cluster,
+      ...upgradeHandlers({ ownId: 'h', store, files, random: systemRandom, clock: systemClock, isDead: () => false }),
+    },
     logger,
   );
   const controlServer = createServer({ allowHalfOpen: true }, (socket) => control.take(socket, witness));

@@ -1,0 +1,63 @@
+/** Runs the new binary's check before `upgrade start`: only that binary knows what it changes. */
+import { execFile } from 'node:child_process';
+import { createReadStream } from 'node:fs';
+import { resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { headBytes, headOf } from '../../cluster/upgrade/cli.ts';
+import { tryParse } from '../../lib/collections/json.ts';
+import { version } from '../../lib/version.ts';
+import { needsConfirmation } from '../../machinery/defaults/impact.ts';
+import type { AccessOptions } from '../client/api-access.ts';
+import { confirmed } from '../terminal/confirmation.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
+import { withProgress } from '../terminal/progress.ts';
+import { checkUpgrade, confirmUpgrade, type UpgradeCheck } from './upgrade-check.ts';
+import { checkText } from './upgrade-text.ts';
+
+/** The binary unpacks itself first. Beyond these limits, the check is left to the first node. */
+const limits = { timeout: 10 * 60_000, maxBuffer: 64 << 20 };
+
+/** Throws CliError unless the upgrade may start. */
+export async function preflight(files: readonly string[], options: AccessOptions & { yes?: boolean }): Promise<void> {
+  const binaries = await Promise.all(files.map(async (file) => ({ file, ...(await readHead(file)) })));
+  const ownArchitecture = process.arch === 'arm64' ? 'arm64' : 'amd64';
+  const binary = binaries.find(({ architecture }) => architecture === ownArchitecture) ?? binaries[0];
+  // The cluster refuses other files.
+  if (!binary?.version) return;
+
+  const running = binary.version === version ? checkUpgrade(options) : runCheck(binary.file, options);
+  const check = await withProgress<UpgradeCheck | string>('checking the cluster', running);
+  if (typeof check === 'string') {
+    const instead = options.yes ? 'going on because of --yes' : 'the first node checks it instead';
+    process.stderr.write(`warning: the new binary cannot check the cluster from here (${check}); ${instead}\n`);
+    if (!options.yes) return;
+  } else {
+    process.stdout.write(checkText(check));
+    if (!check.changes.some(needsConfirmation)) return;
+  }
+
+  if (!(await confirmed(options.yes, `Upgrade to ${binary.version}?`))) throw commandFailed('nothing was changed');
+  await confirmUpgrade(options, binary.version);
+}
+
+async function readHead(file: string) {
+  const head = await text(createReadStream(file, { end: headBytes })).catch((error: unknown) => {
+    throw usageError(`cannot read the release binary ${file}; usage: kontiki upgrade start FILE...`, error);
+  });
+  return headOf(head);
+}
+
+/** Resolves with the reason if the binary gives no result, as on another architecture. */
+async function runCheck(file: string, access: AccessOptions): Promise<UpgradeCheck | string> {
+  if (process.platform !== 'linux') return 'it needs Linux';
+
+  const names = ['config', 'kubeconfig', 'context', 'cluster', 'user', 'server', 'token'] as const;
+  const flags = names.flatMap((name) => (access[name] === undefined ? [] : `--${name}=${access[name]}`));
+  return new Promise((done) => {
+    // It also exits with 1 when it has a result that needs a confirmation.
+    execFile('sh', [resolve(file), 'upgrade', 'check', '-o', 'json', ...flags], limits, (_error, stdout, stderr) => {
+      const check = tryParse(stdout) as UpgradeCheck | undefined;
+      done(check?.changes ? check : stderr.trim().split('\n')[0] || 'it printed no result');
+    });
+  });
+}

@@ -1,0 +1,103 @@
+/** Finds the objects for each row of table.ts. A spec does not show what a program does, so some may work either way. */
+import { type HelmChart, helmChartConfigs, helmCharts, inputsOf } from '../helm-charts.ts';
+import { networkAttachmentDefinitions } from '../network/network-attachments.ts';
+import { controlPlaneLabel } from '../node-role.ts';
+import { isComposePod } from '../pods/anonymous-volumes.ts';
+import { dataPathsOf } from '../pods/bind-mounts.ts';
+import { permissionUses } from '../pods/compose-permissions.ts';
+import * as r from '../resources.ts';
+import type { ManifestsConfig } from '../settings/repositories.ts';
+import type { ClusterSettings, KubeObject } from '../types.ts';
+import { anyOf, containers, type Finder, objects, workloads } from './survey.ts';
+
+export const publishedPorts = anyOf(
+  objects(r.services, ({ spec }) => spec?.type === 'NodePort' || spec?.type === 'LoadBalancer' || spec?.externalIPs?.length),
+  containers(({ ports = [] }, pod) => !pod.spec?.hostNetwork && ports.some(({ hostPort }) => hostPort)),
+);
+
+export const avoidingControlPlane = workloads(({ spec }) => {
+  const terms = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
+  return terms
+    .flatMap(({ matchExpressions = [] }) => matchExpressions)
+    .some(({ key, operator }) => key === controlPlaneLabel && ['DoesNotExist', 'NotIn'].includes(operator));
+});
+
+export const unmirroredRegistries: Finder = async (survey) => survey.unmirroredRegistries().map((host) => `registry ${host}`);
+
+interface WebhookConfiguration extends KubeObject {
+  webhooks?: { clientConfig: { url?: string } }[];
+}
+
+function clusterScoped<T extends KubeObject>(group: string, kind: string, resource = `${kind.toLowerCase()}s`): r.Resource<T> {
+  return { group, version: 'v1', kind, resource, namespaced: false };
+}
+
+const hasUrl = ({ webhooks }: WebhookConfiguration) => webhooks?.some(({ clientConfig }) => clientConfig.url);
+const usesAcme = ({ metadata }: KubeObject) => metadata.annotations?.['kontiki.io/acme-directory'];
+const repositoriesOf = ({ spec }: ClusterSettings) =>
+  (spec?.manifests as Partial<ManifestsConfig> | undefined)?.repositories ?? [];
+
+export const proxiedServers = anyOf(
+  objects(clusterScoped('admissionregistration.k8s.io', 'MutatingWebhookConfiguration'), hasUrl),
+  objects(clusterScoped('admissionregistration.k8s.io', 'ValidatingWebhookConfiguration'), hasUrl),
+  objects(r.customResourceDefinitions, ({ spec }) => spec?.conversion?.webhook?.clientConfig?.url),
+  objects(r.ingressClasses, usesAcme),
+  objects(clusterScoped('gateway.networking.k8s.io', 'GatewayClass', 'gatewayclasses'), usesAcme),
+  objects(r.clusterSettings, (one) => one.spec?.openId || repositoriesOf(one).some(({ git }) => git?.startsWith('http:'))),
+);
+
+export const withDefaultSeccomp = containers(({ securityContext }, { spec }) => {
+  const profile = securityContext?.seccompProfile ?? spec?.securityContext?.seccompProfile;
+  return !securityContext?.privileged && (profile?.type ?? 'RuntimeDefault') === 'RuntimeDefault';
+});
+
+const bareCapability = (name: string) => name.toUpperCase().replace(/^CAP_/, '');
+
+export const addingAndDropping = containers(({ securityContext }, pod) => {
+  const { add = [], drop = [] } = securityContext?.capabilities ?? {};
+  return !isComposePod(pod) && add.some((name) => drop.map(bareCapability).includes(bareCapability(name)));
+});
+
+export const withVolumesOnDisk = workloads(({ spec }) =>
+  spec?.volumes?.some(
+    ({ hostPath, persistentVolumeClaim, emptyDir }) => hostPath || persistentVolumeClaim || (emptyDir && !emptyDir.medium),
+  ),
+);
+
+export const privileged = containers(({ securityContext }, pod) => securityContext?.privileged && !isComposePod(pod));
+
+export const withoutMemoryLimit = containers(({ resources }) => !resources?.limits?.memory);
+
+export const withStorageLimit = containers(({ resources }) => resources?.limits?.['ephemeral-storage']);
+
+export const backupTargets = objects(r.clusterSettings, ({ spec }) => spec?.backup);
+
+const helmInputs: Finder = async (survey) => {
+  const charts: HelmChart[] = [...(await survey.list(helmCharts)), ...(await survey.list(helmChartConfigs))];
+  return charts.flatMap(({ metadata, spec }) =>
+    inputsOf(spec).map((input) => {
+      const [resource, name] = input.split('/');
+      return `${resource === 'secrets' ? 'Secret' : 'ConfigMap'} ${metadata.namespace}/${name}`;
+    }),
+  );
+};
+
+const repositorySecrets: Finder = async (survey) =>
+  (await survey.list(r.clusterSettings)).flatMap(repositoriesOf).flatMap(({ secret }) => (secret ? `Secret ${secret}` : []));
+
+export const privilegedInputs = anyOf(
+  helmInputs,
+  repositorySecrets,
+  objects(networkAttachmentDefinitions, () => true),
+);
+
+export const usingComposePermissions = workloads((pod) => permissionUses(pod).some(({ exceedsSpec }) => exceedsSpec));
+
+export const withBindMounts: Finder = async (survey) => {
+  const canMove = (await survey.list(r.nodes)).length > 1;
+  return canMove ? workloads((pod) => dataPathsOf(pod).length > 0)(survey) : [];
+};
+
+export const choosingSecretNamespace = objects(r.storageClasses, ({ parameters = {} }) =>
+  Object.entries(parameters).some(([key, value]) => key.endsWith('secret-namespace') && /\$\{pvc\.(?!namespace\})/.test(value)),
+);

@@ -1,0 +1,65 @@
+/** Reads a cluster through its API only, so that it also works with an earlier release. */
+import type { Client } from '../client/client.ts';
+import * as r from '../resources.ts';
+import { ifFound } from '../status.ts';
+import type { Container, KubeObject, Pod } from '../types.ts';
+
+export interface Survey {
+  /** Empty if the cluster does not serve the kind. */
+  list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]>;
+  /** From this host's registries.yaml. The API does not show the files of nodes. */
+  unmirroredRegistries(): readonly string[];
+}
+
+/** Names what a change may affect, as `KIND NAMESPACE/NAME`. */
+export type Finder = (survey: Survey) => Promise<string[]>;
+
+/** Each kind is listed once. */
+export function surveyOf(client: Client, unmirroredRegistries: Survey['unmirroredRegistries'] = () => []): Survey {
+  const lists = new Map<object, KubeObject[]>();
+
+  async function list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]> {
+    if (!lists.has(resource)) lists.set(resource, (await ifFound(client.list(resource)))?.items ?? []);
+    return lists.get(resource) as T[];
+  }
+
+  return { list, unmirroredRegistries };
+}
+
+export function objects<T extends KubeObject>(resource: r.Resource<T>, matches: (object: T) => unknown): Finder {
+  const nameOf = ({ metadata: { namespace, name } }: T) => `${resource.kind} ${namespace ? `${namespace}/` : ''}${name}`;
+  return async (survey) => (await survey.list(resource)).filter(matches).map(nameOf);
+}
+
+export function anyOf(...finders: Finder[]): Finder {
+  return async (survey) => (await Promise.all(finders.map((find) => find(survey)))).flat();
+}
+
+interface Workload extends KubeObject {
+  spec?: { template?: Pod; jobTemplate?: Workload };
+}
+
+const workloadKinds = [r.deployments, r.statefulSets, r.daemonSets, r.cronJobs, r.jobs, r.replicaSets, r.replicationControllers];
+
+const hasWorkloadOwner = ({ metadata: { ownerReferences = [] } }: KubeObject) =>
+  ownerReferences.some((owner) => workloadKinds.some(({ kind }) => kind === owner.kind));
+
+/** The workloads whose template matches, also those without a pod now, and the matching pods of no workload. */
+export function workloads(matches: (pod: Pod) => unknown): Finder {
+  function templateMatches(workload: Workload): unknown {
+    const template = (workload.spec?.jobTemplate ?? workload).spec?.template;
+    return !hasWorkloadOwner(workload) && matches({ apiVersion: 'v1', kind: 'Pod', metadata: { name: '' }, ...template });
+  }
+
+  return anyOf(
+    ...workloadKinds.map((kind) => objects(kind as r.Resource<Workload>, templateMatches)),
+    objects(r.pods, (pod) => !hasWorkloadOwner(pod) && matches(pod)),
+  );
+}
+
+/** The workloads with a matching container. */
+export function containers(matches: (container: Container, pod: Pod) => unknown): Finder {
+  return workloads((pod) =>
+    [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])].some((one) => matches(one, pod)),
+  );
+}

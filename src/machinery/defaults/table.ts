@@ -1,0 +1,131 @@
+/**
+ * The changes that can stop a working setup (docs/adr/0080-changed-defaults.md). To add one: its row here, its old behavior under
+ * `pendingDefaults.includes(NAME)`, its case in test/long/upgrade/behaviors.ts, and its row in docs/user/changed-defaults.md.
+ */
+import { isAtLeast } from '../../lib/version.ts';
+import * as find from './affected.ts';
+import type { Finder } from './survey.ts';
+
+export interface ChangedDefault {
+  release: string;
+  /** The new behavior. */
+  change: string;
+  /** What keeps the affected objects working. */
+  fix: string;
+  affected: Finder;
+  /** It protects security or data, so it applies at once. Adopting it only ends its alert. */
+  isEnforced?: true;
+}
+
+/** Clusters store the names: never change or reuse one. */
+export const changedDefaults = {
+  'service-firewall': {
+    release: '1.0.0',
+    change: "behind a host firewall, NodePorts and host ports are open only on the node IP's interface",
+    fix: 'allow their ports in the firewall, as with: ufw allow PORT',
+    affected: find.publishedPorts,
+  },
+  'control-plane-label': {
+    release: '1.0.0',
+    change: 'control-plane nodes have the label node-role.kubernetes.io/control-plane',
+    fix: 'remove node affinities that avoid this label',
+    affected: find.avoidingControlPlane,
+  },
+  'registry-mirrors': {
+    release: '1.0.0',
+    change: 'a registry with auth or tls in registries.yaml skips the mirrors of "*", and rewrites apply as in k3s',
+    fix: 'set mirrors.HOST.endpoint; kontiki doctor names such registries on each node',
+    affected: find.unmirroredRegistries,
+  },
+  'http-proxy': {
+    release: '1.0.0',
+    change: "webhooks with a url, OIDC, ACME and Git over http:// use the node's HTTP proxy",
+    fix: 'if nodes have a proxy, add internal servers to NO_PROXY in /etc/default/kontiki',
+    affected: find.proxiedServers,
+  },
+  'seccomp-profile': {
+    release: '1.0.0',
+    change: 'the default seccomp profile forbids new namespaces without SYS_ADMIN, keyctl and pivot_root',
+    fix: 'set seccompProfile: {type: Unconfined} on rootless image builders and browser sandboxes',
+    affected: find.withDefaultSeccomp,
+  },
+  'dropped-capabilities': {
+    release: '1.0.0',
+    change: 'a capability that is both added and dropped is dropped',
+    fix: 'remove it from capabilities.drop',
+    affected: find.addingAndDropping,
+  },
+  'mount-flags': {
+    release: '1.0.0',
+    change: '/dev/shm is noexec, and writable volumes keep the ro, noexec, nosuid and nodev of their file system',
+    fix: 'mount the disk without these flags; to run programs from /dev/shm, mount an emptyDir with medium: Memory there',
+    affected: find.withVolumesOnDisk,
+  },
+  'host-cgroups': {
+    release: '1.0.0',
+    change: "privileged containers see the host's cgroups",
+    fix: 'start programs that manage cgroups, such as systemd, with: unshare --cgroup',
+    affected: find.privileged,
+  },
+  'no-swap': {
+    release: '1.0.0',
+    change: 'containers without a memory limit do not swap',
+    fix: 'on nodes with swap, check that the pods fit in memory',
+    affected: find.withoutMemoryLimit,
+  },
+  'rotated-logs': {
+    release: '1.0.0',
+    change: 'a container keeps three more rotated logs, which count as ephemeral storage',
+    fix: 'raise ephemeral-storage limits by 30Mi',
+    affected: find.withStorageLimit,
+  },
+  'image-backups': {
+    release: '1.0.0',
+    change: 'imported images are uploaded to the backup target',
+    fix: 'allow for their size, or set backup.skipImages: true',
+    affected: find.backupTargets,
+  },
+  'privileged-inputs': {
+    release: '1.0.0',
+    change: 'rights in a namespace do not suffice to change the inputs of Helm, GitOps and CNI plugins',
+    fix: 'grant their writers the verb escalate on helmcharts, clustersettings or network-attachment-definitions',
+    affected: find.privilegedInputs,
+    isEnforced: true,
+  },
+  'compose-permissions': {
+    release: '1.0.0',
+    change: "only cluster-admin may create Compose services with devices, unsafe sysctls or other users' host files",
+    fix: 'grant those who deploy them the verb use on composepermissions.kontiki.io',
+    affected: find.usingComposePermissions,
+    isEnforced: true,
+  },
+  'compose-bind-mounts': {
+    release: '1.0.0',
+    change: 'a Compose service with a writable bind mount stays on the node that has its data',
+    fix: 'if all nodes share that directory, give the service the label kontiki.io/bind-mounts: shared',
+    affected: find.withBindMounts,
+    isEnforced: true,
+  },
+  'csi-secret-namespace': {
+    release: '1.0.0',
+    change: "a StorageClass that takes a Secret's namespace from a PVC's name or annotations provisions no volume",
+    fix: "use the PVC's namespace, or a fixed one",
+    affected: find.choosingSecretNamespace,
+    isEnforced: true,
+  },
+} satisfies Record<string, ChangedDefault>;
+
+export type DefaultName = keyof typeof changedDefaults;
+/** The defaults whose old behavior a cluster keeps. As an option, unset means none. */
+export type PendingDefaults = readonly DefaultName[];
+
+export const defaultNames = Object.keys(changedDefaults) as DefaultName[];
+
+export const pendingBeside = (adopted: readonly string[]): DefaultName[] =>
+  defaultNames.filter((name) => !adopted.includes(name));
+
+/** The defaults that a new cluster of this version has. */
+export const defaultsOf = (version: string): DefaultName[] =>
+  defaultNames.filter((name) => isAtLeast(version, changedDefaults[name].release));
+
+export const isEnforced = (name: DefaultName): boolean => 'isEnforced' in changedDefaults[name];

@@ -1,0 +1,124 @@
+/** Observes in a running cluster, with new pods, which of the changed defaults apply. */
+import { existsSync, mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import * as assert from 'uvu/assert';
+import { callDaemon } from '../../../src/cli/client/control-client.ts';
+import { pathsOf } from '../../../src/config/paths.ts';
+import { succeeds } from '../../../src/lib/async/promises.ts';
+import { type DefaultName, defaultNames } from '../../../src/machinery/defaults/table.ts';
+import { controlPlaneLabel } from '../../../src/machinery/node-role.ts';
+import { bindRecordName } from '../../../src/machinery/pods/bind-mounts.ts';
+import { pods } from '../../../src/machinery/resources.ts';
+import type { Container, Pod } from '../../../src/machinery/types.ts';
+import type { Lab } from '../../support/lab.ts';
+import { apply, outerNodePort, privateRegistry } from './behavior-setup.ts';
+
+const inNamespace = { namespace: 'default' };
+const asEditor = ['--as=editor', '--dry-run=server'];
+const composeLabels = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compose-service': 'web' };
+let podCount = 0;
+
+interface Target {
+  lab: Lab;
+  nodeName: string;
+}
+
+/** Each resolves with whether the new behavior applies. */
+const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | 'needs a CSI driver'> = {
+  'service-firewall': async ({ lab }) =>
+    !(await succeeds(lab.on('2', 'timeout', '5', 'busybox', 'wget', '-Y', 'off', '-qO', '/dev/null', outerNodePort))),
+
+  'control-plane-label': async ({ lab }) => (await lab.ok(['get', 'nodes', '-l', controlPlaneLabel, '-o', 'name'])) !== '',
+
+  'registry-mirrors': (target) => fails(target, 'true', { image: `${privateRegistry}/web:${podCount}` }),
+
+  // Without the proxy, the request reaches the webhook's closed port.
+  'http-proxy': async ({ lab }) => {
+    const { stderr } = await lab.kubectl(['create', 'quota', 'trial', '--hard=pods=99', '--dry-run=server']);
+    assert.match(stderr, /\b403\b|ECONNREFUSED|connection refused/);
+    return /\b403\b/.test(stderr);
+  },
+
+  'seccomp-profile': (target) => fails(target, 'busybox unshare -U true'),
+
+  'dropped-capabilities': (target) =>
+    fails(target, 'busybox chown 1 /etc/passwd', { securityContext: { capabilities: { add: ['CHOWN'], drop: ['CHOWN'] } } }),
+
+  'mount-flags': (target) => fails(target, 'busybox cp /bin/busybox /dev/shm && /dev/shm/busybox true'),
+
+  'host-cgroups': (target) =>
+    fails(target, '! busybox grep -q kontiki /proc/self/cgroup', { securityContext: { privileged: true } }),
+
+  'no-swap': (target) => fails(target, 'cd /sys/fs/cgroup; ! busybox grep -qsx 0 memory.swap.max memory/memory.swappiness'),
+
+  'rotated-logs': async ({ lab, nodeName }) => {
+    const { kubeletconfig } = JSON.parse(await lab.ok(['get', '--raw', `/api/v1/nodes/${nodeName}/proxy/configz`]));
+    return kubeletconfig.containerLogMaxFiles > 2;
+  },
+
+  'image-backups': async ({ lab }) => {
+    const to = mkdtempSync(join(lab.dir, 'backups-'));
+    const socket = pathsOf(lab.state.peers[(await lab.leader()) - 1]!.dataDir).controlSocket;
+    const patch = JSON.stringify({ spec: { backup: { to, onRootDisk: true } } });
+    await lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', patch]);
+    await lab.eventually('a backup', () => callDaemon(socket, 'POST /backup', undefined, 0));
+    return existsSync(join(to, 'images'));
+  },
+
+  'privileged-inputs': async ({ lab }) => !(await succeeds(lab.ok(['create', 'secret', 'generic', 'values', ...asEditor]))),
+
+  'compose-permissions': async ({ lab }) => {
+    const pod = podOf({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1024' }] } }, composeLabels);
+    return !(await succeeds(apply(lab, pod, ...asEditor)));
+  },
+
+  'compose-bind-mounts': async ({ lab, nodeName }) => {
+    const path = '/srv/shop';
+    const volumes = [{ name: 'data', hostPath: { path, type: 'Directory' as const } }];
+    const pod = podOf({ volumeMounts: [{ name: 'data', mountPath: '/data' }] }, { volumes }, composeLabels);
+    await apply(lab, {
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      metadata: { name: bindRecordName(pod) },
+      data: { web: `${nodeName}\n${path}` },
+    });
+    return (await apply(lab, pod, '--dry-run=server', '-o', 'jsonpath={.spec.affinity}')).includes(nodeName);
+  },
+
+  'csi-secret-namespace': 'needs a CSI driver',
+};
+
+/** Waits until exactly the defaults `applied` show their new behavior. */
+export async function expectBehaviors(target: Target, applied: readonly DefaultName[]): Promise<void> {
+  for (const name of defaultNames) {
+    const isNew = cases[name];
+    if (typeof isNew === 'string') continue;
+
+    const wanted = applied.includes(name);
+    const what = `the ${wanted ? 'new' : 'old'} behavior of ${name}`;
+    await target.lab.eventually(what, async () => (await isNew(target)) === wanted || undefined, 90_000);
+  }
+}
+
+function podOf(container: Partial<Container>, spec: Partial<Pod['spec']>, labels = {}): Pod {
+  const containers = [{ name: 'web', image: 'busybox:1', ...container }];
+  const metadata = { name: `case-${podCount++}`, labels };
+  return { apiVersion: 'v1', kind: 'Pod', metadata, spec: { restartPolicy: 'Never', containers, ...spec } };
+}
+
+/** Whether a new pod fails to pull its image or to run the script. */
+function fails({ lab, nodeName }: Target, script: string, container: Partial<Container> = {}): Promise<boolean> {
+  const pod = podOf({ command: ['sh', '-c', script], ...container }, { nodeName });
+  const { name } = pod.metadata;
+
+  return lab.ask(async (client) => {
+    await client.create(pods, pod, inNamespace);
+    const hasFailed = await lab.eventually(`the end of ${name}`, async () => {
+      const { terminated, waiting } = (await client.get(pods, name, inNamespace)).status?.containerStatuses?.[0]?.state ?? {};
+      if (waiting?.reason?.includes('ImagePull')) return true;
+      return terminated && terminated.exitCode !== 0;
+    });
+    await client.delete(pods, name, inNamespace);
+    return hasFailed;
+  });
+}

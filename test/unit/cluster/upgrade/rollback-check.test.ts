@@ -1,0 +1,85 @@
+/** `upgrade rollback` asks the nodes first. */
+
+import * as assert from 'uvu/assert';
+import { catalogPrefix } from '../../../../src/api/imported-images/catalog-store.ts';
+import { upgradeHandlers, upgradeReport } from '../../../../src/cluster/upgrade/calls.ts';
+import { upgradeRecord } from '../../../../src/cluster/upgrade/record.ts';
+import { errorMessage } from '../../../../src/lib/errors.ts';
+import { systemRandom } from '../../../../src/lib/random.ts';
+import { type Clock, systemClock } from '../../../../src/lib/time/clock.ts';
+import { backupVerified } from '../../../../src/machinery/volumes/backups.ts';
+import { memberRecords, type ProgramFacts } from '../../../../src/records/cluster-records.ts';
+import { suite } from '../../../support/uvu.ts';
+import { storeOfOne } from '../state/single-node-store.ts';
+
+const test = suite('rollback check');
+const { signal } = new AbortController();
+
+/** One upgraded node. It gives `answer` while the check waits, and each wait takes ten seconds. */
+async function cluster(answer: { version: string; problem?: string } | 'silent' | 'dead') {
+  const { store, put } = await storeOfOne();
+  const report = (facts: Partial<ProgramFacts>) => {
+    const program: ProgramFacts = { owner: 'kontiki', architecture: 'amd64', build: 'new', ...facts };
+    return memberRecords.at('a').write(store, { id: 'a', nodeName: 'a', addresses: [], apiAddress: '', apiPort: 1, program });
+  };
+  const files = { amd64: { build: 'new', sha256: '', bytes: 1 } };
+  await upgradeRecord.write(store, { id: 'o', version: '2', files, holder: 'a', to: 'new', changed: ['a'], endedMs: 1 });
+  await report({});
+
+  let nowMs = 0;
+  const setTimer: Clock['setTimer'] = (_delayMs, callback) => {
+    nowMs += 10_000;
+    const check = upgradeRecord.get(store)?.rollbackCheck ?? '';
+    void report(typeof answer === 'string' ? {} : { rollback: { check, ...answer } }).then(callback);
+    return { cancel: () => undefined };
+  };
+  const clock = { ...systemClock, monotonicMs: () => nowMs, setTimer };
+  const isDead = () => answer === 'dead';
+  const handlers = upgradeHandlers({ ownId: 'a', store, files: {} as never, random: systemRandom, clock, isDead });
+
+  /** Resolves with the new direction, or the refusal. */
+  const rollBack = (force = false) =>
+    handlers['POST /upgrade/change']({ undo: true, force }, signal).then(({ upgrade }) => String(upgrade?.to), errorMessage);
+  return { store, put, report, rollBack };
+}
+
+test('a node that objects or stays silent stops it, unless it is forced', async () => {
+  for (const answer of [{ version: '1.0.0', problem: 'backup.keepYearly' }, 'silent'] as const) {
+    const { store, rollBack } = await cluster(answer);
+    const before = upgradeRecord.get(store);
+
+    assert.match(await rollBack(), answer === 'silent' ? 'node a' : answer.problem);
+    assert.equal(upgradeRecord.get(store), before);
+    assert.is(await rollBack(true), 'old');
+  }
+});
+
+test('a dead node does not stop it', async () => {
+  assert.is(await (await cluster('dead')).rollBack(), 'old');
+});
+
+test('stored formats stop it only if the previous version lacks them', async () => {
+  for (const [version, outcome] of [
+    ['0.2.0-20261230122248.g9fdb4c3e', /pv-1.*shop/s],
+    ['1.0.0', /^old$/],
+  ] as const) {
+    const { put, rollBack } = await cluster({ version });
+    const volume = { metadata: { name: 'pv-1', annotations: { [backupVerified]: '2027-01-01T00:00:00Z' } } };
+    await put('/registry/core/persistentvolumes/pv-1', Buffer.from(JSON.stringify(volume)));
+    await put(`${catalogPrefix}shop`, Buffer.from('{}'));
+
+    assert.match(await rollBack(), outcome);
+  }
+});
+
+test('a node that could not roll back is reported, and gets another turn', async () => {
+  const { store, report, rollBack } = await cluster({ version: '1.0.0' });
+  await rollBack();
+  await report({ failed: { order: 'o', what: 'stuck', detail: 'a key' } });
+  assert.equal(upgradeReport(store)?.failure, { node: 'a', what: 'stuck', detail: 'a key' });
+
+  assert.is(await rollBack(true), 'old');
+  assert.is.not(upgradeRecord.get(store)?.id, 'o');
+});
+
+test.run();

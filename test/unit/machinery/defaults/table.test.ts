@@ -1,0 +1,70 @@
+/** Each changed default finds its objects and no others. */
+
+import { readFileSync } from 'node:fs';
+import * as assert from 'uvu/assert';
+import { version } from '../../../../src/lib/version.ts';
+import type { Survey } from '../../../../src/machinery/defaults/survey.ts';
+import { changedDefaults, type DefaultName, defaultNames, defaultsOf } from '../../../../src/machinery/defaults/table.ts';
+import { suite } from '../../../support/uvu.ts';
+
+const test = suite('changed defaults');
+const metadata = { name: 'x' };
+const compose = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compose-service': 'web' };
+
+/** Without arguments, no change affects it. */
+function cronJob(container = {}, spec = {}, labels = {}) {
+  const containers = [{ resources: { limits: { memory: '1Gi' } }, ...container }];
+  const template = {
+    metadata: { labels },
+    spec: { securityContext: { seccompProfile: { type: 'Unconfined' } }, containers, ...spec },
+  };
+  return { kind: 'CronJob', metadata, spec: { jobTemplate: { spec: { template } } } };
+}
+
+const nodeSelectorTerms = [{ matchExpressions: [{ key: 'node-role.kubernetes.io/control-plane', operator: 'DoesNotExist' }] }];
+const volumes = [{ name: 'data', hostPath: { path: '/srv/shop', type: 'Directory' } }];
+// biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of StorageClass parameters
+const parameters = { 'csi.storage.k8s.io/provisioner-secret-namespace': '${pvc.name}' };
+
+type Example = { kind: string; [field: string]: unknown };
+const examples: Record<Exclude<DefaultName, 'registry-mirrors'>, Example> = {
+  'service-firewall': { kind: 'Service', metadata, spec: { type: 'NodePort' } },
+  'control-plane-label': cronJob(
+    {},
+    { affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } } },
+  ),
+  'http-proxy': { kind: 'MutatingWebhookConfiguration', metadata, webhooks: [{ clientConfig: { url: 'https://hook.test' } }] },
+  'seccomp-profile': cronJob({}, { securityContext: {} }),
+  'dropped-capabilities': cronJob({ securityContext: { capabilities: { add: ['CAP_CHOWN'], drop: ['chown'] } } }),
+  'mount-flags': cronJob({}, { volumes }),
+  'host-cgroups': cronJob({ securityContext: { privileged: true } }),
+  'no-swap': cronJob({ resources: {} }),
+  'rotated-logs': cronJob({ resources: { limits: { 'ephemeral-storage': '30Mi' } } }),
+  'image-backups': { kind: 'ClusterSettings', metadata, spec: { backup: { to: '/mnt/nas' } } },
+  'privileged-inputs': { kind: 'NetworkAttachmentDefinition', metadata },
+  'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
+  'compose-bind-mounts': cronJob({ volumeMounts: [{ name: 'data' }] }, { volumes }, compose),
+  'csi-secret-namespace': { kind: 'StorageClass', metadata, parameters },
+};
+
+const unaffected = [
+  { ...cronJob(), metadata: { name: 'other' } },
+  { kind: 'Pod', metadata: { name: 'other', ownerReferences: [{ kind: 'Job' }] }, spec: { containers: [{}] } },
+  ...['Node', 'Node', 'Service', 'StorageClass', 'ClusterSettings'].map((kind) => ({ kind, metadata: { name: 'other' } })),
+];
+
+for (const [name, example] of Object.entries(examples)) {
+  test(name, async () => {
+    const list: Survey['list'] = async ({ kind }) => [example, ...unaffected].filter((one) => one.kind === kind) as never;
+    const found = await changedDefaults[name as DefaultName].affected({ list, unmirroredRegistries: () => [] });
+    assert.equal(found, [`${example.kind} x`]);
+  });
+}
+
+test('each is documented, and belongs to this release or an earlier one', () => {
+  const page = readFileSync('docs/user/changed-defaults.md', 'utf8');
+  for (const name of defaultNames) assert.match(page, `| \`${name}\` |`);
+  assert.equal(defaultsOf(version), defaultNames);
+});
+
+test.run();
