@@ -1,5 +1,5 @@
 /** Follower replicas respect the disk's reserve, and files release their space. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -10,11 +10,17 @@ import { linuxReplicaDisk } from '../../../../src/storage/replication/linux/repl
 import { test } from '../../../support/uvu.ts';
 
 const mebibyte = 1 << 20;
+/** It has no FIEMAP. */
+const tmpfsType = 0x0102_1994;
 let dir: string;
 let copy: FileReplica;
 test.before.each(async () => {
   dir = mkdtempSync(join(tmpdir(), 'kontiki-copy-'));
-  copy = (await FileReplica.open(linuxReplicaDisk, dir, 'db.ext4', { term: 0, line: 1, common: 1 })) as FileReplica;
+  copy = (await FileReplica.open(linuxReplicaDisk, join(dir, 'copies'), 'db.ext4', {
+    term: 0,
+    line: 1,
+    common: 1,
+  })) as FileReplica;
   await copy.resize(32 * mebibyte);
 });
 test.after.each(async () => {
@@ -43,6 +49,30 @@ test("a follower replica is dropped when it would use the disk's reserve, but no
   assert.is(full, 0);
   assert.is(await codeOf(guest.write(data.length, data)), 'ENOSPC');
   assert.is(full, 1);
+});
+
+test('a follower frees preallocated space, but no data, even if that is still in the page cache', async () => {
+  const guest = new FollowerReplica(copy, { keepFree: 0, isUnfit() {} });
+  const data = Buffer.alloc(4_096, 1);
+  await copy.allocate(0, 16 * mebibyte);
+  await guest.write(5 * mebibyte, data);
+  assert.equal(await guest.extents(0, copy.size), [{ from: 5 * mebibyte, to: 6 * mebibyte }]);
+  assert.equal(await guest.extents(mebibyte, 4 * mebibyte), []);
+
+  await guest.releaseUnwritten();
+  assert.equal(await guest.read(5 * mebibyte, data.length), data);
+  if (statfsSync(dir).type !== tmpfsType) assert.ok((await copy.facts()).taken < mebibyte);
+});
+
+test('each content of a range that is kept gets a file of its own', async () => {
+  for (const text of ['one', 'two', 'two']) {
+    await copy.write(mebibyte, Buffer.from(text));
+    await copy.keep(mebibyte, text.length);
+  }
+
+  const kept = join(dir, 'volume-differences', 'db.ext4');
+  const found = readdirSync(kept).map((name) => `${name.split('-')[0]} ${readFileSync(join(kept, name))}`);
+  assert.equal(found.sort(), ['1048576 one', '1048576 two']);
 });
 
 test.run();

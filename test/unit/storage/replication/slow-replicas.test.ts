@@ -1,0 +1,116 @@
+/** Disks and links that are slow, hung or gone. All times are virtual. */
+import * as assert from 'uvu/assert';
+import { delay } from '../../../../src/lib/time/clock.ts';
+import { test } from '../../../support/uvu.ts';
+import { mebibyte, mirroredVolume, SizedVolume, World } from './sized-volumes.ts';
+
+test('a bulk writer pauses for less than 5 s when its follower vanishes', async () => {
+  const { world, volume } = await mirroredVolume();
+  world.vanished.add('b');
+  assert.ok((await volume.save(0, 50, 1)) < 5);
+  assert.equal(volume.record.current, ['a']);
+});
+
+for (const part of ['a', 'b', 'link'] as const) {
+  test(`a long copy only takes longer when ${part === 'link' ? 'the link' : `the disk of ${part}`} suddenly slows down`, async () => {
+    const { world, volume, a, b } = await mirroredVolume();
+    await volume.save(0, 100, 1);
+    const changes = volume.changes.length;
+
+    ({ a, b, link: world.link })[part].bytesPerSecond = mebibyte;
+    const hasLease = delay(world.clock, 60_000).then(() => volume.leaseUntilMs > world.clock.monotonicMs());
+    const seconds = await volume.save(100, 100, 2);
+
+    assert.ok(seconds > 99 && seconds < 110, `${seconds} s`);
+    assert.equal([volume.changes.slice(changes), world.connections, await hasLease], [[], 1, true]);
+    assert.equal(b.content, a.content);
+  });
+}
+
+test('a follower whose disk hangs is removed, although it sends heartbeats', async () => {
+  for (const mebibytes of [1 / 4, 50]) {
+    const { volume, b } = await mirroredVolume();
+    b.sync = () => new Promise(() => undefined);
+    assert.ok((await volume.save(0, mebibytes, 1)) < 16);
+    assert.equal(volume.record.current, ['a']);
+  }
+});
+
+test('a failed background sync counts like a failed flush, on either node', async () => {
+  for (const node of ['a', 'b'] as const) {
+    const { world, volume } = await mirroredVolume();
+    const disk = volume.disks[node];
+    const { sync } = disk;
+    disk.sync = async () => {
+      disk.sync = sync;
+      disk.blocks.clear();
+      throw Object.assign(new Error('writes were lost'), { code: 'EIO' });
+    };
+
+    const [saved] = await Promise.allSettled([volume.save(0, 4, 1)]);
+    await world.wait(10);
+    if (node === 'a') assert.equal([saved.status, volume.record.current], ['rejected', ['b']]);
+    else assert.equal(disk.content, volume.disks.a.content);
+  }
+});
+
+/** Volumes with one replica each and this much data, behind a link of 40 Mbit/s. */
+async function onSlowLink(...mebibytes: number[]) {
+  const world = new World();
+  const volumes = mebibytes.map(() => new SizedVolume(world));
+  for (const [index, volume] of volumes.entries()) {
+    await volume.begin('a');
+    await volume.save(0, mebibytes[index]!, 1);
+  }
+  world.link.bytesPerSecond = 5e6;
+  return { world, volumes };
+}
+
+const isOnB = ({ record }: SizedVolume) => record.current.includes('b');
+
+test('ten resyncs take as long as the link needs, and keep their connections', async () => {
+  const { world, volumes } = await onSlowLink(...Array(10).fill(12));
+  for (const volume of volumes) volume.place('b');
+
+  const seconds = await world.until(() => volumes.every(isOnB));
+  assert.ok(seconds < (1.15 * 120 * mebibyte) / 5e6, `${seconds} s`);
+  assert.is(world.connections, 10);
+});
+
+test('volumes with one replica come first, the smallest among them, and the time left includes the wait', async () => {
+  const { world, volumes } = await onSlowLink(20, 60, 40);
+  await volumes[0]!.join('c');
+  for (const volume of volumes) volume.place('b');
+
+  await world.wait(7);
+  const { secondsLeft } = volumes[0]!.writer.resyncs.get('b')!;
+  let seconds = 0;
+  for (const [done, index] of [2, 1, 0].entries()) {
+    seconds += await world.until(() => isOnB(volumes[index]!));
+    assert.is(volumes.filter(isOnB).length, done + 1);
+  }
+  assert.ok(Math.abs(secondsLeft! / seconds - 1) < 0.5, `${secondsLeft} s for ${seconds} s`);
+});
+
+test('a resync leaves a busy volume more than half of its commits, and still finishes', async () => {
+  const { world, volumes } = await onSlowLink(0, 30);
+  const [database, other] = volumes as [SizedVolume, SizedVolume];
+  await database.join('b');
+  const usualSeconds = await database.save(0, 1 / 4, 1);
+
+  other.place('b');
+  const commits: number[] = [];
+  while (!isOnB(other) && commits.length < 2_000) commits.push(await database.save(0, 1 / 4, 1));
+  assert.ok(isOnB(other));
+  assert.ok(commits.reduce((sum, seconds) => sum + seconds) / commits.length < 2 * usualSeconds);
+  assert.is(world.connections, 2);
+});
+
+test('a follower that hangs does not delay the resync to another', async () => {
+  const { volumes } = await onSlowLink(5, 10);
+  volumes[0]!.disks.b.write = () => new Promise(() => undefined);
+  volumes[0]!.place('b');
+  assert.ok((await volumes[1]!.join('c')) < 5);
+});
+
+test.run();
