@@ -5,34 +5,12 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { clients, createDatabase, postgres, start } from './mirrored/postgres.ts';
 import { compare, type Figures, parseOptions, startCpuMeter } from './mirrored/rounds.ts';
 import { run, type Volume, Volumes } from './mirrored/volumes.ts';
 
-const programs = '/usr/lib/postgresql/15/bin';
-const nobody = 65_534;
-const clients = 8;
 const warmUpSeconds = 3;
 const { rounds, seconds, before } = parseOptions(10);
-
-/** Runs one of PostgreSQL's programs on the database of this volume. */
-async function postgres({ mountPoint }: Volume, program: string, ...args: string[]): Promise<string> {
-  const env = { PGDATA: join(mountPoint, 'db'), PGHOST: mountPoint, PGDATABASE: 'postgres' };
-  return (await run(join(programs, program), args, { env, cwd: mountPoint, uid: nobody, gid: nobody })).stdout;
-}
-
-async function start(volume: Volume, servers: AsyncDisposableStack): Promise<void> {
-  await run('sync', ['--file-system', volume.mountPoint]);
-  await postgres(volume, 'pg_ctl', 'start', '--log=log', `--options=-c listen_addresses= -k "$PGHOST"`);
-  servers.defer(async () => void (await postgres(volume, 'pg_ctl', 'stop', '--mode=immediate')));
-}
-
-async function createDatabase(volume: Volume, servers: AsyncDisposableStack): Promise<void> {
-  await postgres(volume, 'initdb', '--auth=peer', '--no-locale', '--no-sync');
-  await start(volume, servers);
-  // With fewer branches than clients, they would mostly wait for each other's row locks.
-  await postgres(volume, 'pgbench', '--initialize', `--scale=${clients}`);
-  await postgres(volume, 'psql', '-c', 'checkpoint');
-}
 
 /** From then on, no commit returns before the standby has flushed it. */
 async function addStandby(primary: Volume, standby: Volume, servers: AsyncDisposableStack): Promise<void> {
