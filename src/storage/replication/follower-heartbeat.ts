@@ -1,10 +1,13 @@
 /** Tells the writer that its follower is receiving or working, and whether its disk still completes requests. */
+
 import type { Clock, Timer } from '../../lib/time/clock.ts';
+import { type DiskProgress, StallMeter } from './disk-progress.ts';
 import type { FromReplica } from './messages.ts';
 
 export interface FollowerHeartbeatOptions {
   send(message: FromReplica): void;
   unsyncedBytes(): number;
+  disk: DiskProgress;
   clock: Clock;
 }
 
@@ -15,14 +18,15 @@ const slowDiskBytesPerMs = 1 << 10;
 
 export class FollowerHeartbeat {
   readonly #options: FollowerHeartbeatOptions;
-  /** Ages are counted in heartbeats, so that a process that was paused does not blame its disk. */
-  readonly #requests = new Map<Promise<unknown>, { ageMs: number; backlogBytes: number }>();
+  readonly #stall: StallMeter;
+  readonly #requests = new Map<Promise<unknown>, { sinceMs: number; backlogBytes: number }>();
   #hasReceived = false;
   #isStopped = false;
   #timer: Timer | undefined;
 
   constructor(options: FollowerHeartbeatOptions) {
     this.#options = options;
+    this.#stall = new StallMeter(options.disk);
   }
 
   /** Call when data has arrived that gets no reply. On a slow link, the next request may be far behind it. */
@@ -33,7 +37,7 @@ export class FollowerHeartbeat {
 
   track<T>(request: Promise<T>): Promise<T> {
     if (this.#requests.has(request)) return request;
-    this.#requests.set(request, { ageMs: 0, backlogBytes: 0 });
+    this.#requests.set(request, { sinceMs: this.#stall.nowMs, backlogBytes: 0 });
     this.#schedule();
     return request.finally(() => this.#requests.delete(request));
   }
@@ -54,11 +58,11 @@ export class FollowerHeartbeat {
     this.#timer = undefined;
     if (this.#requests.size === 0 && !this.#hasReceived) return;
 
+    this.#stall.tick(intervalMs);
     let isHung = false;
     for (const request of this.#requests.values()) {
-      request.ageMs += intervalMs;
       request.backlogBytes = Math.max(request.backlogBytes, unsyncedBytes());
-      isHung ||= request.ageMs > followerTimeoutMs + request.backlogBytes / slowDiskBytesPerMs;
+      isHung ||= this.#stall.stalledMs(request.sinceMs) > followerTimeoutMs + request.backlogBytes / slowDiskBytesPerMs;
     }
 
     this.#hasReceived = false;

@@ -1,10 +1,12 @@
 /** Applies the messages of one accepted connection to this node's replica, in order. */
+
 import { assert } from '../../lib/assert.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { ApplicationLoad } from './application-load.ts';
 import { digestOf } from './comparison.ts';
 import { ConcurrentWrites } from './concurrent-writes.ts';
+import type { DiskProgress } from './disk-progress.ts';
 import { FollowerHeartbeat } from './follower-heartbeat.ts';
 import { checkpointOf, type History } from './history.ts';
 import type { Channel, FromReplica, LeaseRequest, ToReplica } from './messages.ts';
@@ -22,6 +24,7 @@ export interface FollowerSessionOptions {
   /** Called when the writer has found both replicas equal. No write is in flight until it resolves. */
   onEqual(): Promise<void>;
   load: ApplicationLoad;
+  disk: DiskProgress;
   clock: Clock;
 }
 
@@ -37,13 +40,14 @@ export class FollowerSession {
   #hasFailed = false;
 
   constructor(options: FollowerSessionOptions) {
-    const { replica, channel, clock } = options;
+    const { replica, channel, disk, clock } = options;
     this.#options = options;
-    this.#writeback = new Writeback(() => this.#sync(), clock);
+    this.#writeback = new Writeback(() => this.#sync(), disk, clock);
     this.#writes = new ConcurrentWrites(replica, this.#writeback, (error) => this.fail(error));
     this.heartbeat = new FollowerHeartbeat({
       send: (message) => channel.send(message),
       unsyncedBytes: () => this.#writeback.unsyncedBytes,
+      disk,
       clock,
     });
     channel.onPartial = () => this.heartbeat.noteReceived();

@@ -1,8 +1,10 @@
 /** Lets other nodes write to this node's replica. Accepts one writer at a time, and none from a stale term. */
+
 import { assert, BrokenInvariant } from '../../lib/assert.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { ApplicationLoad } from './application-load.ts';
+import { DiskProgress } from './disk-progress.ts';
 import { FollowerSession, failure, type WriterChannel } from './follower-session.ts';
 import { covers, isUsable } from './history.ts';
 import { protocolRevision, type ToReplica } from './messages.ts';
@@ -23,6 +25,7 @@ export class Follower {
   readonly #clock: Clock;
   readonly #hasQuorum: () => Promise<boolean>;
   readonly #load: ApplicationLoad;
+  readonly #disk: DiskProgress;
   readonly #serial = new KeyedMutex();
   readonly #lease: GrantedLease;
   #channel: WriterChannel | undefined;
@@ -30,7 +33,14 @@ export class Follower {
   #mayHaveUnwrittenSpace = true;
 
   /** `hasQuorum` resolves quickly, with false if that is unknown. */
-  constructor(replica: VolumeReplica, clock: Clock, hasQuorum = async () => false, load = new ApplicationLoad(clock)) {
+  constructor(
+    replica: VolumeReplica,
+    clock: Clock,
+    hasQuorum = async () => false,
+    load = new ApplicationLoad(clock),
+    disk = new DiskProgress(),
+  ) {
+    this.#disk = disk;
     this.#load = load;
     this.#hasQuorum = hasQuorum;
     this.#replica = replica;
@@ -90,6 +100,7 @@ export class Follower {
       hasQuorum: this.#hasQuorum,
       onEqual: () => this.#releaseUnwritten(),
       load: this.#load,
+      disk: this.#disk,
       clock: this.#clock,
     });
 

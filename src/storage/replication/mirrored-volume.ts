@@ -20,7 +20,8 @@ import type { MountedFile, MountPoint, ServedFile } from './served-file.ts';
 import type { StoredReplica } from './volume-replica.ts';
 import { Writer, type WriterOptions } from './writer.ts';
 
-export interface MirroredVolumeOptions extends Pick<WriterOptions, 'hasQuorum' | 'onLease' | 'bootClock' | 'resyncs'> {
+export interface MirroredVolumeOptions
+  extends Pick<WriterOptions, 'hasQuorum' | 'onLease' | 'bootClock' | 'resyncs' | 'diskProgress'> {
   nodeName: string;
   file: string;
   replica: StoredReplica;
@@ -60,6 +61,7 @@ export class MirroredVolume {
       clock,
       () => options.hasQuorum(timeoutSignal(clock, agentTimeoutMs)),
       options.resyncs.load,
+      options.diskProgress,
     );
   }
 

@@ -15,6 +15,7 @@ import { ApplicationLoad, type DeviceBusyMs } from './application-load.ts';
 import { changeCallCodec, endpointCallCodec } from './codecs.ts';
 import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import type { Purpose } from './connection-keys.ts';
+import { DiskProgress } from './disk-progress.ts';
 import { FileReplica } from './file-replica.ts';
 import type { ReplicaState } from './history.ts';
 import { LeaseFeed } from './lease-feed.ts';
@@ -67,6 +68,7 @@ export class ReplicaServer implements ProcessCalls {
   readonly #running = new AbortController();
   readonly #logger: Logger;
   readonly #resyncs: ResyncQueue;
+  readonly #diskProgress = new DiskProgress();
   readonly leases = new LeaseFeed();
   /** The replication port. */
   port = 0;
@@ -214,6 +216,7 @@ export class ReplicaServer implements ProcessCalls {
         mountPoint: mountPoint(join(volumes, file), this.#logger.child({ file })),
         random,
         resyncs: this.#resyncs,
+        diskProgress: this.#diskProgress,
         keepFree,
         clock,
         bootClock,

@@ -2,8 +2,10 @@
  * Bounds a replica's unsynced bytes, so that a slow disk slows its writer. The page cache alone would take gigabytes, and the
  * next sync could not be told from a hung disk.
  */
+
 import type { Clock } from '../../lib/time/clock.ts';
 import { AdaptiveLimit } from './adaptive-limit.ts';
+import type { DiskProgress } from './disk-progress.ts';
 
 /** A sync begins after one batch of writes. At two unsynced batches, writes wait. */
 const batchBytes = { min: 512 << 10, max: 8 << 20 };
@@ -15,6 +17,7 @@ const idleMs = 10_000;
 
 export class Writeback {
   readonly #sync: () => Promise<void>;
+  readonly #disk: DiskProgress;
   readonly #clock: Clock;
   readonly #batch = new AdaptiveLimit(batchBytes);
   /** The syncs in flight. They never reject. */
@@ -24,7 +27,8 @@ export class Writeback {
   #syncedMs = 0;
 
   /** `sync` must report its own failure: the kernel reports lost writes only once, and maybe to a sync that nobody awaits. */
-  constructor(sync: () => Promise<void>, clock: Clock) {
+  constructor(sync: () => Promise<void>, disk: DiskProgress, clock: Clock) {
+    this.#disk = disk;
     this.#sync = sync;
     this.#clock = clock;
   }
@@ -57,6 +61,7 @@ export class Writeback {
       this.#syncedBytes = Math.max(this.#syncedBytes, upTo);
       this.#syncedMs = this.#clock.monotonicMs();
       this.#batch.observe({ bytes, ms: this.#syncedMs - sinceMs, targetMs: syncTargetMs });
+      this.#disk.noteSync(this.#syncedMs - sinceMs);
       this.#syncIfDue();
     };
     const finished = synced.then(finish, finish);

@@ -2,6 +2,7 @@
 
 import { errorCode } from '../../lib/errors.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
+import { type DiskProgress, StallMeter } from './disk-progress.ts';
 import type { ReplicaState } from './history.ts';
 import type { Regions } from './regions.ts';
 import type { Extent, SourceReplica } from './volume-replica.ts';
@@ -18,6 +19,7 @@ export interface DiskWatch {
   onFailure(error: unknown): void;
   /** Called each second while a request is overdue. */
   onHang(): void;
+  disk: DiskProgress;
   clock: Clock;
 }
 
@@ -26,16 +28,16 @@ export class WriterReplica implements SourceReplica {
   readonly #replica: SourceReplica;
   readonly #watch: DiskWatch;
   /** The requests in flight, oldest first. */
-  readonly #pending = new Set<{ sinceTick: number }>();
-  /** Counts ticks instead of reading the clock, so that a process that was paused does not blame its disk. */
-  #tick = 0;
+  readonly #pending = new Set<{ sinceMs: number }>();
+  readonly #stall: StallMeter;
   #timer: Timer | undefined;
 
   constructor(replica: SourceReplica, watch: DiskWatch) {
     this.#replica = replica;
     this.#watch = watch;
+    this.#stall = new StallMeter(watch.disk);
     // Any sync error means that writes were lost.
-    this.writeback = new Writeback(() => this.#try(replica.sync(), () => true), watch.clock);
+    this.writeback = new Writeback(() => this.#try(replica.sync(), () => true), watch.disk, watch.clock);
   }
 
   get size(): number {
@@ -46,10 +48,10 @@ export class WriterReplica implements SourceReplica {
     return this.#replica.regions;
   }
 
-  /** How long the oldest request has been in flight. */
+  /** How long the oldest request has waited without progress of the disk. */
   get busySeconds(): number {
     const [oldest] = this.#pending;
-    return oldest ? this.#tick - oldest.sinceTick : 0;
+    return oldest ? this.#stall.stalledMs(oldest.sinceMs) / 1_000 : 0;
   }
 
   /** See Regions. */
@@ -102,7 +104,7 @@ export class WriterReplica implements SourceReplica {
   }
 
   async #try<T>(work: Promise<T>, isFatal = isDiskError): Promise<T> {
-    const request = { sinceTick: this.#tick };
+    const request = { sinceMs: this.#stall.nowMs };
     this.#pending.add(request);
     this.#timer ??= this.#watch.clock.setTimer(1_000, () => this.#onTick());
     try {
@@ -116,7 +118,7 @@ export class WriterReplica implements SourceReplica {
   }
 
   #onTick(): void {
-    this.#tick++;
+    this.#stall.tick(1_000);
     this.#timer = this.#pending.size > 0 ? this.#watch.clock.setTimer(1_000, () => this.#onTick()) : undefined;
     if (this.busySeconds > diskTimeoutSeconds) this.#watch.onHang();
   }

@@ -14,6 +14,7 @@ import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
+import { DiskProgress } from './disk-progress.ts';
 import { Flushes } from './flushes.ts';
 import { branch, type History } from './history.ts';
 import { Marks } from './marks.ts';
@@ -44,6 +45,7 @@ export interface WriterOptions {
   connect(node: string, signal: AbortSignal): Promise<ReplicaChannel>;
   /** Shared by this node's writers. */
   resyncs: ResyncQueue;
+  diskProgress?: DiskProgress;
   /** The interval of new marks while there are writes. */
   markEveryMs?: number;
   /** Called with each new end of the replica lease, on `bootClock`. */
@@ -106,7 +108,12 @@ export class Writer {
     const { signal } = this.#stopping;
     // Each replica adds several listeners.
     setMaxListeners(0, signal);
-    this.#replica = new WriterReplica(replica, { onFailure: (error) => this.fail(error), onHang: () => this.#onHang(), clock });
+    this.#replica = new WriterReplica(replica, {
+      onFailure: (error) => this.fail(error),
+      onHang: () => this.#onHang(),
+      disk: options.diskProgress ?? new DiskProgress(),
+      clock,
+    });
     this.#checkpoints = new Checkpoints({
       history: branch(replica.regions.state, timeline, clock.wallMs()),
       store: (history) => this.#flushAll(history),

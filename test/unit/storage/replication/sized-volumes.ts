@@ -8,6 +8,7 @@ import {
   initialReplicaRecord,
   type ReplicaRecordChange,
 } from '../../../../src/machinery/volumes/replica-record.ts';
+import { DiskProgress } from '../../../../src/storage/replication/disk-progress.ts';
 import { Follower } from '../../../../src/storage/replication/follower.ts';
 import type { FromReplica, ToReplica } from '../../../../src/storage/replication/messages.ts';
 import { Regions } from '../../../../src/storage/replication/regions.ts';
@@ -109,6 +110,7 @@ export class World {
   /** From writers to followers. */
   readonly link = new Pipe(this.clock);
   readonly resyncs = new ResyncQueue(this.clock);
+  readonly diskProgress = { a: new DiskProgress(), b: new DiskProgress(), c: new DiskProgress() };
   /** These nodes neither answer nor reset their connections. */
   readonly vanished = new Set<string>();
   connections = 0;
@@ -151,7 +153,12 @@ export class SizedVolume {
     const { clock } = world;
     this.#world = world;
     this.disks = { a: new SizedDisk(clock, 1), b: new SizedDisk(clock, 0), c: new SizedDisk(clock, 0) };
-    this.#followers = Object.fromEntries(Object.entries(this.disks).map(([node, disk]) => [node, new Follower(disk, clock)]));
+    this.#followers = Object.fromEntries(
+      Object.entries(this.disks).map(([node, disk]) => [
+        node,
+        new Follower(disk, clock, undefined, undefined, world.diskProgress[node as Node]),
+      ]),
+    );
   }
 
   change(change: ReplicaRecordChange) {
@@ -176,6 +183,7 @@ export class SizedVolume {
       replica: this.disks[node],
       timeline: `t${record.term}`,
       resyncs: world.resyncs,
+      diskProgress: world.diskProgress[node],
       clock: world.clock,
       bootClock: world.clock,
       logger: silentLogger,
@@ -197,14 +205,16 @@ export class SizedVolume {
     return this.#world.until(() => this.record.current.includes(node));
   }
 
-  /** Writes as a file system does a large file, with one flush at the end. Returns the seconds. */
+  /** Runs `copy`, and returns the seconds. */
   save(atMebibyte: number, mebibytes: number, byte: number): Promise<number> {
+    return this.#world.run(this.copy(atMebibyte, mebibytes, byte));
+  }
+
+  /** Writes as a file system does a large file, with one flush at the end. */
+  async copy(atMebibyte: number, mebibytes: number, byte: number): Promise<void> {
     const data = Buffer.alloc(mebibyte / 4, byte);
-    const write = async () => {
-      for (let done = 0; done < mebibytes; done += 1 / 4) await this.writer.write((atMebibyte + done) * mebibyte, data);
-      await this.writer.flush();
-    };
-    return this.#world.run(write());
+    for (let done = 0; done < mebibytes; done += 1 / 4) await this.writer.write((atMebibyte + done) * mebibyte, data);
+    await this.writer.flush();
   }
 
   #connect(node: string) {

@@ -27,6 +27,24 @@ for (const part of ['a', 'b', 'link'] as const) {
   });
 }
 
+test('thirty volumes that share a slow disk all stay in sync', async () => {
+  for (const node of ['a', 'b'] as const) {
+    const world = new World();
+    const volumes = Array.from({ length: 30 }, () => new SizedVolume(world));
+    const shared = new SizedVolume(world).disks.a;
+    for (const volume of volumes) {
+      volume.disks[node].carry = (bytes) => shared.carry(bytes);
+      await volume.begin('a');
+      await volume.join('b');
+    }
+
+    shared.bytesPerSecond = mebibyte / 2;
+    await world.run(Promise.all(volumes.map((volume) => volume.copy(0, 2, 1))));
+    assert.is(world.connections, 30, node);
+    for (const { changes } of volumes) assert.is(changes.at(-1), 'join', node);
+  }
+});
+
 test('a follower whose disk hangs is removed, although it sends heartbeats', async () => {
   for (const mebibytes of [1 / 4, 50]) {
     const { volume, b } = await mirroredVolume();
