@@ -20,6 +20,11 @@ own:
     NodeLeaseLost: [Warning, "the node has lost its [fencing](../user/high-availability.md#fencing) lease"]
     NodeLeaseRegained: [Normal, the node has its lease again]
     PortOfPod: [Warning, "a pod's `hostPort` takes the traffic of a host process"]
+    ReplicationProcessOutdated:
+      [
+        Warning,
+        "pods still use the replication process of an [earlier release](../user/replicas.md#after-an-upgrade-from-100-or-earlier); drain the node once",
+      ]
     ReplicationSecretExposed: [Warning, an outdated replication process shows its secret to local users; drain the node once]
     RuntimeNotChanged: [Warning, the node keeps its previous container runtime until it is drained and restarted]
     VolumeTrashErased: [Warning, "low disk space has purged a volume from the [trash](../user/volume-trash.md)"]
@@ -49,6 +54,11 @@ own:
     NoPlaceForCopy: [Warning, no node can host a missing replica]
     RecordOutdated:
       [Warning, "a replica has [newer data than recorded](../user/replicas.md#after-a-restore), and the volume continues from it"]
+    ReplicaDifferencesKept:
+      [Warning, "a resync has [overwritten unexpected differences](../user/replicas.md#overwritten-differences), and kept a copy"]
+    ReplicaFileDeleted: [Warning, "the open file of a replica was [deleted](../user/replicas.md#a-deleted-replica-file)"]
+    ReplicaFileNotSaved: [Warning, "a replica's deleted file cannot be saved yet, as on a full disk; do not reboot the node"]
+    ReplicaFileSaved: [Warning, a replica's deleted file was saved with all of its data]
     ReplicaForPod: [Normal, a replica is built on a node where a pending pod fits]
     ReplicaOrphaned: [Warning, "a replica was kept as an [orphan](../user/replicas.md#orphans)"]
     ReplicaOutdated: [Warning, the disk of the only replica was rolled back; later writes are lost]

@@ -14,7 +14,7 @@ export interface VolumeSources {
   /** Unset: the node has no trash. */
   trash?: Pick<VolumeTrash, 'list'>;
   /** Unset: no volume is replicated. */
-  mirrors?: Pick<Mirrors, 'way' | 'stateOf'>;
+  mirrors?: Pick<Mirrors, 'way' | 'stateOf' | 'dataRegions'>;
 }
 
 interface Asked {
@@ -55,6 +55,11 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
   if (route === 'GET way' && sources.mirrors) {
     const { key, ...endpoint } = await sources.mirrors.way(name, Number(asked.names[2]));
     return sendJson({ ...endpoint, key: Buffer.from(key).toString('hex') });
+  }
+  if (route === 'GET replica' && sources.mirrors && query.has('dataFrom')) {
+    const from = query.get('dataFrom')!;
+    if (!/^\d{1,8}$/.test(from)) throw failure(400, 'BadRequest', 'dataFrom must be the number of a region');
+    return sendJson({ data: await sources.mirrors.dataRegions(name, Number(from), signal) });
   }
   if (route === 'GET replica' && sources.mirrors) return sendJson({ state: await sources.mirrors.stateOf(name) });
   await using file = await moves.open(name);

@@ -15,6 +15,9 @@ import {
   replicaRecordAnnotation,
   replicaRecordOf,
 } from '../../machinery/volumes/replica-record.ts';
+import { keptDifferences, keptDifferencesOf } from '../../machinery/volumes/replica-status.ts';
+
+const keptDifferencesLengthMax = 16 << 10;
 
 export const isMirrored = (volume: KubeObject | undefined): boolean =>
   volume?.metadata.annotations?.[replicaRecordAnnotation] !== undefined;
@@ -23,9 +26,10 @@ export const isMirrored = (volume: KubeObject | undefined): boolean =>
 export function refusalOf(node: string, before: PersistentVolume, after: PersistentVolume | undefined): string | undefined {
   const replicas = replicaRecordOf(before);
   if (!replicas) return 'cannot enable replication for a volume';
+  if (after && reportsKeptDifferences(node, before, after)) return undefined;
   const isResponsible = localVolumeOf(before)?.node === node;
   if (!isResponsible && !replicaNodesOf(replicas).includes(node)) return 'has no replica of this volume';
-  if (!isResponsible && !(after && sameJson(withoutReplicas(after), withoutReplicas(before)))) {
+  if (!isResponsible && !(after && sameJson(without(replicaRecordAnnotation, after), without(replicaRecordAnnotation, before)))) {
     return 'can only update the replica record, because another node is responsible for this volume';
   }
   const next = after && readable(after);
@@ -33,9 +37,22 @@ export function refusalOf(node: string, before: PersistentVolume, after: Persist
   return next && isOwnChange(node, replicas, next) ? undefined : 'can only make replica changes that concern itself';
 }
 
-/** What a status update can change, except the replica record. */
-function withoutReplicas({ metadata, status }: PersistentVolume) {
-  const { [replicaRecordAnnotation]: _, ...annotations } = metadata.annotations ?? {};
+/** Whether only the node's own entry changes. The files outlive its replica, so it may still withdraw the entry then. */
+function reportsKeptDifferences(node: string, before: PersistentVolume, after: PersistentVolume): boolean {
+  const { [node]: ownBefore, ...othersBefore } = keptDifferencesOf(before);
+  const { [node]: own, ...others } = keptDifferencesOf(after);
+  if (own === ownBefore || !sameJson(others, othersBefore)) return false;
+  if (own !== undefined && (typeof own !== 'string' || !replicaNodesOf(replicaRecordOf(before)!).includes(node))) return false;
+
+  // Annotations have a common size limit, and the record must still be able to grow.
+  const [lengthBefore = 0, length = 0] = [before, after].map(({ metadata }) => metadata.annotations?.[keptDifferences]?.length);
+  if (length > Math.max(lengthBefore, keptDifferencesLengthMax)) return false;
+  return sameJson(without(keptDifferences, after), without(keptDifferences, before));
+}
+
+/** What a status update can change, except one annotation. */
+function without(annotation: string, { metadata, status }: PersistentVolume) {
+  const { [annotation]: _, ...annotations } = metadata.annotations ?? {};
   const { labels = {}, finalizers = [], ownerReferences = [] } = metadata;
   return { annotations, labels, finalizers, ownerReferences, status: status ?? {} };
 }

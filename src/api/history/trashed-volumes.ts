@@ -17,13 +17,8 @@ import {
   localVolumeOf,
   onNode,
 } from '../../machinery/volumes/local.ts';
-import {
-  initialReplicaRecord,
-  isOnHold,
-  replicaRecordAnnotation,
-  replicaRecordOf,
-  replicaRecordText,
-} from '../../machinery/volumes/replica-record.ts';
+import { isOnHold, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { initialReplicaAnnotations } from '../../machinery/volumes/replica-status.ts';
 import { agentTrashPath, fromTrash } from '../../machinery/volumes/trash.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { storedObject } from '../objects/lookups.ts';
@@ -202,7 +197,7 @@ function restoredVolume(last: PersistentVolume, claim: PersistentVolumeClaim, no
     [originalUid]: identityOf(last),
     // An agent that was rolled back to a release without the trash would make an empty volume otherwise.
     [awaitsBackup]: 'true',
-    ...(record && { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, record.wanted)) }),
+    ...(record && initialReplicaAnnotations(node, record.wanted)),
   };
   const [had, wants] = [last.spec?.capacity?.storage ?? '0', claim.spec?.resources?.requests?.storage ?? '0'];
   const { namespace, name: claimName } = claim.metadata;

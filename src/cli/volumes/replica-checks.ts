@@ -8,6 +8,7 @@ import { formatBytes } from '../../machinery/quantity.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources.ts';
 import { isOnHold, type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import {
+  coversAllData,
   differingReplicas,
   lastScrub,
   type Scrub,
@@ -34,15 +35,26 @@ export async function verify(claim: string, options: VolumeOptions): Promise<voi
     const { name } = volume.metadata;
     const request = randomUUID();
     await api.client.patch(persistentVolumes, name, 'merge', { metadata: { annotations: { [scrubRequest]: request } } });
-    const { writer, differing, at } = await result(api, name, claim, isJson ? () => {} : say);
-    const others = Object.keys(differing).filter((node) => differing[node]! > 0);
+    const scrub = await result(api, name, claim, isJson ? () => {} : say);
+    const { writer, differing, at } = scrub;
+    const others = differingFromWriter(scrub);
     if (others.length > 0) process.exitCode = 1;
     if (isJson) return print({ claim: `${api.namespace}/${claim}`, comparedWith: writer, differing, verifiedAt: at });
     if (others.length === 0)
       return say(`the replicas of ${claim} on ${listed([writer, ...Object.keys(differing)])} are identical`);
     for (const node of others) say(`the replicas on ${writer} and ${node} differ within ${formatBytes(differing[node]!)}`);
-    say(`find out which disk is faulty, then run: kontiki volume resolve ${claim} --keep NODE -n ${api.namespace}`);
+    say(`find out which replica is intact, then run: kontiki volume resolve ${claim} --keep NODE -n ${api.namespace}`);
   });
+}
+
+/** Empty only if the replicas are identical. CliError when the scrub has found no difference, but has left out data. */
+export function differingFromWriter(scrub: Scrub): string[] {
+  const { writer, differing } = scrub;
+  const others = Object.keys(differing).filter((node) => differing[node]! > 0);
+  if (others.length > 0 || coversAllData(scrub)) return others;
+
+  const fix = `make sure that ${listed([writer, ...Object.keys(differing)])} are upgraded and Ready, and run this command again`;
+  throw commandFailed(`only a part of the data was compared, because ${writer} replicates with an earlier release: ${fix}`);
 }
 
 /** Waits for the scrub that was requested last, by this command or a later one. */

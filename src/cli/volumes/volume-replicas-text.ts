@@ -3,7 +3,7 @@ import { humanDuration } from '../../machinery/duration.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { progressOf } from '../../machinery/volumes/mirrored.ts';
 import { nextLineage, type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
-import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
+import { differingReplicas, secondsLeftOf } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
 
 /** A volume's replicas, as in `kontiki volume list -o json`. */
@@ -12,7 +12,7 @@ export interface ListedReplicas {
   /** Nodes with an in-sync replica. */
   current: string[];
   /** `incomplete`: some parts are older than others, so the replica is unusable. */
-  behind: { node: string; since: string; incomplete: boolean; progress?: number }[];
+  behind: { node: string; since: string; incomplete: boolean; progress?: number; secondsLeft?: number }[];
   /** Nodes whose replicas have diverged, were not compared since a restore, or were found to differ. */
   diverged?: string[];
   unverified?: string[];
@@ -24,8 +24,11 @@ export function listedReplicas(volume: PersistentVolume): ListedReplicas | undef
   if (!record) return undefined;
   const progress = progressOf(volume);
   const behind = Object.entries(record.behind).map(([node, { since, mixed = false }]) => {
-    const part = progress[node];
-    return { node, since, incomplete: mixed, ...(part === undefined ? {} : { progress: part }) };
+    const replica = { node, since, incomplete: mixed };
+    if (progress[node] === undefined) return replica;
+
+    const secondsLeft = secondsLeftOf(volume, node);
+    return { ...replica, progress: progress[node], ...(secondsLeft !== undefined && { secondsLeft }) };
   });
   const { wanted, current, conflict, unverified } = record;
   const differing = differingReplicas(volume);
@@ -39,7 +42,7 @@ export function listedReplicas(volume: PersistentVolume): ListedReplicas | undef
   };
 }
 
-/** `2/2 node-1, node-2`, or `1/2 node-1; node-2 62 %`. */
+/** `2/2 node-1, node-2`, or `1/2 node-1; node-2 62 %, 3m20s left`. */
 export function replicasCell(
   { wanted, current, behind, diverged, unverified, differing }: ListedReplicas,
   nowMs: number,
@@ -47,8 +50,9 @@ export function replicasCell(
   if (diverged) return `diverged: ${diverged.join(', ')}`;
   if (unverified) return `unverified: ${unverified.join(', ')}`;
   if (differing) return `differ: ${differing.join(', ')}`;
-  const late = behind.map(({ node, since, incomplete, progress }) => {
-    if (progress !== undefined) return `${node} ${Math.floor(progress * 100)} %`;
+  const late = behind.map(({ node, since, incomplete, progress, secondsLeft }) => {
+    const left = secondsLeft === undefined ? '' : `, ${humanDuration(secondsLeft * 1_000)} left`;
+    if (progress !== undefined) return `${node} ${Math.floor(progress * 100)} %${left}`;
     return incomplete ? `${node} incomplete` : `${node} out of sync for ${humanDuration(Math.max(0, nowMs - Date.parse(since)))}`;
   });
   return [`${current.length}/${wanted} ${current.join(', ')}`, ...late].join('; ');

@@ -2,6 +2,7 @@
 
 import { stdin, stdout } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
+import { version } from '../../lib/version.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { evictPod } from '../../machinery/pods/evictions.ts';
@@ -22,6 +23,7 @@ import {
   replicaRecordOf,
   replicaRecordText,
 } from '../../machinery/volumes/replica-record.ts';
+import { replicatedSince } from '../../machinery/volumes/replica-status.ts';
 import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
@@ -137,7 +139,12 @@ const changing = (claim: string) => commandFailed(`the replicas of ${claim} chan
 /** False on a conflict with a concurrent update. */
 async function write({ client }: Api, { metadata }: PersistentVolume, record: ReplicaRecord, more = {}): Promise<boolean> {
   const { name, uid, resourceVersion } = metadata;
-  const annotations = { [replicaRecordAnnotation]: replicaRecordText(record), ...more };
+  const isNew = metadata.annotations?.[replicaRecordAnnotation] === undefined;
+  const annotations = {
+    [replicaRecordAnnotation]: replicaRecordText(record),
+    ...(isNew && { [replicatedSince]: version }),
+    ...more,
+  };
   const patch = { metadata: { uid, resourceVersion, annotations } };
   return (await unless('Conflict', client.patch(persistentVolumes, name, 'merge', patch))) !== undefined;
 }

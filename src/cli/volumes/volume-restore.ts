@@ -20,12 +20,8 @@ import {
 import { lossOf } from '../../machinery/volumes/lost.ts';
 import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
 import { noMove } from '../../machinery/volumes/moving.ts';
-import {
-  initialReplicaRecord,
-  replicaRecordAnnotation,
-  replicaRecordOf,
-  replicaRecordText,
-} from '../../machinery/volumes/replica-record.ts';
+import { replicaRecordAnnotation, replicaRecordOf, replicaRecordText } from '../../machinery/volumes/replica-record.ts';
+import { initialReplicaAnnotations } from '../../machinery/volumes/replica-status.ts';
 import { restoreNodeOf, restoreOn } from '../../machinery/volumes/restoring.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
@@ -114,7 +110,7 @@ export async function createUnfilledVolume(client: Api['client'], volume: Unfill
     ...volume.annotations,
     [awaitsBackup]: 'true',
     [provisionedBy]: localProvisioner,
-    ...(wanted > 1 ? { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, wanted)) } : {}),
+    ...(wanted > 1 ? initialReplicaAnnotations(node, wanted) : {}),
   };
 
   await client.create<PersistentVolume>(persistentVolumes, {

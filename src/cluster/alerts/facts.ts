@@ -41,7 +41,13 @@ import {
 } from './rules.ts';
 import { slowDisks, slowNetwork } from './slow-network.ts';
 import { enforcedChanges, ignoredSettings } from './upgrade-rules.ts';
-import { damagedBackups, degradedVolumes, type MirroredVolume, unresolvedReplicas } from './volume-rules.ts';
+import {
+  damagedBackups,
+  degradedVolumes,
+  type MirroredVolume,
+  overwrittenDifferences,
+  unresolvedReplicas,
+} from './volume-rules.ts';
 
 export interface FactsOptions {
   store: StoreReader;
@@ -105,7 +111,11 @@ export class Facts {
       'pod-network': [...brokenPodNetworks(this.#nodesWithLosses()), ...unencryptedPodTraffic(this.#unencryptedNodes())],
       'slow-disks': slowDisks(nodes),
       disks: fullDisks(await fillingUp(client, clock), low),
-      copies: [...degradedVolumes(mirrored, (name) => health.get(name)?.verdict === 'alive'), ...unresolvedReplicas(mirrored)],
+      copies: [
+        ...degradedVolumes(mirrored, (name) => health.get(name)?.verdict === 'alive'),
+        ...unresolvedReplicas(mirrored),
+        ...overwrittenDifferences(mirrored),
+      ],
       'volume-io': ioFaults(volumes),
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
       ...failingManifests(manifests()),

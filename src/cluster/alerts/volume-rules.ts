@@ -1,7 +1,7 @@
 /** Alerts about replicated volumes and volume backups. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import type { ReplicaRecord } from '../../machinery/volumes/replica-record.ts';
-import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
+import { differingReplicas, keptDifferencesOf } from '../../machinery/volumes/replica-status.ts';
 import { listed } from '../../machinery/words.ts';
 import type { Problem } from '../../rpc/messages/alerts.ts';
 import type { DamagedVolume } from '../../rpc/messages/backup.ts';
@@ -47,6 +47,22 @@ export function unresolvedReplicas(volumes: readonly MirroredVolume[]): Problem[
     if (unverified) return alert('ReplicasUnverified', `${replicas(unverified)} ${notVerified}`, unverifiedMs);
     const differing = differingReplicas(volume);
     return differing.length > 0 ? alert('ReplicasDiffer', `${replicas(differing)} differ`) : [];
+  });
+}
+
+/** Volumes of which a node still keeps data that a resync has overwritten. */
+export function overwrittenDifferences(volumes: readonly MirroredVolume[]): Problem[] {
+  return volumes.flatMap(({ claim, volume }) => {
+    const nodes = Object.keys(keptDifferencesOf(volume));
+    if (nodes.length === 0) return [];
+    const cause = `the replicas of volume ${claim} differed; the data that a resync has overwritten is kept on ${listed(nodes)}`;
+    return {
+      id: `copies/ReplicaDifferencesKept/${claim}`,
+      name: 'ReplicaDifferencesKept',
+      ...aboutVolume(claim),
+      cause,
+      afterMs: 0,
+    };
   });
 }
 

@@ -4,7 +4,7 @@ import { compareQuantities } from '../../machinery/quantity.ts';
 import { claimReference, modeOf, provisionedBy } from '../../machinery/volumes/binding.ts';
 import { localFinalizer, localProvisioner, localSource, localVolumeOf, onNode } from '../../machinery/volumes/local.ts';
 import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
-import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordText } from '../../machinery/volumes/replica-record.ts';
+import { initialReplicaAnnotations } from '../../machinery/volumes/replica-status.ts';
 import { cloneAnnotations, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import { trashRetentionAnnotation } from '../../machinery/volumes/trash.ts';
 import { ownRetention } from './trash-retention.ts';
@@ -62,7 +62,7 @@ export function localVolumeFor(
     ...(retention === undefined ? {} : { [trashRetentionAnnotation]: retention }),
     [provisionedBy]: localProvisioner,
     ...(original ? cloneAnnotations(original) : {}),
-    ...(wanted > 1 ? { [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, wanted)) } : {}),
+    ...(wanted > 1 ? initialReplicaAnnotations(node, wanted) : {}),
   };
   return { metadata: { name, annotations, finalizers: [localFinalizer] }, spec };
 }

@@ -1,7 +1,8 @@
-/** What the node that writes a replicated volume reports about its replicas, in annotations of the PersistentVolume. Pure. */
+/** What the nodes of a replicated volume report about its replicas, in annotations of the PersistentVolume. Pure. */
 import { isObject, tryParse } from '../../lib/collections/json.ts';
+import { version } from '../../lib/version.ts';
 import type { PersistentVolume } from '../kind-types.ts';
-import { replicaRecordOf } from './replica-record.ts';
+import { initialReplicaRecord, replicaRecordAnnotation, replicaRecordOf, replicaRecordText } from './replica-record.ts';
 
 /** Set by `kontiki volume verify` to a new value, which starts a scrub. */
 export const scrubRequest = 'kontiki.io/verify';
@@ -10,6 +11,18 @@ export const lastScrub = 'kontiki.io/last-scrub';
 export const scrubProgress = 'kontiki.io/scrub-progress';
 /** JSON: for each node whose replication port the writer cannot connect to, its address and port. */
 export const unreachableReplicas = 'kontiki.io/unreachable-replicas';
+/** JSON: the seconds until each node's resync ends. */
+export const resyncSecondsLeft = 'kontiki.io/resync-seconds-left';
+/** JSON: for each node that keeps data which a resync has overwritten, the directory. Each node writes its own entry. */
+export const keptDifferences = 'kontiki.io/kept-differences';
+/** The release that began to replicate the volume. Releases up to 1.0.0, which can leave replicas different, do not set it. */
+export const replicatedSince = 'kontiki.io/replicated-since';
+
+/** The annotations of a volume that is replicated from now on. */
+export const initialReplicaAnnotations = (node: string, wanted: number): Record<string, string> => ({
+  [replicaRecordAnnotation]: replicaRecordText(initialReplicaRecord(node, wanted)),
+  [replicatedSince]: version,
+});
 
 export const scrubIntervalMs = 7 * 24 * 60 * 60_000;
 
@@ -26,7 +39,14 @@ export interface Scrub {
   offset: number;
   /** ISO time of the last progress. */
   at: string;
+  /**
+   * The replication process of releases up to 1.0.0 compares only the regions that the writer has `marked`. The scrub is
+   * `completed` once the agents have checked the others. The agents of those releases leave this out.
+   */
+  coverage?: 'all' | 'marked' | 'completed';
 }
+
+export const coversAllData = ({ coverage }: Scrub): boolean => coverage === 'all' || coverage === 'completed';
 
 type Annotated = Pick<PersistentVolume, 'metadata'>;
 
@@ -51,16 +71,32 @@ export function differingReplicas(volume: PersistentVolume): string[] {
   return [];
 }
 
-/** Whether a scrub is in progress, requested, or scheduled. */
-export function isScrubDue(volume: PersistentVolume, nowMs: number): boolean {
+/**
+ * Whether a scrub is in progress, requested or scheduled, or a release up to 1.0.0 may have left the replicas different.
+ * `isLegacyProcess`: whether the volume's node runs the replication process of such a release, if that is known.
+ */
+export function isScrubDue(volume: PersistentVolume, nowMs: number, isLegacyProcess?: boolean): boolean {
   const { annotations = {}, creationTimestamp } = volume.metadata;
   const last = scrubOf(volume, lastScrub);
   if (scrubOf(volume, scrubProgress) || annotations[scrubRequest] !== last?.request) return true;
+
+  if (last ? !last.coverage : !annotations[replicatedSince]) return true;
+  // A legacy process can cause new differences, so a volume is scrubbed both when it comes to one and when it has left it.
+  const wasLegacyProcess = last !== undefined && last.coverage !== 'all';
+  if (isLegacyProcess !== undefined && isLegacyProcess !== wasLegacyProcess) return true;
+
   // A time in the future comes from a wrong clock, and must not stop the schedule.
   return Math.abs(nowMs - new Date(last?.at ?? creationTimestamp ?? 0).getTime()) >= scrubIntervalMs;
 }
 
 export const unreachableOf = (volume: Annotated): Record<string, unknown> => objectIn(volume, unreachableReplicas);
+
+export const keptDifferencesOf = (volume: Annotated): Record<string, unknown> => objectIn(volume, keptDifferences);
+
+export function secondsLeftOf(volume: Annotated, node: string): number | undefined {
+  const seconds = objectIn(volume, resyncSecondsLeft)[node];
+  return typeof seconds === 'number' && seconds >= 0 ? seconds : undefined;
+}
 
 /** The replication port, unless it is taken. */
 export const mirrorPort = 10_260;

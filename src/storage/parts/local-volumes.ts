@@ -10,7 +10,14 @@ import { pausedVolumes } from '../local/disk-guard.ts';
 import { IoMonitor } from '../local/io-monitor.ts';
 import { LocalDisk } from '../local/local-disk.ts';
 import { LocalVolumes } from '../local/local-volumes.ts';
-import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../local/node-queries.ts';
+import {
+  dataRegionsReader,
+  nodeReader,
+  recipientReader,
+  replicaEndpointReader,
+  replicaStateReader,
+  settingsReader,
+} from '../local/node-queries.ts';
 import { replicasDir, volumesDir } from '../local/stored-volumes.ts';
 import { removeTemporary } from '../local/temporary-dirs.ts';
 import { HeldLeases } from '../replication/held-leases.ts';
@@ -102,6 +109,7 @@ export function localVolumesPart(context: LocalVolumesContext, system = linuxRep
     events,
     signal,
     askState: replicaStateReader(options.apiSocket),
+    askDataRegions: dataRegionsReader(options.apiSocket),
     askEndpoint: replicaEndpointReader(options.apiSocket),
     takeFile: (handle) => localDisk.giveFile(handle, process.dir),
     hasQuorum: () => later.volumeUsers.hasQuorum(),

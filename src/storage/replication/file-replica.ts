@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { ReplicaState } from './history.ts';
 import { keepDifference } from './kept-differences.ts';
 import { Regions } from './regions.ts';
+import { ReplaceableFile } from './replaceable-file.ts';
 import type { OpenFile, ReplicaDisk } from './replica-disk.ts';
 import { readState, writeState } from './state-file.ts';
 import type { Extent, StoredReplica } from './volume-replica.ts';
@@ -17,12 +18,15 @@ interface Opened {
   size: number;
 }
 
+/** Of the unfinished copy of a deleted file. */
+export const savingSuffix = '.saving';
+
 export class FileReplica implements StoredReplica {
   readonly regions: Regions;
   readonly #disk: ReplicaDisk;
   readonly #path: string;
-  readonly #file: OpenFile;
-  readonly #marks: OpenFile;
+  readonly #file: ReplaceableFile;
+  readonly #marks: ReplaceableFile;
   /** Syncs in flight. */
   readonly #syncs = new Set<Promise<void>>();
   /** The error of the last sync that failed. */
@@ -32,12 +36,12 @@ export class FileReplica implements StoredReplica {
   private constructor(path: string, { disk, file, marks, size }: Opened, state: ReplicaState, noted: Uint32Array) {
     this.#disk = disk;
     this.#path = path;
-    this.#file = file;
-    this.#marks = marks;
+    this.#file = new ReplaceableFile(file);
+    this.#marks = new ReplaceableFile(marks);
     this.#size = size;
     const store = {
       writeState: (next: ReplicaState) => writeState(disk, `${path}.json`, next, this.#size),
-      writeMarks: (first: number, changed: Uint32Array) => writeMarks(marks, first, changed),
+      writeMarks: (first: number, changed: Uint32Array) => writeMarks(this.#marks, first, changed),
     };
     this.regions = new Regions(store, state, noted, disk.regionBytes);
   }
@@ -74,7 +78,7 @@ export class FileReplica implements StoredReplica {
 
   /** Deletes a replica's metadata files. The agent moves or deletes the data file. */
   static async forget(disk: ReplicaDisk, dir: string, name: string): Promise<void> {
-    for (const ending of ['.json', '.marks']) await disk.remove(join(dir, name + ending));
+    for (const ending of ['.json', '.marks', `.marks${savingSuffix}`]) await disk.remove(join(dir, name + ending));
   }
 
   async isAtItsPath(): Promise<boolean> {
@@ -83,6 +87,50 @@ export class FileReplica implements StoredReplica {
     // Later writes may extend it to its size again.
     if (opened.size < size && this.regions.state.common > 0) await this.regions.setState({ common: 0, history: undefined });
     return inode === opened.inode && opened.size >= size;
+  }
+
+  async inode(): Promise<number> {
+    return (await this.#file.stat()).inode;
+  }
+
+  /** The space that `saveAgain` needs. */
+  dataBytes(): Promise<number> {
+    return this.#file.dataBytes();
+  }
+
+  /**
+   * Writes all files anew from the open ones, while the replica is in use. The data file appears last, so that a crash leaves a
+   * complete replica or a lost one. `clearPath` runs just before.
+   */
+  async saveAgain(clearPath: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    await this.#replace(this.#file, this.#path, signal, async () => {
+      await clearPath();
+      await this.#replace(this.#marks, `${this.#path}.marks`, signal);
+      await this.regions.setState({});
+    });
+  }
+
+  /** Call after `saveAgain`. */
+  allocateAgain(): Promise<void> {
+    return this.#file.allocateAgain();
+  }
+
+  async #replace(file: ReplaceableFile, path: string, signal: AbortSignal, prepare?: () => Promise<void>): Promise<void> {
+    const disk = this.#disk;
+    const unfinished = path + savingSuffix;
+    const copy = await disk.open(unfinished);
+    const install = async () => {
+      await prepare?.();
+      await disk.move(unfinished, path);
+    };
+
+    try {
+      await file.moveTo(copy, install, signal);
+    } catch (error) {
+      // The open file still has all data.
+      await disk.remove(unfinished);
+      throw error;
+    }
   }
 
   get size(): number {

@@ -16,6 +16,7 @@ import type { HeldLeases } from './held-leases.ts';
 import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 import { replicationSocketIn } from './process-calls.ts';
 import type { Answer, Launcher, ReplicaProcess } from './replica-host.ts';
+import { repeatEventMs } from './replica-reports.ts';
 
 export interface MirrorProcessOptions {
   nodeName: string;
@@ -57,6 +58,9 @@ export class MirrorProcess implements ReplicaProcess {
   /** The running process is from another version. */
   #isOutdated = false;
   #isSecretPrivate = false;
+  #isLegacy: boolean | undefined;
+  /** When the legacy process was last reported (monotonic time). */
+  #reportedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MirrorProcessOptions) {
     this.#options = options;
@@ -68,6 +72,10 @@ export class MirrorProcess implements ReplicaProcess {
   get hasReplicas(): boolean {
     const { files } = this.#options;
     return this.#connected !== undefined || (files.exists(this.dir) && files.list(this.dir).length > 0);
+  }
+
+  get isLegacy(): boolean | undefined {
+    return this.#isLegacy;
   }
 
   answer(answers: AgentCalls): void {
@@ -99,6 +107,7 @@ export class MirrorProcess implements ReplicaProcess {
     try {
       const served = await this.call('served', undefined);
       if (served.length > 0) this.#options.leases?.watch();
+      if (served.length > 0 && this.#isLegacy) this.#reportLegacy();
       if (served.length === 0 && this.#isOutdated) await this.#process.signal('SIGTERM');
       return served;
     } finally {
@@ -121,20 +130,24 @@ export class MirrorProcess implements ReplicaProcess {
     return this.#connected;
   }
 
-  /** A process of another version keeps running while pods use its volumes. */
+  /** A process of another version keeps running while pods use its volumes, or it has deleted files to save. */
   async #find(): Promise<ThreadRpc> {
     if (await this.#process.isAlive()) {
       const rpc = await this.#open();
       const about = await rpc.call<Answer<'about'>>('about', undefined);
       this.#isSecretPrivate = about.hasPrivateSecret === true;
-      this.#isOutdated = about.version !== version || !about.hasPrivateSecret;
-      if (!this.#isOutdated || (await rpc.call<ServedVolume[]>('served', undefined)).length > 0) {
+      const isLegacy = !about.savesDeletedFiles;
+      this.#isOutdated = about.version !== version || isLegacy;
+      const hasAny = async (method: 'served' | 'unsaved') => (await rpc.call<unknown[]>(method, undefined)).length > 0;
+      if (!this.#isOutdated || (await hasAny('served')) || (!isLegacy && (await hasAny('unsaved')))) {
+        this.#isLegacy = isLegacy;
         if (!about.hasPrivateSecret) this.#reportExposedSecret();
         return rpc;
       }
       await this.#end();
     }
     this.#isOutdated = false;
+    this.#isLegacy = false;
     await this.#start();
     return this.#open();
   }
@@ -144,6 +157,18 @@ export class MirrorProcess implements ReplicaProcess {
     const message =
       'the replication process of an earlier release shows its secret to local users; drain this node once to replace both';
     this.#options.warnNode?.('ReplicationSecretExposed', message);
+  }
+
+  #reportLegacy(): void {
+    const { clock, warnNode } = this.#options;
+    if (clock.monotonicMs() - this.#reportedMs < repeatEventMs) return;
+    this.#reportedMs = clock.monotonicMs();
+
+    const faults = 'which can leave replicas different, and hang a volume when another node fails';
+    warnNode?.(
+      'ReplicationProcessOutdated',
+      `pods still use the replication process of an earlier release, ${faults}; drain this node once`,
+    );
   }
 
   /** Two processes would write to the same replicas. */

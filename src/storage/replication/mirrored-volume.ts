@@ -140,11 +140,9 @@ export class MirroredVolume {
     this.#served.writer.stop();
   }
 
-  /** The file was deleted or truncated while served. Without another replica, the open deleted file is the only data left. */
+  /** The served file was truncated, or was deleted and is not saved. */
   onFileLost(): void {
-    const writer = this.#served?.writer;
-    if (writer && (writer.record.current.length > 1 || !isUsable(this.replica.regions.state)))
-      writer.fail(new Error("the replica's file was deleted or truncated"));
+    this.#served?.writer.fail(new Error("the replica's file was deleted or truncated"));
   }
 
   async scrub(slice: ScrubSlice): Promise<ScrubbedSlice> {

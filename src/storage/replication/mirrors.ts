@@ -19,20 +19,23 @@ import type { Pod } from '../../machinery/types.ts';
 import { volumesNaming } from '../../machinery/volumes/by-claim.ts';
 import { isProvisioned, localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
 import { isMissing } from '../../machinery/volumes/lost.ts';
-import { resyncProgressAnnotation } from '../../machinery/volumes/mirrored.ts';
 import { claimNamesOf, outlivesPod } from '../../machinery/volumes/pod-claims.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
-import { unreachableReplicas } from '../../machinery/volumes/replica-status.ts';
 import { isUsable, type ReplicaState } from './history.ts';
-import type { AgentCalls, ReplicaEndpoint } from './process-calls.ts';
-import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
+import type { AgentCalls, ReplicaEndpoint, RescueStep } from './process-calls.ts';
+import type { DataRegions, ReplicaFiles, ReplicaProcess } from './replica-host.ts';
+import { ReplicaReports } from './replica-reports.ts';
 import { fileOf, Replicas } from './replicas.ts';
 import { Scrubber } from './scrubber.ts';
 import { isAsRecorded } from './start-plan.ts';
 import { isReplaced, startTerm, type TermStartOptions } from './term-start.ts';
+import { compareUnmarked, type UnmarkedRegionsOptions } from './unmarked-regions.ts';
 import { VolumeRecords, type VolumeRecordsOptions } from './volume-record.ts';
 
-export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOptions, 'takeFile'> {
+export interface MirrorsOptions
+  extends VolumeRecordsOptions,
+    Pick<TermStartOptions, 'takeFile'>,
+    Pick<UnmarkedRegionsOptions, 'askDataRegions'> {
   nodeName: string;
   process: ReplicaProcess;
   files: ReplicaFiles;
@@ -68,6 +71,7 @@ export class Mirrors {
   readonly #reopened = new Set<string>();
   readonly #records: VolumeRecords;
   readonly #replicas: Replicas;
+  readonly #reports: ReplicaReports;
   readonly #start: TermStartOptions;
   #volumes: Informer<PersistentVolume> | undefined;
 
@@ -78,12 +82,14 @@ export class Mirrors {
       warnClaim(options.events, volume, reason, message);
     const shared = { ...options, records: this.#records, warn };
     this.#replicas = new Replicas(shared);
+    this.#reports = new ReplicaReports(shared);
     this.#start = { ...shared, replicas: this.#replicas, onBehind: (volume) => this.#options.onLost?.(volume, 'behind') };
     const nameOf = (file: string) => this.#volumeOf(file).metadata.name;
     options.process.answer({
       change: ({ file, change }) => this.#records.change(nameOf(file), change),
       way: ({ file, node, term }) => options.askEndpoint(node, nameOf(file), term, options.signal),
       hasQuorum: () => options.hasQuorum(),
+      rescue: ({ file, step }) => this.#onRescue(this.#volumeOf(file), step),
       log: ({ level, fields, message }) => options.logger[level](fields, message),
     } satisfies AgentCalls);
   }
@@ -118,6 +124,8 @@ export class Mirrors {
       logger,
       volumes: () => volumes.list(),
       scrub: (volume, slice) => this.#using(volume, () => process.call('scrub', { file: fileOf(volume), slice })),
+      isLegacyProcess: () => process.isLegacy,
+      compareUnmarked: (volume, others) => compareUnmarked({ ...this.#options, records: this.#records }, volume, others),
       annotate: (volume, annotations) => this.#records.annotate(volume, annotations),
     }).run(signal);
     while (!signal.aborted) {
@@ -125,7 +133,7 @@ export class Mirrors {
       if (signal.aborted) break;
       this.#failedStarts.clear();
       volumes.list().forEach(reconcile);
-      await this.#report().catch((error) => logger.debug({ error }, 'failed to report replica status'));
+      await this.#reports.publish(volumes.list()).catch((error) => logger.debug({ error }, 'failed to report replica status'));
     }
     await scrubbed;
   }
@@ -233,8 +241,19 @@ export class Mirrors {
   async stateOf(name: string): Promise<ReplicaState | undefined> {
     const file = fileOf(await this.#records.latest(name));
     const state = await this.#replicas.stateOf(file);
-    // A writer keeps a deleted file open until its term ends. Another node must not give up its replica for that one.
-    return !state || (await this.#replicas.hasData(file)) ? state : { term: state.term, line: state.line, common: 0 };
+    if (!state) return undefined;
+
+    // Another node must not give up its replica for a deleted file that is only open.
+    const isOnDisk = !(await this.#replicas.isUnsaved(file)) && (await this.#replicas.hasData(file));
+    return isOnDisk ? state : { term: state.term, line: state.line, common: 0 };
+  }
+
+  /** Where the local replica has data, for another node's scrub: see unmarked-regions.ts. */
+  async dataRegions(name: string, from: number, signal: AbortSignal): Promise<DataRegions> {
+    const { process, files } = this.#options;
+    const volume = await this.#records.latest(name);
+    if (!replicaRecordOf(volume)) throw notFound(persistentVolumes, name);
+    return files.dataRegions(join(process.dir, fileOf(volume)), from, signal);
   }
 
   #usedBy(pod: Pod): PersistentVolume[] {
@@ -380,15 +399,8 @@ export class Mirrors {
     return false;
   }
 
-  async #report(): Promise<void> {
-    const { process } = this.#options;
-    if (!process.hasReplicas) return;
-    for (const { file, progress, unreachable = {}, isStopped } of await process.served()) {
-      const volume = this.#volumeOf(file);
-      const textOf = (value: object) => (Object.keys(value).length > 0 ? JSON.stringify(value) : null);
-      const status = { [resyncProgressAnnotation]: textOf(progress), [unreachableReplicas]: textOf(unreachable) };
-      const hasChanged = Object.entries(status).some(([key, text]) => text !== (volume.metadata.annotations?.[key] ?? null));
-      if (hasChanged && !isStopped) await this.#records.annotate(volume, status);
-    }
+  async #onRescue(volume: PersistentVolume, step: RescueStep): Promise<void> {
+    this.#reports.onRescue(volume, step);
+    if (step.type === 'failed') await this.#serial.run(fileOf(volume), () => this.#replicas.abandonIfRedundant(volume));
   }
 }

@@ -22,10 +22,14 @@ export interface ProcessCalls {
   fail(file: string): Promise<void>;
   /** Scrubs a slice of a volume that this node writes. */
   scrub(call: { file: string; slice: ScrubSlice }): Promise<ScrubbedSlice>;
+  /** The deleted files that exist only for as long as this process has them open. */
+  unsaved(_?: undefined): Promise<string[]>;
+  /** From now on the replica is lost if its file is deleted, and is not saved. */
+  abandon(file: string): Promise<void>;
   /** Closes a replica whose data file the agent has moved or deleted, and deletes its metadata files. */
   forget(file: string): Promise<void>;
   /** The process's version and replication port. Earlier releases have their secret in their arguments. */
-  about(_?: undefined): Promise<{ version: string; port: number; hasPrivateSecret?: true }>;
+  about(_?: undefined): Promise<{ version: string; port: number; hasPrivateSecret?: true; savesDeletedFiles?: true }>;
   /** The volumes that this node writes. */
   served(_?: undefined): Promise<ServedVolume[]>;
 }
@@ -54,9 +58,18 @@ export interface AgentCalls {
   way(call: { file: string; node: string; term: number }): Promise<ReplicaEndpoint>;
   /** Whether this node's lease is being renewed, so that its pods need no replica lease. */
   hasQuorum(): boolean;
+  /** Reports on a replica whose file was deleted while it was open. */
+  rescue(call: { file: string; step: RescueStep }): Promise<void>;
   /** Writes to the agent's log. The process outlives its parent, so its own output is not read. */
   log(line: LogLine): void;
 }
+
+export type RescueStep =
+  | { type: 'deleted' | 'saved' }
+  /** It is tried again. */
+  | { type: 'failed'; why: string }
+  /** An orphan was kept: another file that was at the replica's path, or the partial copy of a process that has died. */
+  | { type: 'displaced' | 'interrupted'; path: string };
 
 export interface LogLine {
   level: 'info' | 'warn' | 'error';

@@ -9,10 +9,12 @@ export interface ReplicaDisk {
   /** Undefined if the file does not exist. */
   inodeOf(path: string): Promise<number | undefined>;
   readText(path: string): Promise<string | undefined>;
-  /** Atomic and durable. */
+  /** Atomic and durable. Creates the directory if it was deleted. */
   writeText(path: string, text: string): Promise<void>;
   /** Atomic and durable. Creates the directory if it is missing. */
   writeBytes(path: string, data: Uint8Array): Promise<void>;
+  /** Atomic and durable. Creates the directory of `to`. */
+  move(from: string, to: string): Promise<void>;
   /** A missing file is no error. */
   remove(path: string): Promise<void>;
 }

@@ -7,7 +7,7 @@ import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { hostPort } from '../../lib/net/addresses.ts';
 import type { Random } from '../../lib/random.ts';
-import type { Clock } from '../../lib/time/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/time/clock.ts';
 import { type ReplicaRecord, type ReplicaRecordChange, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import { AgentConnection } from './agent-connection.ts';
 import { agentLog } from './agent-log.ts';
@@ -17,11 +17,12 @@ import type { ScrubbedSlice, ScrubSlice } from './comparison.ts';
 import type { Purpose } from './connection-keys.ts';
 import { DiskProgress } from './disk-progress.ts';
 import { FileReplica } from './file-replica.ts';
-import type { ReplicaState } from './history.ts';
+import { FileRescue, type FileRescueOptions, keepUnfinishedCopy } from './file-rescue.ts';
+import { isUsable, type ReplicaState } from './history.ts';
 import { LeaseFeed } from './lease-feed.ts';
 import type { Channel, FromReplica, ToReplica } from './messages.ts';
 import { MirroredVolume } from './mirrored-volume.ts';
-import type { ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
+import type { ProcessCalls, ProcessOptions, ReplicaEndpoint, RescueStep, ServedVolume } from './process-calls.ts';
 import type { ReplicaDisk } from './replica-disk.ts';
 import type { ReplicaChannel } from './replica-link.ts';
 import { ResyncQueue } from './resync-queue.ts';
@@ -50,10 +51,17 @@ const callNames = [
   'rest',
   'fail',
   'scrub',
+  'unsaved',
+  'abandon',
   'forget',
   'about',
   'served',
 ] as const satisfies (keyof ProcessCalls)[];
+
+/** How often open files are checked without the agent, which may be down. */
+const fileCheckMs = 10_000;
+/** A report that no agent has taken by then is dropped. */
+const reportTimeoutMs = 60 * 60_000;
 
 export class ReplicaServer implements ProcessCalls {
   readonly #options: ProcessOptions;
@@ -62,6 +70,8 @@ export class ReplicaServer implements ProcessCalls {
   readonly #open = new Map<string, Promise<MirroredVolume | undefined>>();
   /** The entries of `#open` that have finished opening. That can take minutes on btrfs, and `served` must respond meanwhile. */
   readonly #opened = new Map<string, MirroredVolume>();
+  /** One for each open replica. */
+  readonly #rescues = new Map<string, FileRescue>();
   /** See ServedVolume. */
   readonly #unreachable = new Map<string, string>();
   readonly #serial = new KeyedMutex();
@@ -103,8 +113,8 @@ export class ReplicaServer implements ProcessCalls {
 
   /** Answers SIGTERM. */
   async mayExit(): Promise<boolean> {
-    if ((await this.served()).length === 0) return true;
-    this.#logger.warn({}, 'not stopping the replication process: pods still use its volumes');
+    if ((await this.served()).length === 0 && (await this.unsaved()).length === 0) return true;
+    this.#logger.warn({}, 'not stopping the replication process: pods still use its volumes, or deleted files are not saved yet');
     return false;
   }
 
@@ -120,6 +130,7 @@ export class ReplicaServer implements ProcessCalls {
   async serve({ file, copies: record }: { file: string; copies: ReplicaRecord }): Promise<void> {
     const volume = await this.#volume(file);
     if (!volume) throw new Error(`this node has no replica of ${file}`);
+    this.#rescues.get(file)!.isAbandoned = false;
     await volume.serve(record);
   }
 
@@ -130,7 +141,7 @@ export class ReplicaServer implements ProcessCalls {
   async follow({ file, copies: record }: { file: string; copies: ReplicaRecord }): Promise<void> {
     (await this.#open.get(file))?.follow(record);
     // The agent must not wait for a hung or failing disk: it has to replace that volume's pods.
-    this.#checkFile(file).catch((error) => this.#logger.warn({ file, error }, "failed to check a replica's file"));
+    void this.#tryCheckFile(file);
   }
 
   async scrub({ file, slice }: { file: string; slice: ScrubSlice }): Promise<ScrubbedSlice> {
@@ -147,6 +158,17 @@ export class ReplicaServer implements ProcessCalls {
     (await this.#open.get(file))?.fail();
   }
 
+  async unsaved(): Promise<string[]> {
+    return [...this.#rescues].filter(([, rescue]) => rescue.isRunning).map(([file]) => file);
+  }
+
+  async abandon(file: string): Promise<void> {
+    const rescue = this.#rescues.get(file);
+    if (!rescue) return;
+    rescue.isAbandoned = true;
+    await rescue.stop();
+  }
+
   async forget(file: string): Promise<void> {
     await this.#serial.run(file, async () => {
       await this.#close(file);
@@ -155,23 +177,51 @@ export class ReplicaServer implements ProcessCalls {
   }
 
   async #close(file: string): Promise<void> {
+    await this.#rescues.get(file)?.stop();
     await (await this.#open.get(file))?.close();
     this.#open.delete(file);
     this.#opened.delete(file);
+    this.#rescues.delete(file);
   }
 
-  /** An open file may be deleted or truncated. Opening it again finds the replica lost. */
+  /** An open file that was deleted is saved. One that was truncated or abandoned is closed, and opens again as lost. */
   #checkFile(file: string): Promise<void> {
     return this.#serial.run(file, async () => {
-      const volume = await this.#open.get(file);
-      if (!volume || (await volume.replica.isAtItsPath())) return;
-      if (volume.served) volume.onFileLost();
+      const [volume, rescue] = [this.#opened.get(file), this.#rescues.get(file)];
+      if (!volume || !rescue || rescue.isRunning || (await volume.replica.isAtItsPath())) return;
+
+      // The other replicas may have fallen out of sync since the agent's decision.
+      if (volume.served?.copies.current.join() === this.#options.node) rescue.isAbandoned = false;
+      if (isUsable(volume.replica.regions.state) && !rescue.isAbandoned) rescue.start();
+      else if (volume.served) volume.onFileLost();
       else await this.#close(file);
     });
   }
 
+  #tryCheckFile(file: string): Promise<void> {
+    return this.#checkFile(file).catch((error) => this.#logger.warn({ file, error }, "failed to check a replica's file"));
+  }
+
+  async #watchFile(file: string, volume: MirroredVolume): Promise<void> {
+    while (this.#opened.get(file) === volume) {
+      await delay(this.#host.clock, fileCheckMs);
+      await this.#tryCheckFile(file);
+    }
+  }
+
+  #rescueOptions(file: string): FileRescueOptions {
+    const { copies, volumes, keepFree } = this.#options;
+    const { disk, clock } = this.#host;
+    const logger = this.#logger.child({ file });
+    const report = (step: RescueStep) =>
+      void this.#agent
+        .call('rescue', { file, step }, timeoutSignal(clock, reportTimeoutMs))
+        .catch((error) => logger.warn({ step, error }, "failed to report on a replica's deleted file"));
+    return { disk, path: join(copies, file), mountPoint: join(volumes, file), keepFree, report, clock, logger };
+  }
+
   async about(): ReturnType<ProcessCalls['about']> {
-    return { version: this.#options.version, port: this.port, hasPrivateSecret: true };
+    return { version: this.#options.version, port: this.port, hasPrivateSecret: true, savesDeletedFiles: true };
   }
 
   async served(): Promise<ServedVolume[]> {
@@ -195,8 +245,12 @@ export class ReplicaServer implements ProcessCalls {
         this.#open.delete(file);
         throw error;
       });
-      if (volume) this.#opened.set(file, volume);
-      else this.#open.delete(file);
+      if (!volume) {
+        this.#open.delete(file);
+        return undefined;
+      }
+      this.#opened.set(file, volume);
+      void this.#watchFile(file, volume);
       return volume;
     });
   }
@@ -206,7 +260,10 @@ export class ReplicaServer implements ProcessCalls {
     const { disk, prepare, mountPoint, openChannel, clock, bootClock, random } = this.#host;
     const { signal } = this.#running;
     await prepare?.(join(record, file), this.#logger);
+    const rescueOptions = this.#rescueOptions(file);
+    await keepUnfinishedCopy(rescueOptions);
     const replica = await FileReplica.open(disk, record, file, state);
+    if (replica) this.#rescues.set(file, new FileRescue(replica, rescueOptions));
     return (
       replica &&
       new MirroredVolume({

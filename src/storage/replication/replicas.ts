@@ -7,9 +7,10 @@ import type { Clock } from '../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { ifFound } from '../../machinery/status.ts';
 import { localVolumeOf, volumeFileName } from '../../machinery/volumes/local.ts';
-import { replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { differingReplicas } from '../../machinery/volumes/replica-status.ts';
-import type { ReplicaState } from './history.ts';
+import { covers, isUsable, type ReplicaState } from './history.ts';
+import { orphanPath } from './orphan-path.ts';
 import type { ServedVolume } from './process-calls.ts';
 import type { ReplicaFiles, ReplicaProcess } from './replica-host.ts';
 import { isAbandoned, planUnlisted } from './start-plan.ts';
@@ -49,6 +50,29 @@ export class Replicas {
     return process.hasReplicas ? (await process.call('served', undefined)).find((each) => each.file === file) : undefined;
   }
 
+  /** Whether the file was deleted, and exists only for as long as the process has it open. `stateOf` notices a deletion. */
+  async isUnsaved(file: string): Promise<boolean> {
+    const { process } = this.#options;
+    return process.isLegacy === false && (await process.call('unsaved', undefined)).includes(file);
+  }
+
+  /** Gives up a deleted file that cannot be saved, if an in-sync replica on another node has all of its data on the disk. */
+  async abandonIfRedundant(volume: PersistentVolume): Promise<void> {
+    const { nodeName, process, records } = this.#options;
+    const { name } = volume.metadata;
+    const file = fileOf(volume);
+    const own = await this.stateOf(file);
+    const record = await records.read(name);
+    if (!own || own.line !== record.line || isOnHold(record) || differingReplicas(volume).length > 0) return;
+
+    const survey = await records.survey(
+      name,
+      record.current.filter((node) => node !== nodeName),
+    );
+    const isRedundant = [...survey.values()].some((state) => isUsable(state) && covers(state!, own));
+    if (isRedundant && (await this.isUnsaved(file))) await process.call('abandon', file);
+  }
+
   async hasData(file: string): Promise<boolean> {
     const { process, files } = this.#options;
     return ((await files.sizeOf(join(process.dir, file))) ?? 0) > 0;
@@ -76,6 +100,8 @@ export class Replicas {
     const { process } = this.#options;
     if (!process.hasReplicas) return true;
     if (!(await process.call('rest', file))) return false;
+    // Otherwise the process would bring the file back.
+    if (process.isLegacy === false) await process.call('abandon', file);
     await dispose(join(process.dir, file));
     await process.call('forget', file);
     return true;
@@ -84,6 +110,7 @@ export class Replicas {
   /** Keeps the replica as an orphaned volume, which is only deleted manually. `why` reads like "the replica …". */
   async orphan(volume: PersistentVolume, why: string): Promise<void> {
     const file = fileOf(volume);
+    if (await this.isUnsaved(file)) throw new AgentError('Volume', `the deleted file ${file} is not saved yet`);
     await this.remove(file, async (path) => {
       if (await this.hasData(file)) await this.#keepAsOrphan(volume, path, why);
     });
@@ -91,14 +118,8 @@ export class Replicas {
 
   async #keepAsOrphan(volume: PersistentVolume, path: string, why: string): Promise<void> {
     const { process, files, nodeName, warn, clock, logger } = this.#options;
-    const targetAt = (ms: number) => {
-      const time = new Date(ms).toISOString().replaceAll(/\D/g, '');
-      return join(process.mountsDir, fileOf(volume).replace(/\.[^.]+$/, `-orphan-${time}$&`));
-    };
-    let ms = clock.wallMs();
-    // The move would overwrite an orphan of the same millisecond.
-    while ((await files.sizeOf(targetAt(ms))) !== undefined) ms++;
-    const target = targetAt(ms);
+    const exists = async (path: string) => (await files.sizeOf(path)) !== undefined;
+    const target = await orphanPath(join(process.mountsDir, fileOf(volume)), clock.wallMs(), exists);
     await files.move(path, target);
     logger.warn({ volume: volume.metadata.name, file: target }, 'kept an orphaned replica');
     const fix = 'run kontiki volume import to create a PVC from it, or kontiki volume purge to delete it';

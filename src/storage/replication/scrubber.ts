@@ -25,6 +25,10 @@ export interface ScrubberOptions {
   volumes(): readonly PersistentVolume[];
   /** Begins a term if none is active. */
   scrub(volume: PersistentVolume, slice: ScrubSlice): Promise<ScrubbedSlice>;
+  /** See ReplicaProcess. */
+  isLegacyProcess(): boolean | undefined;
+  /** See unmarked-regions.ts. */
+  compareUnmarked(volume: PersistentVolume, others: readonly string[]): Promise<Record<string, number>>;
   annotate(volume: PersistentVolume, annotations: Record<string, string | null>): Promise<void>;
   warn(volume: PersistentVolume, reason: string, message: string): void;
   clock: Clock;
@@ -35,6 +39,7 @@ const sliceBytes = 1 << 30;
 const bytesPerSecond = 32 << 20;
 /** The pause between two slices. The term of a volume without pods ends in it, so that a pod can start on another node. */
 const pauseMs = 15_000;
+const completionRetryMs = 30_000;
 const pollMs = 1_000;
 
 export class Scrubber {
@@ -52,7 +57,7 @@ export class Scrubber {
     while (!signal.aborted) {
       const volume = this.#next();
       try {
-        if (volume) await this.#scrubSlice(volume);
+        if (volume) await (this.#isDue(volume) ? this.#scrubSlice(volume) : this.#completeLast(volume));
         await delay(clock, pollMs, signal);
       } catch (error) {
         if (signal.aborted || !volume) return;
@@ -74,32 +79,72 @@ export class Scrubber {
       const record = replicaRecordOf(volume);
       if (!record || record.current.length < 2 || isOnHold(record) || localVolumeOf(volume)?.node !== nodeName) return false;
       const isLeaving = volume.metadata.deletionTimestamp !== undefined || replicaMoveOf(volume) !== undefined;
-      return !isLeaving && !this.#pausedUntilMs.has(volume.metadata.name) && isScrubDue(volume, clock.wallMs());
+      if (isLeaving || this.#pausedUntilMs.has(volume.metadata.name)) return false;
+      return this.#isDue(volume) || scrubOf(volume, lastScrub)?.coverage === 'marked';
     });
     return due.find((volume) => requestOf(volume) !== scrubOf(volume, lastScrub)?.request) ?? due[0];
   }
 
+  /** An incomplete scrub is repeated if the replicas that it has compared have changed. */
+  #isDue(volume: PersistentVolume): boolean {
+    const { nodeName, isLegacyProcess, clock } = this.#options;
+    const last = scrubOf(volume, lastScrub);
+    if (last?.coverage === 'marked') {
+      const record = replicaRecordOf(volume)!;
+      const hasLostReplica = Object.keys(last.differing).some((node) => !record.current.includes(node));
+      if (hasLostReplica || !compares(last, record, nodeName)) return true;
+    }
+    return isScrubDue(volume, clock.wallMs(), isLegacyProcess());
+  }
+
   async #scrubSlice(volume: PersistentVolume): Promise<void> {
-    const { nodeName, scrub, annotate, warn, clock } = this.#options;
+    const { nodeName, scrub, annotate, clock } = this.#options;
     const record = replicaRecordOf(volume)!;
     const before = resumable(volume, record, nodeName);
     const slice = await scrub(volume, { from: before?.offset ?? 0, bytes: sliceBytes, bytesPerSecond });
-    const differing = Object.fromEntries(
-      Object.entries(slice.differing).map(([node, bytes]) => [node, bytes + (before?.differing[node] ?? 0)]),
-    );
-    const at = new Date(clock.wallMs()).toISOString();
     const now: Scrub = {
       request: requestOf(volume),
       line: record.line,
       writer: nodeName,
-      differing,
+      differing: added(slice.differing, before),
       offset: slice.next ?? 0,
-      at,
+      at: new Date(clock.wallMs()).toISOString(),
+      coverage: slice.coversAllData && before?.coverage !== 'marked' ? 'all' : 'marked',
     };
-    const text = JSON.stringify(now);
-    await annotate(volume, slice.next === undefined ? { [lastScrub]: text, [scrubProgress]: null } : { [scrubProgress]: text });
-    if (slice.next !== undefined) this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
-    const others = Object.keys(slice.differing).filter((node) => slice.differing[node]! > 0);
+
+    if (slice.next === undefined) {
+      const result = now.coverage === 'all' ? now : ((await this.#completed(volume, now)) ?? now);
+      await annotate(volume, { [lastScrub]: JSON.stringify(result), [scrubProgress]: null });
+    } else {
+      await annotate(volume, { [scrubProgress]: JSON.stringify(now) });
+      this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
+    }
+    this.#warnOf(volume, slice.differing);
+  }
+
+  async #completeLast(volume: PersistentVolume): Promise<void> {
+    const result = await this.#completed(volume, scrubOf(volume, lastScrub)!);
+    if (result) await this.#options.annotate(volume, { [lastScrub]: JSON.stringify(result) });
+  }
+
+  /** Adds the regions that a legacy process has skipped. Undefined if that has to wait, as for the upgrade of another node. */
+  async #completed(volume: PersistentVolume, scrub: Scrub): Promise<Scrub | undefined> {
+    const { compareUnmarked, clock, logger } = this.#options;
+    const { name } = volume.metadata;
+    try {
+      const differing = await compareUnmarked(volume, Object.keys(scrub.differing));
+      this.#warnOf(volume, differing);
+      return { ...scrub, differing: added(differing, scrub), coverage: 'completed' };
+    } catch (error) {
+      logger.info({ volume: name, error }, 'volume scrub is incomplete; it will resume later');
+      this.#pausedUntilMs.set(name, clock.monotonicMs() + completionRetryMs);
+      return undefined;
+    }
+  }
+
+  #warnOf(volume: PersistentVolume, differing: Scrub['differing']): void {
+    const { nodeName, warn } = this.#options;
+    const others = Object.keys(differing).filter((node) => differing[node]! > 0);
     if (others.length === 0) return;
     const fix = `run kontiki why pvc/${volume.spec?.claimRef?.name} to see how to choose the replica to keep`;
     warn(volume, 'ReplicasDiffer', `The replica on ${nodeName} differs from that on ${others.join(' and ')}: ${fix}`);
@@ -108,9 +153,15 @@ export class Scrubber {
 
 const requestOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[scrubRequest];
 
-/** A scrub restarts when it was requested again, or when the replicas to compare have changed. */
-function resumable(volume: PersistentVolume, { current }: ReplicaRecord, writer: string): Scrub | undefined {
+const added = (differing: Scrub['differing'], before: Scrub | undefined): Scrub['differing'] =>
+  Object.fromEntries(Object.entries(differing).map(([node, bytes]) => [node, bytes + (before?.differing[node] ?? 0)]));
+
+/** A scrub restarts when it was requested again, was begun by an earlier release, or the replicas to compare have changed. */
+function resumable(volume: PersistentVolume, record: ReplicaRecord, writer: string): Scrub | undefined {
   const scrub = scrubOf(volume, scrubProgress);
-  if (!scrub || scrub.request !== requestOf(volume) || scrub.writer !== writer) return undefined;
-  return current.every((node) => node === writer || scrub.differing[node] !== undefined) ? scrub : undefined;
+  return scrub?.coverage && scrub.request === requestOf(volume) && compares(scrub, record, writer) ? scrub : undefined;
 }
+
+/** Whether the scrub compares the writer's replica with each of the others that are in sync. */
+const compares = (scrub: Scrub, { current }: ReplicaRecord, writer: string): boolean =>
+  scrub.writer === writer && current.every((node) => node === writer || scrub.differing[node] !== undefined);

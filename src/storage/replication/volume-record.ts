@@ -72,8 +72,13 @@ export class VolumeRecords {
     }
   }
 
-  async annotate({ metadata: { name, uid } }: PersistentVolume, annotations: Record<string, string | null>): Promise<void> {
-    const patch = { metadata: { uid, annotations } };
+  /** With a `resourceVersion`, it rejects when the volume has changed since. */
+  async annotate(
+    { metadata: { name, uid } }: PersistentVolume,
+    annotations: Record<string, string | null>,
+    resourceVersion?: string,
+  ): Promise<void> {
+    const patch = { metadata: { uid, annotations, ...(resourceVersion && { resourceVersion }) } };
     await ifFound(this.#options.client.patch(persistentVolumes, name, 'merge', patch, { subresource: 'status' }));
   }
 

@@ -2,7 +2,7 @@
 
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
-import { differingReplicas, unreachableOf } from '../../machinery/volumes/replica-status.ts';
+import { differingReplicas, keptDifferencesOf, unreachableOf } from '../../machinery/volumes/replica-status.ts';
 import { listed, sinceText } from '../../machinery/words.ts';
 import type { Explanation } from '../explanation.ts';
 
@@ -36,13 +36,19 @@ export function describeReplicas(volume: PersistentVolume, isReady: (node: strin
   const { why, fixes } = syncWords(record, claim, isReady, nowMs);
   const differing = differingReplicas(volume);
   if (differing.length > 0) {
-    why.unshift(`its replicas on ${listed(differing)} differ: one of the disks has corrupted data`);
+    why.unshift(
+      `its replicas on ${listed(differing)} differ: a disk has corrupted data, or a release up to 1.0.0 has left stale data`,
+    );
     fixes.push(choose);
   }
   for (const [node, address] of Object.entries(unreachableOf(volume))) {
     if (!record.behind[node] || !isReady(node)) continue;
     why.push(`${record.current[0]} cannot connect to the replication port of ${node}, TCP ${address}`);
     fixes.push(`allow TCP from ${record.current[0]} to ${address} in the firewalls`);
+  }
+  for (const [node, dir] of Object.entries(keptDifferencesOf(volume))) {
+    why.push(`its replica on ${node} differed unexpectedly; a resync has overwritten that data, and kept a copy`);
+    fixes.push(`check the application's data, then delete ${dir} on ${node} (docs/user/replicas.md)`);
   }
   return { why, fixes };
 }

@@ -1,6 +1,6 @@
-/** Faults under running pods: damaged blocks, a read-only file system, a blocked port, a disk or a mirror process that hangs. */
+/** Faults under running pods: damaged blocks, deleted files, a read-only file system, a blocked port, a disk or a mirror process that hangs. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, rmSync, writeSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { pathsOf } from '../../../src/config/config.ts';
@@ -67,6 +67,18 @@ test('verify finds a damaged block, an alert fires, and resolve repairs it from 
   await flipped.assertIntact();
   await flipped.inSync();
   await cluster.kontiki('volume', 'verify', flipped.claim);
+  await flipped.assertEqualReplicas();
+});
+
+test('the files of both replicas are deleted at once, and are saved while the pod writes', async () => {
+  await flipped.start();
+  await flipped.inSync();
+  const files = [flipped.replica('peer-1'), flipped.replica('peer-2')];
+  for (const file of files) for (const suffix of ['', '.json', '.marks']) rmSync(file + suffix);
+
+  await flipped.event('ReplicaFileDeleted');
+  await lab.eventually('the saved files', async () => files.every(existsSync) || undefined);
+  await flipped.assertIntact();
   await flipped.assertEqualReplicas();
 });
 

@@ -94,6 +94,7 @@ function startAgent(nodeName: string): void {
     process,
     signal,
     askState: (node, name) => agent(node).mirrors.stateOf(name),
+    askDataRegions: (node, name, from) => agent(node).mirrors.dataRegions(name, from, signal),
     askEndpoint: (node, name, term) => agent(node).mirrors.way(name, term),
     hasQuorum: () => false,
     takeFile: (handle) => disk.giveFile(handle, process.dir),

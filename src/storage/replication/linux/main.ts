@@ -1,7 +1,7 @@
 /**
  * The replication process, which holds a node's replicas: `node main.ts '<JSON of ProcessOptions>'`. The agent starts it. It
  * outlives the agent, since it serves file systems that pods use. It writes one line to file descriptor 3: `ready`, or the error.
- * It exits on SIGTERM if this node writes no volume.
+ * It exits on SIGTERM if this node writes no volume and has no deleted file to save.
  */
 
 import { writeSync } from 'node:fs';

@@ -4,11 +4,12 @@ import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { readOptional, writeAtomic } from '../../../host/linux/durable-file.ts';
 import { Semaphore } from '../../../lib/async/semaphore.ts';
-import { ignoring } from '../../../lib/errors.ts';
+import { errorCode, ignoring } from '../../../lib/errors.ts';
 import { sync } from '../../../lib/files/sync.ts';
 import { regionBytes } from '../regions.ts';
 import type { OpenFile, ReplicaDisk } from '../replica-disk.ts';
 import { runOn } from './file-commands.ts';
+import { linuxReplicaFiles } from './replica-files.ts';
 import { deallocate, extentsOf, preallocate, releaseUnwritten } from './sparse-files.ts';
 import { WriteQueue } from './write-queue.ts';
 import { WriteThread } from './write-thread.ts';
@@ -29,12 +30,20 @@ export const linuxReplicaDisk: ReplicaDisk = {
   },
   inodeOf: async (path) => (await stat(path).catch(ignoring('ENOENT')))?.ino,
   readText: readOptional,
-  writeText: writeAtomic,
+  async writeText(path, text) {
+    try {
+      await writeAtomic(path, text);
+    } catch (error) {
+      if (errorCode(error) !== 'ENOENT') throw error;
+      await linuxReplicaDisk.writeBytes(path, Buffer.from(text));
+    }
+  },
   async writeBytes(path, data) {
     const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     for (let dir = dirname(path); created && dir.startsWith(created); dir = dirname(dir)) await sync(dirname(dir));
     await writeAtomic(path, data);
   },
+  move: linuxReplicaFiles.move,
   remove: (path) => rm(path, { force: true }),
 };
 

@@ -1,6 +1,6 @@
 /** Runs in which the simulator found faults of volumes. */
 import '../kernel/index.ts';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -15,7 +15,7 @@ import { operators } from '../aspects/operators.ts';
 import type { SimCluster } from '../nodes/cluster.ts';
 import type { SimNode } from '../nodes/node.ts';
 import { volumes } from '../volumes/index.ts';
-import { failingDisks, replicationProcessOf } from '../volumes/replication-process.ts';
+import { failingDisks, replicationProcessOf, tightDisks } from '../volumes/replication-process.ts';
 import { claimOf, VolumeUsers } from '../volumes/users.ts';
 import { dataFilesOn } from '../volumes/volume-files.ts';
 import { eventually, isolate, withCluster } from './story.ts';
@@ -54,24 +54,44 @@ async function startMirrored(cluster: SimCluster) {
   return { volume, record, writer, follower, converge: aspect.finish! };
 }
 
-test("the writer's file is deleted just before the other replica is dropped: that one is kept, and the loss is reported", () =>
+test("the writer's file is deleted just before the other replica is dropped: it is saved", () =>
   withCluster(2, async (cluster) => {
     const { volume, writer, follower } = await startMirrored(cluster);
     const users = new VolumeUsers(cluster);
     const kinds = () => dataFilesOn(follower.host).map(({ kind }) => kind);
 
-    // Later writes would go only to the deleted file.
+    // Until it is saved, later writes would go only to the deleted file.
     runningContainers(cluster.world)[0]!.process.pause(60_000);
     rmSync(dataFilesOn(writer.host).find(({ kind }) => kind === 'replica')!.path);
     await users.mirror(seededRandom(1), volume(), 1);
     await eventually(cluster, () => !kinds().includes('replica'));
-    assert.equal(kinds(), ['orphan']);
 
-    // A writer that notices the deletion only after the drop serves the open file until its term ends, also to the next pod.
     await users.scale(seededRandom(1), claimOf(volume()), 0);
     await eventually(cluster, () => replicaRecordOf(volume())!.writer === undefined);
     await users.scale(seededRandom(1), claimOf(volume()), 1);
-    await eventually(cluster, () => isMissing(volume()));
+    await eventually(cluster, () => runningContainers(cluster.world).length > 0);
+    assert.ok(cluster.state.list(events).some(({ reason }) => reason === 'ReplicaFileSaved'));
+    assert.equal([isMissing(volume()), replicaRecordOf(volume())!.line], [false, 1]);
+  }));
+
+test('a deleted file that cannot be saved is given up only when another replica is on its disk', () =>
+  withCluster(3, async (cluster) => {
+    const { record, writer, follower } = await startMirrored(cluster);
+    const { term } = record();
+    runningContainers(cluster.world)[0]!.process.pause(60_000);
+    await cluster.sleep(1_000);
+    for (const { host } of [writer, follower]) {
+      tightDisks.add(host);
+      // To the product this is a deletion, and the audit still finds the data.
+      const { path, handle } = dataFilesOn(host).find(({ kind }) => kind === 'replica')!;
+      renameSync(path, `${host.root}/${handle}-orphan-moved.ext4`);
+    }
+    await cluster.sleep(15_000);
+    assert.ok(cluster.state.list(events).some(({ reason }) => reason === 'ReplicaFileNotSaved'));
+    assert.equal([record().term, record().current], [term, [writer.name, follower.name]]);
+
+    tightDisks.delete(follower.host);
+    await eventually(cluster, () => record().current[0] === follower.name, 120_000);
   }));
 
 test('a pod is replaced when the agent that fenced its volume dies before it has unmounted it', () =>
@@ -165,7 +185,7 @@ test('after a restore, a replica that was out of sync waits for accept-loss if t
     await cluster.sleep(5_000);
     const patch = replicaRecordPatch(record(), changedReplicaRecord(record(), { type: 'restore' })!);
     await cluster.client(writer!).patch(persistentVolumes, volume().metadata.name, 'json', patch);
-    rmSync(dataFilesOn(writer!.host).find(({ kind }) => kind === 'replica')!.path);
+    truncateSync(dataFilesOn(writer!.host).find(({ kind }) => kind === 'replica')!.path);
     follower!.boot();
     await eventually(cluster, () => !record().unverified);
     assert.equal(record().current, [writer!.name]);
@@ -185,7 +205,7 @@ test('after a restore, the loss of a replica that may have been the only one in 
     await eventually(cluster, () => record().current.length === 1);
     const patch = replicaRecordPatch(record(), changedReplicaRecord(saved, { type: 'restore' })!);
     await cluster.client(writer!).patch(persistentVolumes, volume().metadata.name, 'json', patch);
-    rmSync(dataFilesOn(writer!.host).find(({ kind }) => kind === 'replica')!.path);
+    truncateSync(dataFilesOn(writer!.host).find(({ kind }) => kind === 'replica')!.path);
     follower!.boot();
     await eventually(cluster, () => state.list(events).some(({ reason }) => reason === 'ReplicaUnverified'));
     assert.ok(record().current.includes(follower!.name));

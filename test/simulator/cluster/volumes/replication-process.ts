@@ -1,6 +1,6 @@
 /** The replication process of a simulated host: the counterpart of src/storage/replication/linux/main.ts and launcher.ts. */
 
-import { dirname } from 'node:path';
+import { dirname, relative } from 'node:path';
 import { AgentError } from '../../../../src/host/errors.ts';
 import { leaseFeedSocketIn } from '../../../../src/storage/replication/lease-feed.ts';
 import { linuxReplicaDisk } from '../../../../src/storage/replication/linux/replica-disk.ts';
@@ -8,17 +8,20 @@ import type { ProcessOptions } from '../../../../src/storage/replication/process
 import type { ReplicaDisk } from '../../../../src/storage/replication/replica-disk.ts';
 import type { Launcher } from '../../../../src/storage/replication/replica-host.ts';
 import { ReplicaServer } from '../../../../src/storage/replication/replica-server.ts';
+import type { SimDirectory, SimFile } from '../kernel/disk.ts';
 import type { SimHost, SimProcess } from '../kernel/index.ts';
 import { systemError } from '../kernel/socket.ts';
 import type { Network } from '../nodes/network.ts';
 import { VolumeMounts } from './mounts.ts';
 import { connectToReplica, listenForWriters } from './replication-port.ts';
-import { dataFilesOn, regionBytes } from './volume-files.ts';
+import { regionBytes } from './volume-files.ts';
 
 const startMs = 150;
 const servers = new WeakMap<SimProcess, ReplicaServer>();
 /** The next sync of a replica on these hosts loses its writes, and fails. */
 export const failingDisks = new WeakSet<SimHost>();
+/** The replication process finds no free space on these hosts, although writes succeed. */
+export const tightDisks = new WeakSet<SimHost>();
 
 export const replicationProcessOf = (host: SimHost): SimProcess | undefined =>
   [...host.processes].find(({ name }) => name === `${host.name}/mirror`);
@@ -63,6 +66,12 @@ async function serve(network: Network, process: SimProcess, options: ProcessOpti
   await host.sockets.listen(options.socket, (socket) => server.acceptAgent(socket));
 }
 
+function fileAt({ root, disk }: SimHost, path: string): SimFile {
+  let entry: SimFile | SimDirectory = disk.root;
+  for (const name of relative(root, path).split('/')) entry = (entry as SimDirectory).get(name)!;
+  return entry as SimFile;
+}
+
 /** The product's, with small regions and without its helper programs. */
 function replicaDiskOf(host: SimHost): ReplicaDisk {
   return {
@@ -70,12 +79,12 @@ function replicaDiskOf(host: SimHost): ReplicaDisk {
     regionBytes,
     async open(path) {
       const file = await linuxReplicaDisk.open(path);
-      const data = dataFilesOn(host).find((each) => each.path === path)?.file;
+      const data = fileAt(host, path);
       return {
         ...file,
-        free: async () => host.disk.freeBytes ?? host.disk.totalBytes / 2,
+        free: async () => (tightDisks.has(host) ? 0 : (host.disk.freeBytes ?? host.disk.totalBytes / 2)),
         extents: async (at, length) =>
-          [...(data?.pages.keys() ?? [])]
+          [...data.pages.keys()]
             .map((page) => ({ from: Math.max(at, page * 4_096), to: Math.min(at + length, (page + 1) * 4_096) }))
             .filter(({ from, to }) => from < to),
         releaseUnwritten: async () => undefined,
@@ -83,7 +92,7 @@ function replicaDiskOf(host: SimHost): ReplicaDisk {
         allocate: async () => undefined,
         dropCache: async () => undefined,
         async datasync() {
-          if (!data?.unsynced || !failingDisks.delete(host)) return file.datasync();
+          if (path.includes('.marks') || !data.unsynced || !failingDisks.delete(host)) return file.datasync();
           host.world.count('volumes: a sync lost its writes');
           for (const [number, page] of data.unsynced.pages) page ? data.pages.set(number, page) : data.pages.delete(number);
           throw systemError('EIO', 'fdatasync');

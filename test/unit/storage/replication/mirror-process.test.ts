@@ -42,7 +42,7 @@ function upgradedNode(served: object[]) {
         },
         async connect() {
           const [near, far] = duplexPair();
-          const about = { version, port: 1, ...(node.starts.length > 0 && { hasPrivateSecret: true }) };
+          const about = { version, port: 1, ...(node.starts.length > 0 && { hasPrivateSecret: true, savesDeletedFiles: true }) };
           socketRpc(far, { about: () => about, served: () => served });
           socket = near;
           return near;
@@ -82,6 +82,14 @@ test('a process whose volumes are in use keeps its secret, with a warning, until
   await ended.promise;
   assert.equal(await keyOf(agent), keyFor(node.secret, purpose));
   assert.is.not(node.secret, exposed);
+});
+
+test('a node whose pods use the process of an earlier release is reported', async () => {
+  const { node, newAgent } = upgradedNode([purpose]);
+  const agent = newAgent();
+  await agent.served();
+  await agent.served();
+  assert.equal([agent.isLegacy, node.warnings], [true, ['ReplicationSecretExposed', 'ReplicationProcessOutdated']]);
 });
 
 test.run();

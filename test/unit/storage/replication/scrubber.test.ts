@@ -1,4 +1,5 @@
 import * as assert from 'uvu/assert';
+import { differingFromWriter } from '../../../../src/cli/volumes/replica-checks.ts';
 import { unresolvedReplicas } from '../../../../src/cluster/alerts/volume-rules.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
@@ -12,8 +13,10 @@ import {
 import {
   differingReplicas,
   lastScrub,
+  replicatedSince,
   scrubIntervalMs,
   scrubOf,
+  scrubProgress,
   scrubRequest,
 } from '../../../../src/machinery/volumes/replica-status.ts';
 import { Scrubber } from '../../../../src/storage/replication/scrubber.ts';
@@ -26,7 +29,10 @@ const copies = { ...initialReplicaRecord('a', 2), current: ['a', 'b'] };
 /** A volume of three slices. `damaged`: the slice in which the replicas differ. */
 function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; failing?: number }) {
   const clock = new EventClock();
-  const annotations: Record<string, string> = { [replicaRecordAnnotation]: replicaRecordText(copies) };
+  const annotations: Record<string, string> = {
+    [replicaRecordAnnotation]: replicaRecordText(copies),
+    [replicatedSince]: '1.1.0',
+  };
   const metadata = { name: 'v', annotations, creationTimestamp: new Date(-ageMs).toISOString() };
   const volume = {
     apiVersion: 'v1',
@@ -36,12 +42,20 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
   } as PersistentVolume;
   const slices: number[] = [];
   const events: string[] = [];
+  /** `unmarkedBytes` is undefined while the other node cannot answer. */
+  const node = { isLegacy: false, unmarkedBytes: undefined as number | undefined };
   void new Scrubber({
     nodeName: 'a',
     volumes: () => [volume],
     async scrub(_, { from }) {
       if (slices.push(from) - 1 === failing) throw new Error('the connection has ended');
-      return { next: from < 2 ? from + 1 : undefined, differing: { b: from === damaged ? 1 << 20 : 0 } };
+      const differing = { b: from === damaged ? 1 << 20 : 0 };
+      return { next: from < 2 ? from + 1 : undefined, differing, ...(!node.isLegacy && { coversAllData: true }) };
+    },
+    isLegacyProcess: () => node.isLegacy,
+    async compareUnmarked() {
+      if (node.unmarkedBytes === undefined) throw new Error('b runs an earlier release');
+      return { b: node.unmarkedBytes };
     },
     async annotate(_, changes) {
       for (const [key, value] of Object.entries(changes)) {
@@ -60,7 +74,7 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
   };
   const alerts = () =>
     unresolvedReplicas([{ claim: 'shop/data', record: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
-  return { volume, annotations, slices, events, pass, alerts };
+  return { node, volume, annotations, slices, events, pass, alerts };
 }
 
 test('a volume is scrubbed once when its interval is over', async () => {
@@ -84,6 +98,43 @@ test('a difference raises an alert until a person has chosen a replica', async (
   assert.equal([differingReplicas(volume), events, alerts()], [['a', 'b'], ['ReplicasDiffer'], ['ReplicasDiffer']]);
   annotations[replicaRecordAnnotation] = replicaRecordText({ ...copies, line: 2 });
   assert.equal(alerts(), []);
+});
+
+const ofEarlierRelease = { line: 1, writer: 'a', differing: { b: 0 }, offset: 2, at: new Date(0).toISOString() };
+
+test('a volume of an earlier release is scrubbed at once and from its start, whatever that release has scrubbed', async () => {
+  for (const annotation of [undefined, lastScrub, scrubProgress]) {
+    const { annotations, slices, pass } = world({ ageMs: 0 });
+    delete annotations[replicatedSince];
+    if (annotation) annotations[annotation] = JSON.stringify(ofEarlierRelease);
+    await pass(200_000);
+    assert.equal(slices, [0, 1, 2]);
+  }
+  assert.throws(() => differingFromWriter(ofEarlierRelease));
+});
+
+test("a legacy process's scrub proves nothing until the agents have checked the unmarked regions", async () => {
+  const { node, volume, slices, events, pass } = world({ ageMs: 0 });
+  node.isLegacy = true;
+  await pass(200_000);
+  const partial = scrubOf(volume, lastScrub)!;
+  assert.is(partial.coverage, 'marked');
+  assert.throws(() => differingFromWriter(partial));
+
+  node.unmarkedBytes = 16 << 20;
+  await pass(200_000);
+  assert.equal([slices, events, differingFromWriter(scrubOf(volume, lastScrub)!)], [[0, 1, 2], ['ReplicasDiffer'], ['b']]);
+});
+
+test('a volume is scrubbed again when the legacy process is gone', async () => {
+  const { node, volume, slices, pass } = world({ ageMs: 0 });
+  Object.assign(node, { isLegacy: true, unmarkedBytes: 0 });
+  await pass(200_000);
+  assert.equal(differingFromWriter(scrubOf(volume, lastScrub)!), []);
+
+  node.isLegacy = false;
+  await pass(200_000);
+  assert.equal(slices, [0, 1, 2, 0, 1, 2]);
 });
 
 test.run();

@@ -1,0 +1,93 @@
+/** What node b reports, through the API's admission, to alerts, `why` and `volume list`. */
+import * as assert from 'uvu/assert';
+import { refusalOf } from '../../../../src/api/admission/volume-replicas.ts';
+import { listedReplicas, replicasCell } from '../../../../src/cli/volumes/volume-replicas-text.ts';
+import { overwrittenDifferences } from '../../../../src/cluster/alerts/volume-rules.ts';
+import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import type { PersistentVolume } from '../../../../src/machinery/kind-types.ts';
+import { replicaRecordOf } from '../../../../src/machinery/volumes/replica-record.ts';
+import { keptDifferences } from '../../../../src/machinery/volumes/replica-status.ts';
+import type { ServedVolume } from '../../../../src/storage/replication/process-calls.ts';
+import { ReplicaReports, repeatEventMs } from '../../../../src/storage/replication/replica-reports.ts';
+import { describeReplicas } from '../../../../src/why/volumes/volume-replicas.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { test } from '../../../support/uvu.ts';
+import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
+
+function annotated(volume: PersistentVolume, changes: Record<string, string | null>): PersistentVolume {
+  const entries = Object.entries({ ...volume.metadata.annotations, ...changes }).filter(([, text]) => text !== null);
+  return { ...volume, metadata: { ...volume.metadata, annotations: Object.fromEntries(entries) as Record<string, string> } };
+}
+
+function nodeWith(volume: PersistentVolume, served?: Partial<ServedVolume>, isLegacy = false) {
+  const node = { volume, keepsFiles: false, isRefused: false, events: [] as string[], clock: new ManualClock() };
+  const copies = replicaRecordOf(volume)!;
+  const all = served ? [{ file: 'pv-data.ext4', copies, progress: {}, isStopped: false, ...served }] : [];
+  const reports = new ReplicaReports({
+    ...{ nodeName: 'b', clock: node.clock, logger: silentLogger },
+    process: { dir: '/agent/volume-copies', hasReplicas: true, isLegacy, served: async () => all },
+    files: { hasEntries: async () => node.keepsFiles, sizeOf: async () => undefined },
+    warn: (_, reason) => node.events.push(reason),
+    records: {
+      async annotate(before, changes) {
+        const after = annotated(before, changes);
+        if (node.isRefused || refusalOf('b', before, after)) throw new Error('forbidden');
+        node.volume = after;
+      },
+    },
+  });
+  return Object.assign(node, { publish: () => reports.publish([node.volume]) });
+}
+
+const followed = replicatedVolume('data', { current: ['a', 'b'] });
+const alertsOf = (volume: PersistentVolume) =>
+  overwrittenDifferences([{ claim: 'shop/data', record: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
+
+test('kept differences are reported until their files are removed', async () => {
+  const node = nodeWith(followed);
+  node.keepsFiles = true;
+  await node.publish();
+  await node.publish();
+  assert.equal([node.events, alertsOf(node.volume)], [['ReplicaDifferencesKept'], ['ReplicaDifferencesKept']]);
+  assert.match(describeReplicas(node.volume, () => true, 0).fixes.join(), '/agent/volume-differences/pv-data.ext4');
+
+  node.keepsFiles = false;
+  await node.publish();
+  assert.equal([node.volume, alertsOf(node.volume)], [followed, []]);
+});
+
+test('their Event is repeated, and does not depend on an API server that accepts the annotation', async () => {
+  const node = Object.assign(nodeWith(followed), { keepsFiles: true, isRefused: true });
+  await node.publish();
+  await node.clock.advance(repeatEventMs);
+  await node.publish();
+  assert.is(node.events.length, 2);
+});
+
+test('a follower changes only its own entry, and a node without a replica only withdraws it', () => {
+  const keeping = (entries: object, more = {}) => annotated(followed, { [keptDifferences]: JSON.stringify(entries), ...more });
+  const before = keeping({ c: '/c' });
+  assert.not.ok(refusalOf('b', before, keeping({ b: '/b', c: '/c' })));
+  assert.not.ok(refusalOf('c', before, followed));
+
+  assert.ok(refusalOf('b', before, keeping({ b: '/b' })));
+  assert.ok(refusalOf('b', before, keeping({ b: '/b', c: '/c' }, { other: 'x' })));
+  assert.ok(refusalOf('b', before, keeping({ b: '/b'.repeat(10_000), c: '/c' })));
+  assert.ok(refusalOf('c', followed, before));
+});
+
+test("the list shows a resync's progress, and the time left once that is known", async () => {
+  const late = { since: '2026-12-27T00:00:00Z', mixed: true };
+  const volume = replicatedVolume('data', { wanted: 3, current: ['b'], behind: { a: late, c: late } });
+  const node = nodeWith(volume, { progress: { a: 0.625, c: 0 }, secondsLeft: { a: 200 } });
+  await node.publish();
+  assert.is(replicasCell(listedReplicas(node.volume)!, 0), '1/3 b; a 62 %, 3m20s left; c 0 %');
+});
+
+test('the agent reports the deleted file of an only replica for a legacy process', async () => {
+  const node = nodeWith(replicatedVolume('data', { current: ['b'] }), {}, true);
+  await node.publish();
+  assert.equal(node.events, ['ReplicaFileDeleted']);
+});
+
+test.run();
