@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { releases } from '../../support/programs.ts';
-import { rollOverReplicas } from './replicas.ts';
+import { replicaReleases, rollOverReplicas, upgradeDifferingReplicas } from './replicas.ts';
 import { rollOver } from './rolling.ts';
 
 /** The scenarios by name. Each resolves with a summary. */
@@ -21,7 +21,11 @@ async function withClients(release: string): Promise<string> {
 }
 
 async function withReplicas(): Promise<string> {
-  return `${await rollOverReplicas((step) => console.log(`     ${step}`))} writes`;
+  let writes = 0;
+  await upgradeDifferingReplicas((step) => console.log(`     differing: ${step}`));
+  for (const release of replicaReleases)
+    writes += await rollOverReplicas(release, (step) => console.log(`     ${release}: ${step}`));
+  return `${writes} writes`;
 }
 
 function refuse(problem: string): never {

@@ -45,11 +45,11 @@ export class Database {
     this.pod = `${name}-0`;
   }
 
-  async create(): Promise<void> {
+  async create(storage = '64Mi'): Promise<void> {
     const { lab } = this.#cluster;
     mkdirSync(this.#notes);
     writeFileSync(join(this.#notes, 'acknowledged'), '');
-    await lab.ask((client) => client.create(r.statefulSets, this.#statefulSet(), { namespace }));
+    await lab.ask((client) => client.create(r.statefulSets, this.#statefulSet(storage), { namespace }));
     assert.is(await this.writes(), this.#nodes[0]);
     const claim = await lab.ask((client) => client.get(r.persistentVolumeClaims, this.claim, { namespace }));
     this.#volume = claim.spec?.volumeName ?? '';
@@ -184,7 +184,7 @@ export class Database {
     );
   }
 
-  #statefulSet() {
+  #statefulSet(storage: string) {
     const labels = { app: this.#name };
     const on = (values: readonly Node[]) => ({
       matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: [...values] }],
@@ -200,7 +200,7 @@ export class Database {
     };
     const volumes = [{ name: 'notes', hostPath: { path: this.#notes } }];
     const storageClassName = this.#nodes.length > 1 ? 'mirrored' : 'local';
-    const claim = { storageClassName, accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '64Mi' } } };
+    const claim = { storageClassName, accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } };
     return {
       metadata: { name: this.#name },
       spec: {
