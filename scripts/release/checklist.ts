@@ -31,6 +31,7 @@ export const checklist: readonly Step[] = [
   { name: 'kubectl-versions', command: 'KUBECTL=all npm run test:system -- conformance' },
   { name: 'crash', command: `CRASH_SEED=$SEED ${long('crash')}` },
   { name: 'volume-crashes', command: `VOLUME_SEED=$SEED ${long('volume-crashes')}` },
+  { name: 'guards', command: long('guards') },
   { name: 'sim', command: 'npm run sim -- --seeds 5000' },
   { name: 'sim-cluster', command: 'npm run sim -- --cluster --seed $SEED --seeds 100' },
   { name: 'sim-overload', command: 'npm run sim -- --overload all --seed $SEED' },

@@ -22,7 +22,7 @@ export function suite<T = Context>(title = '', context?: T): Test<T> {
   const declareTest = (add: Test<T>['only']) => (name: string, body: Callback<T>) => {
     if (!isSelected(title, name)) return;
     hasSelectedTest = true;
-    declarations.push(() => add(name, timed(`${title}: ${name}`, explained(body))));
+    declarations.push(() => add(name, timed(`${title}: ${name}`, explained(bailing(body)))));
   };
   const declareHook = (add: (hook: Callback<T>) => void) => (hook: Callback<T>) => {
     declarations.push(() => add(explained(hook)));
@@ -62,6 +62,15 @@ export const test = suite();
 function isSelected(title: string, name: string): boolean {
   const pattern = new RegExp(process.env.TEST_NAME ?? '');
   return pattern.test(name) || pattern.test(`${title}: ${name}`);
+}
+
+/** With TEST_BAIL, the tests after a failure fail at once. Their hooks still clean up. */
+function bailing<T>(body: Callback<T>): Callback<T> {
+  if (!process.env.TEST_BAIL) return body;
+  return (context) => {
+    if (hasFailed) throw new Error('not run, since an earlier test has failed');
+    return body(context);
+  };
 }
 
 /** Adds the text to a failed match, and turns any thrown value into an Error, since uvu can print nothing else. */

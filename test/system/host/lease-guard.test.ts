@@ -109,6 +109,15 @@ test('a pod that must not run twice is stopped with the lease, others go on', as
   assert.not(await guard.hasStopped('guarded'), 'that is for the next run');
 });
 
+test('a pod that has outlived a lease of its node is not saved by the next one', async () => {
+  await serveLease(() => 3_600_000);
+  const { child, cgroup } = podProcess('spared');
+  (await guardOf()).guard('pod', cgroup);
+
+  writeFileSync(join(dir, 'leased', 'pod.spared'), '');
+  await until('the pod is killed', () => ended(child));
+});
+
 test('while no other node can decide anything, pods keep running without a lease', async () => {
   const aloneFile = join(dir, 'alone');
   writeFileSync(aloneFile, '');

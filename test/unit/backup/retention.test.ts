@@ -25,4 +25,9 @@ test('periods without a backup do not count, so an outage expires nothing', () =
   assert.equal(expiredBackups(backups, { keep: 1, keepDaily: 3 }, Date.UTC(2030, 0, 2)), []);
 });
 
+test('a backup dated in the future does not displace a new one', () => {
+  const backups = ['2030-01-01', '2099-01-01'].map((savedAt) => ({ savedAt }));
+  assert.equal(expiredBackups(backups, { keep: 1 }, Date.UTC(2030, 0, 2)), []);
+});
+
 test.run();

@@ -2,6 +2,7 @@
 
 import * as assert from 'uvu/assert';
 import { snapshotDefinitions } from '../../../src/api/snapshot-definitions.ts';
+import { cleanupFinalizer } from '../../../src/machinery/custom/definition.ts';
 import * as r from '../../../src/machinery/resources.ts';
 import { failure } from '../../../src/machinery/status.ts';
 import { localDriver, localProvisioner } from '../../../src/machinery/volumes/local.ts';
@@ -137,6 +138,73 @@ test('a CSI snapshot that has just got the policy Retain stays, with its content
     const content = await takeSnapshot(storage, driver, 'Delete');
     await deleteAfter(storage, () => storage.client.patch(s.volumeSnapshotContents, content, 'merge', retain));
     assert.equal([storage.client.all(s.volumeSnapshotContents).length, storage.log('DeleteSnapshot')], [1, 0]);
+  }));
+
+test('a CSI snapshot stays when its terminating content gets the policy Retain', () =>
+  withStorage(async (storage) => {
+    const { client, clock } = storage;
+    await boundByDriver(storage);
+    const content = await takeSnapshot(storage, driver, 'Delete');
+    client.intercept = async ({ verb, resource }) => {
+      const isTerminating = client.find(s.volumeSnapshotContents, content)?.metadata.deletionTimestamp;
+      if (verb !== 'get' || resource !== s.volumeSnapshotContents.resource || !isTerminating) return;
+      client.intercept = undefined;
+      await client.patch(s.volumeSnapshotContents, content, 'merge', retain);
+    };
+
+    await client.delete(s.volumeSnapshots, 'monday', { namespace });
+    await clock.advance(10_000);
+    assert.equal([client.intercept, storage.log('DeleteSnapshot')], [undefined, 0]);
+  }));
+
+test('a PV is not released while only the cache lacks its PVC', () =>
+  withStorage(async (storage) => {
+    const { client, clock } = storage;
+    await clock.advance(1_000);
+    client.hold(r.persistentVolumeClaims);
+    await storage.claim('db');
+    const claimRef = { namespace, name: 'db', uid: storage.found('db')!.metadata.uid };
+    await client.create(r.persistentVolumes, { metadata: { name: 'db' }, spec: { claimRef }, status: { phase: 'Bound' } });
+
+    await clock.advance(10_000);
+    assert.is(client.find(r.persistentVolumes, 'db')?.status?.phase, 'Bound');
+  }));
+
+test('a CRD that was created again keeps its objects while the cache shows the deleted one', () =>
+  withStorage(async ({ client, clock }) => {
+    const { metadata, spec } = snapshotDefinitions.find(({ spec }) => spec.names.kind === s.volumeSnapshotClasses.kind)!;
+    const status = { conditions: [{ type: 'Established', status: 'True' }] };
+    const definition = { metadata: { ...metadata, finalizers: [cleanupFinalizer] }, spec, status } as never;
+    await client.create(r.customResourceDefinitions, definition);
+    await clock.advance(1_000);
+
+    client.intercept = async ({ verb, resource }) => {
+      if (verb !== 'get' || resource !== r.customResourceDefinitions.resource) return;
+      client.intercept = undefined;
+      client.hold(r.customResourceDefinitions);
+      await client.patch(r.customResourceDefinitions, metadata.name, 'merge', { metadata: { finalizers: [] } });
+      await client.create(r.customResourceDefinitions, definition);
+      await client.create<s.VolumeSnapshotClass>(s.volumeSnapshotClasses, {
+        metadata: { name: 'new' },
+        driver,
+        deletionPolicy: 'Retain',
+      });
+    };
+    await client.delete(r.customResourceDefinitions, metadata.name);
+    await clock.advance(10_000);
+    assert.ok(client.find(s.volumeSnapshotClasses, 'new'));
+  }));
+
+test('an object stays while one of its owners exists', () =>
+  withStorage(async (storage) => {
+    const { client, clock } = storage;
+    await storage.addNode('owner');
+    const owner = { apiVersion: 'v1', kind: 'Node', name: 'owner', uid: client.find(r.nodes, 'owner')!.metadata.uid! };
+    const ownerReferences = [owner, { ...owner, name: 'gone', uid: 'gone' }];
+    await client.create(r.services, { metadata: { name: 'owned', ownerReferences } }, { namespace });
+
+    await clock.advance(10_000);
+    assert.equal(client.find(r.services, 'owned', namespace)?.metadata.ownerReferences, [owner]);
   }));
 
 test.run();

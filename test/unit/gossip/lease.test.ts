@@ -396,4 +396,27 @@ test('the lease counts from the asking, and an unknown grant or strange frame co
   await end();
 });
 
+test('only the peer that was asked can grant a lease', async () => {
+  const { clock, b, end } = pair();
+  const receive = b.receive.bind(b);
+  b.receive = (_from, frame) => receive('c', frame);
+  await clock.advance(2 * leaseMs);
+  assert.is(b.remainingMs(), 0);
+  await end();
+});
+
+test('a node that is declared dead during the quorum round gets no grant from it', async () => {
+  const { clock, world, b, end } = pair();
+  await clock.advance(1_000);
+  world.slow = true;
+  await clock.advance(600);
+  const remainingMs = b.remainingMs();
+
+  world.dead = true;
+  for (const confirm of world.confirming) confirm();
+  await settle();
+  assert.is(b.remainingMs(), remainingMs);
+  await end();
+});
+
 test.run();

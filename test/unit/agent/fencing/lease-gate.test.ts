@@ -110,4 +110,10 @@ test('behind a closed gate nothing is started, and stops go on', () => {
   assert.is(plan.waiting.a?.reason, 'LeaseLost');
 });
 
+test('no pod starts with an expired lease whose loss was not reported yet', () => {
+  const isHeld = (hasExpired: boolean) =>
+    new LeaseGate({ clock: new ManualClock(), stopAfterMs: 0, watched: false, hasExpired: () => hasExpired }).held;
+  assert.equal([isHeld(false), isHeld(true)], [true, false]);
+});
+
 test.run();

@@ -152,11 +152,26 @@ test('a failed backup leaves no manifest, and the next one removes its data', as
 });
 
 test('no data is removed while a manifest is unreadable', async () => {
-  const first = await backUp(0, 'a');
-  flipBit(join(root, first.path));
-  await backUp(1, 'b');
-  flipBit(join(root, first.path));
-  await assertRestores(first, 'a');
+  const expiring = await backUp(0, 'a');
+  const kept = await backUp(1, 'a');
+  flipBit(join(root, kept.path));
+  await backUp(2, 'b', { keep: 2 });
+  flipBit(join(root, kept.path));
+
+  assert.not.ok(existsSync(join(root, expiring.path)));
+  await assertRestores(kept, 'a');
+});
+
+test('no data is removed while an index page is unreadable', async () => {
+  await backUp(0, 'a');
+  const earlier = blobs();
+  const kept = await backUp(1, 'aa');
+  const pages = blobs().filter((file) => !earlier.includes(file));
+  for (const page of pages) flipBit(page);
+  await backUp(2, 'b', { keep: 2 });
+  for (const page of pages) flipBit(page);
+
+  await assertRestores(kept, 'aa');
 });
 
 /** As during a copy of the target to another disk. */

@@ -308,4 +308,13 @@ test('after a wrong clock, retention deletes neither the backup just made nor th
   assert.equal(oldBackups([...ahead, ...behind], '01234567', { keep: 2 }, Date.UTC(2030, 0, 2)), behind);
 });
 
+test('a node that cannot confirm its lease removes nothing, although the lease has not expired yet', async () => {
+  const { clock, cut, busy, saved, pruned, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
+  await clock.until(() => busy.size > 0, 'the first backup is begun');
+  for (const name of names) cut.add(name);
+  await clock.advance(10_000);
+  await stop();
+  assert.equal([saved.length, pruned], [1, []]);
+});
+
 test.run();

@@ -8,6 +8,7 @@ import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
 import { type ImportedImage, imagesAt, pruneImages, saveImages } from '../../../../src/cluster/backup/image-archive.ts';
 import { removeOld } from '../../../../src/cluster/backup/linux/tasks.ts';
 import { backupName } from '../../../../src/cluster/backup/names.ts';
+import { errorCode } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
 import { withDir } from './recovery/cluster-files.ts';
 
@@ -56,6 +57,22 @@ test('nodes share encrypted archives, which stay while a backup of the state nee
     writeFileSync(`${dir}/${backupName(80_000, clusterId)}`, '');
     await removeOld(target, clusterId, 1);
     assert.is((await target.list(`images/${clusterId}`)).length, 1);
+  }));
+
+test('no archive is removed while a needed index is unreadable', () =>
+  withDir(async (dir) => {
+    const target = new DirectoryTarget({ dir, onRootDisk: true });
+    const { recipient } = await newRecoveryKey();
+    const save = (nowMs: number, ...images: ImportedImage[]) =>
+      saveImages(target, { clusterId, nodeName: 'one', recipient, images }, (id) => oneChunk(Buffer.from(id)), nowMs);
+    await save(10_000, image('old', 0));
+    await save(30_000, image('old', 0), image('new', 20_000));
+    writeFileSync(`${dir}/${backupName(40_000, clusterId)}`, '');
+
+    const indexes = `images/${clusterId}/one`;
+    writeFileSync(`${dir}/${indexes}/${(await target.list(indexes)).at(-1)!.name}`, 'damaged');
+    assert.is(await pruneImages(target, clusterId).catch(errorCode), 'Damaged');
+    assert.is((await target.list(`images/${clusterId}`)).length, 2);
   }));
 
 test.run();

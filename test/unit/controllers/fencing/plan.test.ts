@@ -84,4 +84,9 @@ test("a user's write neither makes nor ends an exemption", () => {
   }
 });
 
+test('an exemption that has ended stays revoked until the node removes it', () => {
+  const facts = { isEnabled: true, hasAttached: false, isTied: () => false };
+  for (const exemption of ['TiedToNode', 'Revoked']) assert.is(planExemption(pod('Keep', exemption), facts), 'Revoked');
+});
+
 test.run();

@@ -4,6 +4,7 @@
  */
 
 import * as assert from 'uvu/assert';
+import { exemptionPatch } from '../../../../src/machinery/pods/lease-loss.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { moveTarget } from '../../../../src/machinery/volumes/moving.ts';
 import { suite } from '../../../support/uvu.ts';
@@ -194,6 +195,24 @@ test('many new volumes do not all go to one node', () =>
         counts.set(node, (counts.get(node) ?? 0) + 1);
     }
     assert.ok(Math.max(...counts.values()) <= 8, JSON.stringify([...counts]));
+  }));
+
+test('a volume does not fail over from a pod that may run without a lease', () =>
+  withNodes(['one', 'two', 'three'], async (cluster) => {
+    await cluster.claim();
+    await cluster.workload('StatefulSet');
+    const [writer] = await copied(cluster);
+    await cluster.clock.until(() => cluster.readyPods().length > 0, 'a pod');
+
+    cluster.silent.add(writer);
+    const pod = cluster.readyPods()[0]!;
+    const { name, namespace } = pod.metadata;
+    await cluster.client.patch(r.pods, name, 'merge', exemptionPatch(pod, 'Revoked'), { namespace });
+    await cluster.clock.advance(100);
+
+    cluster.health.set(writer, 'dead', true, true);
+    await cluster.clock.advance(10_000);
+    assert.is(cluster.copies()?.writer, writer);
   }));
 
 test.run();

@@ -94,4 +94,28 @@ test('the last in-sync replica and the writer’s are never dropped', () => {
   assert.equal(changedReplicaRecord(after(...running), { type: 'drop', node: 'b' })?.current, ['a']);
 });
 
+const version = { line: 1, usedAt: at };
+const diverge: ReplicaRecordChange = { type: 'diverge', node: 'a', conflict: { a: version, b: version } };
+const refusals: [name: string, before: ReplicaRecordChange, refused: ReplicaRecordChange][] = [
+  [
+    'a writer changes nothing after its term',
+    { type: 'end', term: 1, equal: false },
+    { type: 'strike', term: 1, nodes: ['b'], at },
+  ],
+  ['no term begins with a restored record', { type: 'restore' }, { type: 'begin', node: 'a', at }],
+  ['no term begins during a conflict', diverge, { type: 'begin', node: 'a', at }],
+  ['no node resolves a conflict', diverge, { type: 'reconcile', node: 'a', newest: 'a', line: 1, at }],
+  ['a dropped replica cannot join', { type: 'drop', node: 'b' }, { type: 'join', term: 1, node: 'b' }],
+  ['an incomplete replica cannot be chosen', { type: 'place', node: 'c', at }, { type: 'choose', node: 'c', at }],
+];
+for (const [name, before, refused] of refusals) {
+  test(name, () => {
+    assert.is(changedReplicaRecord(after(...running, before), refused), undefined);
+  });
+}
+
+test('a new term is above those on the disks', () => {
+  assert.is(after({ type: 'begin', node: 'a', at, after: 7 }).term, 8);
+});
+
 test.run();

@@ -145,4 +145,11 @@ test('the floor leaves a margin above the thresholds, and a burst for each volum
   assert.equal([floor(), floor({ spare: 64 * mib, held: 0 }), floor({ spare: 64 * mib, held: 900 * mib })], [800, 800, 1_048]);
 });
 
+test('a second file of one volume does not overwrite the first', async ({ dir }) => {
+  const { put, handles } = started(dir);
+  await put('db', 'first');
+  await put('db', 'second');
+  assert.is(handles().length, 2);
+});
+
 test.run();

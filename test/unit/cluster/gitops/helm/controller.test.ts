@@ -7,6 +7,7 @@ import { failedHelmCharts } from '../../../../../src/cluster/gitops/report.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
 import { type HelmChartSpec, helmChartConfigs, helmCharts, untrustedWriter } from '../../../../../src/machinery/helm-charts.ts';
+import { decodeRelease, encodeRelease } from '../../../../../src/machinery/helm-releases.ts';
 import * as r from '../../../../../src/machinery/resources.ts';
 import { ifFound } from '../../../../../src/machinery/status.ts';
 import { test } from '../../../../support/uvu.ts';
@@ -255,6 +256,22 @@ test('a controller that brings its own CRD gets the charts', async () => {
     await clock.advance(15_000);
     const { metadata } = await client.get(helmCharts, 'a', { namespace });
     assert.equal([runs, metadata.finalizers ?? [], metadata.annotations ?? {}], [['upgrade'], [], {}]);
+  });
+});
+
+test('a PVC that another release declares leaves the manifest that Helm uninstalls', async () => {
+  await withController(async ({ client, clock, runs, create }) => {
+    const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+    const claim = await client.create(r.persistentVolumeClaims, { metadata: { name: 'data' }, spec }, { namespace });
+    await create('a');
+    await create('b');
+    const chart = await client.get(helmCharts, 'a', { namespace });
+    const data = { release: encodeRelease(chart, { manifest: JSON.stringify(claim) }) };
+    for (const name of ['release-1', 'release-2']) await client.patch(r.secrets, name, 'merge', { data }, { namespace });
+
+    await client.delete(helmCharts, 'a', { namespace });
+    await clock.until(() => runs.includes('uninstall'), 'Helm uninstalls');
+    assert.is(decodeRelease(chart, await client.get(r.secrets, 'release-1', { namespace }))?.manifest, '');
   });
 });
 

@@ -1,0 +1,79 @@
+/** Guards of backups: what they contain, what is pruned, and what a restore reports. */
+import { type GuardedFile, guarded } from './mutation.ts';
+
+export const backupGuards: GuardedFile[] = [
+  guarded(
+    'backup/volumes/garbage.ts',
+    ['unit/backup/volumes/garbage'],
+    [
+      ['a backup with an unreadable manifest loses its packs', 'if (!kept.isComplete) return;', ''],
+      ['a listed pack is removed although a backup needs it', 'kept.files.has(path) ||', ''],
+      ['a garbage list removes files that were no blobs at the start', '|| !this.#existing.has(path)', ''],
+      ['the uploads of a committed backup stay garbage', 'this.#uploadLists.splice(0)', '[]'],
+    ],
+  ),
+  guarded(
+    'backup/volumes/audit.ts',
+    ['unit/backup/volumes/series'],
+    [
+      ['an unreadable manifest counts as needing nothing', 'if (!manifest) { this.isComplete = false;', 'if (!manifest) {'],
+      ['an unreadable index page counts as needing nothing', 'if (!page) { this.isComplete = false;', 'if (!page) {'],
+      ['a corrupt pack counts as intact', 'found?.sha256 === name', 'true'],
+    ],
+  ),
+  guarded(
+    'backup/volumes/series.ts',
+    ['unit/backup/volumes/series'],
+    [
+      ['a missing manifest loses the packs that it shares', '...neighborsOfMissing(listed, this.#expected)', ''],
+      ['the backups of another volume expire', 'this.#options.ids.includes(series)', 'true'],
+      ['a new backup reuses a damaged pack', 'this.#audit.files.get(path) === true', 'true'],
+    ],
+  ),
+  guarded(
+    'backup/retention.ts',
+    ['unit/backup/retention'],
+    [
+      ['the last backup expires', '...side.slice(-Math.max(1, keep)),', '...side.slice(0, keep),'],
+      ['backups dated in the future displace new ones', 'Date.parse(savedAt) > nowMs', 'false'],
+      ['monthly backups expire', '...lastOfEach(monthOf, keepMonthly),', ''],
+    ],
+  ),
+  guarded(
+    'cluster/backup/node.ts',
+    ['unit/cluster/backup/backups'],
+    [['a node that has lost the backup lease prunes', 'confirm().then(() => destroy(', 'Promise.resolve().then(() => destroy(']],
+  ),
+  guarded(
+    'cluster/backup/image-archive.ts',
+    ['unit/cluster/backup/image-archive'],
+    [
+      ['an image is removed although a backup needs it', 'unneeded.delete(path);', ';'],
+      [
+        'an unreadable index counts as empty',
+        'of await readIndex(target, index))',
+        'of await readIndex(target, index).catch(() => []))',
+      ],
+    ],
+  ),
+  guarded(
+    'storage/capture/ext4.ts',
+    ['unit/storage/capture/ext4'],
+    [
+      ['a corrupt bitmap is trusted', '=== recorded ? runs : []', '=== recorded ? runs : runs'],
+      ['an uninitialized bitmap is trusted', 'if (descriptor.readUInt16LE(0x12) & uninitializedBitmap) return [];', ''],
+      ['the bitmaps of a file system with errors are trusted', 'superblock.readUInt16LE(0x3a) === cleanState &&', ''],
+      ['a journal that needs recovery is ignored', '(incompatible & ~knownIncompatible) === 0 &&', ''],
+      ['clusters are taken for blocks', '(superblock.readUInt32LE(0x64) & bigallocFeature) === 0 &&', ''],
+      ['other content is taken for ext4', 'superblock.readUInt16LE(0x38) === superblockMagic &&', ''],
+    ],
+  ),
+  guarded(
+    'cli/full-restore/data.ts',
+    ['unit/cli/full-restore/data'],
+    [
+      ['a restore succeeds with a PVC that had no backup', "state !== 'no-backup'", 'true'],
+      ['a restore succeeds with a failed volume', '!hasFailures({ images, volumes }) &&', ''],
+    ],
+  ),
+];

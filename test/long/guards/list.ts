@@ -1,0 +1,14 @@
+import { backupGuards } from './backups.ts';
+import { fencingGuards } from './fencing.ts';
+import type { GuardedFile } from './mutation.ts';
+import { removalGuards } from './removal.ts';
+import { replicaRecordGuards } from './replica-record.ts';
+import { replicationGuards } from './replication.ts';
+
+export const guardedFiles: readonly GuardedFile[] = [
+  ...backupGuards,
+  ...fencingGuards,
+  ...removalGuards,
+  ...replicaRecordGuards,
+  ...replicationGuards,
+];
