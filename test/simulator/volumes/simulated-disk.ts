@@ -1,15 +1,16 @@
-/** A replica on a disk that loses any part of its unsynced writes in a crash. */
+/** A replica in a sparse file, on a disk that loses any part of its unsynced writes in a crash. */
 
+import { isZero } from '../../../src/lib/files/file-bytes.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { type Clock, delay } from '../../../src/lib/time/clock.ts';
 import type { ReplicaState } from '../../../src/storage/replication/history.ts';
 import { Regions } from '../../../src/storage/replication/regions.ts';
 import type { VolumeReplica } from '../../../src/storage/replication/volume-replica.ts';
 
+/** The default. A block begins with the number of its last write, and its last byte shows damage. */
 export const blockBytes = 16;
 export const blocks = 512;
 export const regionBlocks = 16;
-const regionBytes = regionBlocks * blockBytes;
 
 /** What a disk holds after a power failure. */
 export interface DiskImage {
@@ -18,17 +19,17 @@ export interface DiskImage {
   marks: Uint32Array;
 }
 
-const numbersIn = (content: Buffer) =>
-  Uint32Array.from({ length: blocks }, (_, block) => content.readUInt32LE(block * blockBytes));
-
 export class SimulatedDisk implements VolumeReplica {
-  readonly size = blocks * blockBytes;
+  readonly size: number;
   regions!: Regions;
   readonly #random: Random;
   readonly #clock: Clock;
+  readonly #blockBytes: number;
   /** What reads return, and what survives a crash. */
-  #content = Buffer.alloc(this.size);
-  readonly #stored = Buffer.alloc(this.size);
+  readonly #content: Buffer;
+  readonly #stored: Buffer;
+  /** 0 for each block that is a hole. Written zeros are none. */
+  readonly #allocated = new Uint8Array(blocks);
   #unsynced: { at: number; data: Uint8Array; write: number }[] = [];
   #writes = 0;
   #state: ReplicaState;
@@ -39,11 +40,20 @@ export class SimulatedDisk implements VolumeReplica {
   isFailing = false;
   /** No request completes before this time. */
   hangsUntilMs = 0;
+  /** The rate of reads and syncs. Writes go to the page cache. */
+  bytesPerSecond = Number.POSITIVE_INFINITY;
+  /** Called when a region changes that would not count as dirty after a crash. */
+  onUnmarkedChange: ((region: number) => void) | undefined;
+  onKeep: ((at: number) => void) | undefined;
   #failures = 0;
   /** Counts crashes: a request made before a crash never completes. */
   #incarnation = 0;
 
-  constructor(random: Random, clock: Clock, isFirst: boolean) {
+  constructor(random: Random, clock: Clock, isFirst: boolean, bytesPerBlock = blockBytes) {
+    this.size = blocks * bytesPerBlock;
+    this.#blockBytes = bytesPerBlock;
+    this.#content = Buffer.alloc(this.size);
+    this.#stored = Buffer.alloc(this.size);
     this.#random = random;
     this.#clock = clock;
     this.#state = { term: 0, line: isFirst ? 1 : 0, common: isFirst ? 1 : 0 };
@@ -63,24 +73,38 @@ export class SimulatedDisk implements VolumeReplica {
         this.#marks.set(marks, first);
       },
     };
-    this.regions = new Regions(store, this.#state, this.#marks.slice(), regionBytes);
+    this.regions = new Regions(store, this.#state, this.#marks.slice(), regionBlocks * this.#blockBytes);
+  }
+
+  /** The process ends, and the page cache keeps its writes. */
+  close(): void {
+    this.#incarnation++;
   }
 
   crash(): void {
-    this.#incarnation++;
-    for (const { at, data } of this.#unsynced) if (this.#random.float() < 0.5) this.#stored.set(data, at);
-    this.#unsynced = [];
-    this.#content = Buffer.from(this.#stored);
+    this.close();
+    for (const { at, data } of this.#unsynced) {
+      // A large write may be torn.
+      const share = this.#random.int(3) / 2;
+      for (let done = 0; done < data.length; done += this.#blockBytes)
+        if (this.#random.float() < share) this.#stored.set(data.subarray(done, done + this.#blockBytes), at + done);
+    }
+    const lost = this.#unsynced.splice(0);
+    if (lost.length > 0) this.#reload();
+  }
+
+  get isHung(): boolean {
+    return this.hangsUntilMs > this.#clock.monotonicMs();
   }
 
   /** The write numbers in its blocks. */
   get numbers(): Uint32Array {
-    return numbersIn(this.#content);
+    return this.#numbersIn(this.#content);
   }
 
   /** The write numbers that survive a power failure. */
   get storedNumbers(): Uint32Array {
-    return numbersIn(this.#stored);
+    return this.#numbersIn(this.#stored);
   }
 
   get state(): ReplicaState {
@@ -88,12 +112,17 @@ export class SimulatedDisk implements VolumeReplica {
   }
 
   numberIn(block: number): number {
-    return this.#content.readUInt32LE(block * blockBytes);
+    return this.#content.readUInt32LE(block * this.#blockBytes);
   }
 
-  /** Whether both hold the same writes, damaged or not. */
-  equals(other: SimulatedDisk): boolean {
-    return this.numbers.every((number, block) => number === other.numberIn(block));
+  /** The blocks of this range whose durable bytes differ, other than by `flip`. */
+  blocksDifferingFrom(other: SimulatedDisk, from = 0, to = blocks): number[] {
+    const [start, end] = [from * this.#blockBytes, to * this.#blockBytes - 1];
+    if (this.#stored.compare(other.#stored, start, end, start, end) === 0) return [];
+    if (to - from === 1) return [from];
+
+    const middle = (from + to) >> 1;
+    return this.blocksDifferingFrom(other, from, middle).concat(this.blocksDifferingFrom(other, middle, to));
   }
 
   hasSameBytes(other: SimulatedDisk): boolean {
@@ -102,7 +131,8 @@ export class SimulatedDisk implements VolumeReplica {
 
   /** Silently corrupts a block, and leaves its number readable. */
   flip(block: number): void {
-    for (const bytes of [this.#content, this.#stored]) bytes[(block + 1) * blockBytes - 1]! ^= 1;
+    for (const bytes of [this.#content, this.#stored]) bytes[(block + 1) * this.#blockBytes - 1]! ^= 1;
+    this.#allocated[block] = 1;
   }
 
   image(): DiskImage {
@@ -112,7 +142,8 @@ export class SimulatedDisk implements VolumeReplica {
   /** This and the next two methods apply while the node is down. */
   restore({ stored, state, marks }: DiskImage): void {
     this.#stored.set(stored);
-    this.#content = Buffer.from(stored);
+    this.#unsynced = [];
+    this.#reload();
     this.#state = state;
     this.#marks.set(marks);
   }
@@ -130,31 +161,46 @@ export class SimulatedDisk implements VolumeReplica {
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
-    await this.#work(this.#incarnation);
+    await this.#work(this.#incarnation, length);
     return Buffer.from(this.#content.subarray(at, at + length));
   }
 
   async write(at: number, data: Uint8Array): Promise<void> {
     await this.#work(this.#incarnation);
     this.#checkFreeSpace();
-    this.#content.set(data, at);
-    this.#unsynced.push({ at, data, write: ++this.#writes });
+    this.#change(at, data);
+    this.#allocated.fill(1, Math.floor(at / this.#blockBytes), Math.ceil((at + data.length) / this.#blockBytes));
   }
 
-  zero(at: number, length: number): Promise<void> {
-    return this.write(at, Buffer.alloc(length));
+  async zero(at: number, length: number): Promise<void> {
+    await this.#work(this.#incarnation);
+    this.#checkFreeSpace();
+    this.#change(at, Buffer.alloc(length));
+    this.#allocated.fill(0, Math.ceil(at / this.#blockBytes), Math.floor((at + length) / this.#blockBytes));
   }
 
   async extents(at: number, length: number): Promise<{ from: number; to: number }[]> {
     await this.#work(this.#incarnation);
-    return Array.from({ length: length / blockBytes }, (_, index) => at + index * blockBytes)
-      .map((from) => ({ from, to: from + blockBytes }))
-      .filter(({ from, to }) => this.#content.subarray(from, to).some(Boolean));
+    const extents: { from: number; to: number }[] = [];
+    const end = Math.min(this.size, at + length);
+
+    for (let block = Math.floor(at / this.#blockBytes); block * this.#blockBytes < end; block++) {
+      if (!this.#allocated[block]) continue;
+      const [from, to] = [Math.max(at, block * this.#blockBytes), Math.min(end, (block + 1) * this.#blockBytes)];
+      const last = extents.at(-1);
+      if (last?.to === from) last.to = to;
+      else extents.push({ from, to });
+    }
+    return extents;
+  }
+
+  async keep(at: number): Promise<void> {
+    await this.#work(this.#incarnation);
+    this.#checkFreeSpace();
+    this.onKeep?.(at);
   }
 
   async releaseUnwritten(): Promise<void> {}
-
-  async keep(_at: number, _length: number): Promise<void> {}
 
   async allocate(): Promise<void> {}
 
@@ -165,27 +211,52 @@ export class SimulatedDisk implements VolumeReplica {
   async sync(): Promise<void> {
     const last = this.#writes;
     const failures = this.#failures;
-    await this.#work(this.#incarnation);
+    const bytes = this.#unsynced.reduce((sum, { data }) => sum + data.length, 0);
+    await this.#work(this.#incarnation, Math.min(bytes, this.size));
     if (this.#failures > failures) throw diskFailure();
     if (this.isFailing) {
       this.isFailing = false;
       this.#failures++;
       this.#unsynced = this.#unsynced.filter(({ write }) => write > last || this.#random.float() < 0.5);
-      this.#content = Buffer.from(this.#stored);
-      for (const { at, data } of this.#unsynced) this.#content.set(data, at);
+      this.#reload();
       throw diskFailure();
     }
     for (const { at, data, write } of this.#unsynced) if (write <= last) this.#stored.set(data, at);
     this.#unsynced = this.#unsynced.filter(({ write }) => write > last);
   }
 
+  #change(at: number, data: Uint8Array): void {
+    const { bytes } = this.regions;
+    for (let region = Math.floor(at / bytes); region * bytes < at + data.length; region++) {
+      if (this.#marks[region]! >= Math.max(1, this.#state.common)) continue;
+      const [from, to] = [Math.max(at, region * bytes), Math.min(at + data.length, (region + 1) * bytes)];
+      if (this.#content.compare(data, from - at, to - at, from, to) !== 0) this.onUnmarkedChange?.(region);
+    }
+
+    this.#content.set(data, at);
+    this.#unsynced.push({ at, data, write: ++this.#writes });
+  }
+
+  /** Drops from the page cache what is neither stored nor still to be written. */
+  #reload(): void {
+    this.#content.set(this.#stored);
+    for (const { at, data } of this.#unsynced) this.#content.set(data, at);
+    for (let block = 0; block < blocks; block++)
+      this.#allocated[block] = isZero(this.#content.subarray(block * this.#blockBytes, (block + 1) * this.#blockBytes)) ? 0 : 1;
+  }
+
+  #numbersIn(bytes: Buffer): Uint32Array {
+    return new Uint32Array(blocks).map((_, block) => bytes.readUInt32LE(block * this.#blockBytes));
+  }
+
   #checkFreeSpace(): void {
     if (this.isFull && this.#random.float() < 0.3) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' });
   }
 
-  async #work(incarnation: number): Promise<void> {
+  async #work(incarnation: number, bytes = 0): Promise<void> {
     const hangsMs = Math.max(0, this.hangsUntilMs - this.#clock.monotonicMs());
-    await delay(this.#clock, hangsMs + this.#random.float() * (this.#random.float() < 0.01 ? 300 : 3));
+    const transferMs = (bytes / this.bytesPerSecond) * 1_000;
+    await delay(this.#clock, hangsMs + transferMs + this.#random.float() * (this.#random.float() < 0.01 ? 300 : 3));
     if (incarnation !== this.#incarnation) await new Promise(() => {});
   }
 }
