@@ -1,4 +1,4 @@
-/** Byte streams between simulated processes. They have no flow control: a writer never waits. */
+/** Byte streams between simulated processes. A writer waits only on those with `bufferBytes`. */
 import { Duplex } from 'node:stream';
 import type { Listener } from '../../../../src/host/host.ts';
 import type { SimProcess } from './process.ts';
@@ -13,6 +13,11 @@ export const systemError = (code: string, what: string) => Object.assign(new Err
 export class SimSocket extends Duplex {
   readonly owner: SimProcess;
   readonly #carry: Carrier;
+  readonly #bufferBytes: number;
+  #bytesInFlight = 0;
+  /** Completes the write that has filled the buffer. */
+  #blocked: (() => void) | undefined;
+  #isReading = true;
   #other: SimSocket | undefined;
   #hasSentEnd = false;
   #hasReceivedEnd = false;
@@ -23,8 +28,9 @@ export class SimSocket extends Duplex {
   #idleTimer: SimEvent | undefined;
   readonly #ownerEnded = (isSilent: boolean) => void (isSilent || this.#close());
 
-  constructor(owner: SimProcess, carry: Carrier) {
-    super({ allowHalfOpen: true });
+  constructor(owner: SimProcess, carry: Carrier, bufferBytes?: number) {
+    super({ allowHalfOpen: true, highWaterMark: bufferBytes });
+    this.#bufferBytes = bufferBytes ?? Number.POSITIVE_INFINITY;
     this.owner = owner;
     this.#carry = carry;
     owner.onEnd.add(this.#ownerEnded);
@@ -36,20 +42,34 @@ export class SimSocket extends Duplex {
     other.#other = one;
   }
 
-  override _read(): void {}
+  override _read(): void {
+    this.#isReading = true;
+    this.#unblockSender();
+  }
+
+  #unblockSender(): void {
+    const sender = this.#other;
+    if (!sender || !sender.#blocked || !this.#isReading || sender.#bytesInFlight > 0) return;
+    this.#carry(sender.#blocked);
+    sender.#blocked = undefined;
+  }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
     const other = this.#other;
     this.#activeAtMs = this.owner.world.nowMs;
-    if (other) {
-      this.#carry(() => {
-        other.#activeAtMs = other.owner.world.nowMs;
-        if (!other.destroyed) other.push(bytes);
-        else other.#carry(() => this.destroy(systemError('EPIPE', 'write')));
-      });
-    }
-    done();
+    if (!other) return void done();
+
+    this.#bytesInFlight += bytes.length;
+    this.#carry(() => {
+      this.#bytesInFlight -= bytes.length;
+      other.#activeAtMs = other.owner.world.nowMs;
+      if (other.destroyed) return other.#carry(() => this.destroy(systemError('EPIPE', 'write')));
+      other.#isReading = other.push(bytes);
+      other.#unblockSender();
+    });
+    if (this.#bytesInFlight + other.readableLength > this.#bufferBytes) this.#blocked = done;
+    else done();
   }
 
   override _final(done: () => void): void {

@@ -5,6 +5,9 @@ import { type SimProcess, SimSocket } from '../kernel/index.ts';
 import { listen, systemError } from '../kernel/socket.ts';
 import { Flow, type Network } from './network.ts';
 
+/** Small, so that a write to a simulated volume can fill it. */
+const bufferBytes = 8 << 10;
+
 export const listenTcp = (owner: SimProcess, port: number, accept: (socket: SimSocket) => void): Listener =>
   listen(owner, `:${port}`, accept);
 
@@ -24,8 +27,8 @@ export function connectTcp(
       const listener = host.listeners.get(`:${port}`);
       if (!listener) return void owner.post(() => reject(systemError('ECONNREFUSED', `connect ${ip}:${port}`)), 1);
       const [there, back] = [new Flow(network, owner, listener.owner), new Flow(network, listener.owner, owner)];
-      const near = new SimSocket(owner, (arrive) => there.send(arrive));
-      const far = new SimSocket(listener.owner, (arrive) => back.send(arrive));
+      const near = new SimSocket(owner, (arrive) => there.send(arrive), bufferBytes);
+      const far = new SimSocket(listener.owner, (arrive) => back.send(arrive), bufferBytes);
       SimSocket.connect(near, far);
       there.send(() => listener.accept(far));
       resolve(near);

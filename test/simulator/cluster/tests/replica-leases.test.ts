@@ -5,6 +5,7 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import { type ReplicaRecord, replicaRecordOf } from '../../../../src/machinery/volumes/replica-record.ts';
 import { test } from '../../../support/uvu.ts';
 import { runningContainers } from '../agent/index.ts';
+import { nodeOf } from '../agent/node.ts';
 import type { SimCluster } from '../nodes/cluster.ts';
 import type { SimNode } from '../nodes/node.ts';
 import { volumes } from '../volumes/index.ts';
@@ -149,6 +150,33 @@ test('the lease guard alone fences a pod whose follower leaves the minority', ()
     heal();
     healWriter!();
   }));
+
+for (const fencer of ['agent', 'lease guard']) {
+  test(`the ${fencer} alone fences a pod that has the replica lease of only one of its two volumes`, () =>
+    withCluster(5, async (cluster) => {
+      const aspect = volumes.create(cluster);
+      const users = new VolumeUsers(cluster);
+      const inSync = () => users.volumes.map((volume) => replicaRecordOf(volume)?.current ?? []);
+      await aspect.actions['volume: create two'](seededRandom(2));
+      await eventually(cluster, () => runningContainers(cluster.world).length > 0 && inSync().flat().length === 4);
+      await cluster.sleep(2_000);
+      await users.mirror(seededRandom(1), users.volumes[1]!, 3);
+      await eventually(cluster, () => inSync().flat().length === 5);
+      await cluster.sleep(5_000);
+
+      // The first volume keeps both of its replicas, and the second loses one at least.
+      const writer = cluster.nodes.find(({ name }) => name === inSync()[0]![0])!;
+      const others = cluster.nodes.filter(({ name }) => !inSync()[0]!.includes(name));
+      const bystander = fencer === 'agent' ? nodeOf(writer.host).leaseGuard! : agentOf(writer);
+      bystander.pause(20_000);
+      for (const { host } of others) host.powerOff();
+      await cluster.sleep(10_000);
+      assert.is(runningContainers(cluster.world).length, 0);
+
+      for (const node of others) node.boot();
+      await aspect.finish!();
+    }));
+}
 
 test('the replica lease does not delay the failover from a dead node', () =>
   withDatabase({}, async (_, { writer, failsOverWithin }) => {

@@ -9,15 +9,17 @@ import { events, persistentVolumes } from '../../../../src/machinery/resources.t
 import { isMissing } from '../../../../src/machinery/volumes/lost.ts';
 import { moveOf } from '../../../../src/machinery/volumes/moving.ts';
 import { changedReplicaRecord, replicaRecordOf, replicaRecordPatch } from '../../../../src/machinery/volumes/replica-record.ts';
+import { replicasDir, volumesDir } from '../../../../src/storage/local/stored-volumes.ts';
 import { test } from '../../../support/uvu.ts';
 import { containerHooks, runningContainers } from '../agent/index.ts';
 import { operators } from '../aspects/operators.ts';
 import type { SimCluster } from '../nodes/cluster.ts';
 import type { SimNode } from '../nodes/node.ts';
 import { volumes } from '../volumes/index.ts';
+import { VolumeMounts } from '../volumes/mounts.ts';
 import { failingDisks, replicationProcessOf, tightDisks } from '../volumes/replication-process.ts';
 import { claimOf, VolumeUsers } from '../volumes/users.ts';
-import { dataFilesOn } from '../volumes/volume-files.ts';
+import { blockBytes, blocks, dataFilesOn } from '../volumes/volume-files.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
 interface LocalVolume {
@@ -92,6 +94,24 @@ test('a deleted file that cannot be saved is given up only when another replica 
 
     tightDisks.delete(follower.host);
     await eventually(cluster, () => record().current[0] === follower.name, 120_000);
+  }));
+
+test('a write that fills the socket to a vanished follower completes within 5 s', () =>
+  withCluster(3, async (cluster) => {
+    const { writer, follower, converge } = await startMirrored(cluster);
+    const { path } = dataFilesOn(writer.host).find(({ kind }) => kind === 'replica')!;
+    const loop = await VolumeMounts.of(writer.host).attach(path.replace(replicasDir, volumesDir));
+    const device = loop.openIn(cluster.user);
+
+    follower.host.powerOff();
+    let isWritten = false;
+    // It begins after the blocks of the pod.
+    void device.write(blocks * blockBytes, Buffer.alloc(128 << 10, 1)).then(() => (isWritten = true));
+    await eventually(cluster, () => isWritten, 5_000);
+
+    loop.detach();
+    follower.boot();
+    await converge();
   }));
 
 test('a pod is replaced when the agent that fenced its volume dies before it has unmounted it', () =>

@@ -8,7 +8,7 @@ import { replicaNodesOf, replicaRecordOf } from '../../../../src/machinery/volum
 import { Ledger } from '../../../support/volume-ledger.ts';
 import type { SimHost, SimProcess } from '../kernel/index.ts';
 import type { SimCluster } from '../nodes/cluster.ts';
-import { blocks, type DataFile, dataFilesOn, numbersIn, syncedNumbersIn } from './volume-files.ts';
+import { blocks, type DataFile, dataFilesOn, numbersIn, syncedBytesIn, syncedNumbersIn } from './volume-files.ts';
 
 /** A container that has read the volume, and writes to it. */
 export interface Session {
@@ -24,6 +24,8 @@ export interface Session {
 export class VolumeAudit {
   readonly handle: string;
   latest: Session | undefined;
+  /** The containers whose last write was acknowledged after all steps had ended. */
+  readonly finished = new WeakSet<SimProcess>();
   /** A fault has deleted a replica's file, which may have been open. */
   hasLostFile = false;
   /** A fault has destroyed files or put back old ones, which the replica record may not show yet. */
@@ -75,6 +77,12 @@ export class VolumeAudit {
     return this.#expected.write(block, over);
   }
 
+  /** Like `write`, for zeros or a discard. */
+  zero(block: number, over: number): number {
+    this.#kept.zero(block, over);
+    return this.#expected.zero(block, over);
+  }
+
   acknowledge(session: Session, write: number): void {
     const { world } = this.#cluster;
     const latest = this.latest!;
@@ -88,6 +96,16 @@ export class VolumeAudit {
     // The only replica goes on in a file that was deleted under it.
     if (this.hasLostFile && !this.files().some((file) => file.isUsable && numbersIn(file).includes(write))) return;
     this.#kept.acknowledge(write, { isGivenUp, nowMs: world.nowMs });
+  }
+
+  /** Call when the container has flushed all its writes. */
+  compareReplicas(session: Session): void {
+    if (session !== this.latest || this.#isDamaged) return;
+    const [first, ...others] = this.#inSync(session);
+    const differing = others.find((file) => !syncedBytesIn(file).equals(syncedBytesIn(first!)));
+    if (!differing) return;
+    const contents = [first!, differing].map((file) => `${file.path} has ${syncedNumbersIn(file)}`);
+    this.#cluster.world.fail('in-sync replicas are equal', contents.join(', '));
   }
 
   /** Call after a fault has destroyed files. */
@@ -117,19 +135,22 @@ export class VolumeAudit {
   }
 
   /** Any in-sync replica may take over, also after a power loss of all nodes. */
-  #checkSynced({ process }: Session, write: number): void {
-    const { world, state } = this.#cluster;
-    const volume = state.get(persistentVolumes, this.handle);
-    const record = volume && replicaRecordOf(volume);
-    if (record?.writer !== process.computer.name) return;
-
-    for (const file of this.#usable()) {
-      if (file.kind !== 'replica' || !record.current.includes(file.host.name)) continue;
+  #checkSynced(session: Session, write: number): void {
+    const { world } = this.#cluster;
+    for (const file of this.#inSync(session)) {
       const synced = syncedNumbersIn(file);
       const isOnlyCached = numbersIn(file).includes(write) && !synced.includes(write);
       const isBehind = !this.#isDamaged && Math.max(...synced) < write;
       if (isOnlyCached || isBehind) world.fail('volumes acknowledge only what is synced', `${file.path} lacks write ${write}`);
     }
+  }
+
+  /** None unless the record names the container's node as the writer. */
+  #inSync({ process }: Session): DataFile[] {
+    const volume = this.#cluster.state.get(persistentVolumes, this.handle);
+    const record = volume && replicaRecordOf(volume);
+    if (record?.writer !== process.computer.name) return [];
+    return this.#usable().filter(({ kind, host }) => kind === 'replica' && record.current.includes(host.name));
   }
 
   #usable(): DataFile[] {

@@ -1,6 +1,7 @@
-/** What a container does with a volume: it reads all blocks, then writes numbered ones and flushes them. */
+/** What a container does with a volume: it reads all blocks, then writes numbered ones, zeroes ranges, and flushes. */
 
 import { errorCode } from '../../../../src/lib/errors.ts';
+import type { Random } from '../../../../src/lib/random.ts';
 import { delay } from '../../../../src/lib/time/clock.ts';
 import type { SimProcess } from '../kernel/index.ts';
 import type { VolumeAudit } from './audit.ts';
@@ -31,7 +32,7 @@ export async function runDatabase(
       for (let [block, isLast] = [random.int(blocks), false]; !isLast; ) {
         await delay(clock, random.float() * paceMs);
         isLast = isEnding();
-        const written: number[] = [];
+        const written = random.int(4) === 0 ? await changeRange(device, audit, numbers, random) : [];
         do {
           // Most regions rest for a while.
           if (random.int(4) === 0) block = random.int(blocks);
@@ -41,6 +42,7 @@ export async function runDatabase(
         } while (random.int(3) === 0);
         await device.flush();
         for (const write of written) audit.acknowledge(session, write);
+        audit.compareReplicas(session);
       }
       return;
     } catch (error) {
@@ -48,4 +50,24 @@ export async function runDatabase(
       process.logger.warn({ code: 'volumes: I/O error', error }, 'I/O error');
     }
   }
+}
+
+/** Fills, zeroes or discards several blocks with one request. Updates `numbers`, and returns those of the writes. */
+async function changeRange(device: BlockDevice, audit: VolumeAudit, numbers: Uint32Array, random: Random): Promise<number[]> {
+  const count = 2 + random.int(blocks - 1);
+  const first = random.int(blocks - count + 1);
+  const isZero = random.int(2) === 0;
+  const data = Buffer.alloc(count * blockBytes);
+  const written: number[] = [];
+
+  for (let block = first; block < first + count; block++) {
+    const write = isZero ? audit.zero(block, numbers[block]!) : audit.write(block, numbers[block]!);
+    written.push(write);
+    numbers[block] = isZero ? 0 : write;
+    data.writeUInt32LE(numbers[block]!, (block - first) * blockBytes);
+  }
+
+  if (isZero && random.int(2) === 0) await device.zero(first * blockBytes, data.length);
+  else await device.write(first * blockBytes, data);
+  return written;
 }

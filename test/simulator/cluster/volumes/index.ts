@@ -9,18 +9,19 @@ import { moveOf, replicaMoveOf } from '../../../../src/machinery/volumes/moving.
 import { isOnHold, replicaNodesOf, replicaRecordOf } from '../../../../src/machinery/volumes/replica-record.ts';
 import { differingReplicas, scrubRequest } from '../../../../src/machinery/volumes/replica-status.ts';
 import { type Action, convergenceMs, defineAspect, durationMs } from '../aspects/aspect.ts';
-import type { SimHost, SimProcess } from '../kernel/index.ts';
+import type { SimHost } from '../kernel/index.ts';
 import { pick } from '../nodes/cluster.ts';
 import { VolumeAudit } from './audit.ts';
 import { runDatabase } from './database.ts';
 import { volumeUsers } from './node-volumes.ts';
 import { failingDisks, replicationProcessOf } from './replication-process.ts';
-import { claimOf, namespace, VolumeUsers } from './users.ts';
+import { appNamed, appOf, claimOf, namespace, VolumeUsers } from './users.ts';
 import { type DataFile, numbersIn } from './volume-files.ts';
 
 const weights = {
   'volume: create': 1,
   'volume: create local': 2,
+  'volume: create two': 1.5,
   'volume: delete': 0.5,
   'volume: restart pod': 2,
   'volume: stop pod': 1,
@@ -33,7 +34,7 @@ const weights = {
   'volume: failed sync': 1,
   'volume: lost file': 0.7,
 };
-const volumesMax = 3;
+const appsMax = 3;
 const checkEveryMs = 5_000;
 
 export const volumes = defineAspect(weights, (cluster) => {
@@ -42,8 +43,6 @@ export const volumes = defineAspect(weights, (cluster) => {
   const operator = world.random('volume operator');
   const audits = new Map<string, VolumeAudit>();
   const watched = new Set<SimHost>();
-  /** The containers whose last write was acknowledged after all steps had ended. */
-  const done = new WeakSet<SimProcess>();
   /** The volumes that were deleted in a healthy cluster, so that no node has missed it. */
   let cleared: VolumeAudit[] | undefined;
   let isEnding = false;
@@ -71,18 +70,18 @@ export const volumes = defineAspect(weights, (cluster) => {
     if (record?.conflict) world.count('volumes: diverged');
     if (differingReplicas(volume).length > 0) world.fail('in-sync replicas are equal', `a scrub of ${name} found differences`);
     // A restored volume that was not provisioned yet is provisioned elsewhere if its node is missing. The audit guards its files.
-    if (deletionTimestamp && isProvisioned(volume) && audits.get(name)?.latest && !users.deleted.has(claimOf(volume)))
+    if (deletionTimestamp && isProvisioned(volume) && audits.get(name)?.latest && !users.deleted.has(appOf(volume)))
       world.fail('nothing is deleted unasked', `the volume of ${claimOf(volume)} is being deleted`);
     const earlier = !before && epochs.get(name) !== state.epoch ? (audits.get(name)?.files() ?? []) : [];
     epochs.set(name, state.epoch);
     for (const { kind, host, path } of earlier)
       if (kind === 'plain' && host.name !== localVolumeOf(volume)?.node) forgotten.add(path);
-    if (!audits.has(name)) audits.set(name, new VolumeAudit(cluster, name, () => users.deleted.has(claimOf(volume))));
+    if (!audits.has(name)) audits.set(name, new VolumeAudit(cluster, name, () => users.deleted.has(appOf(volume))));
   });
 
   volumeUsers.set(world, (process, handle, device) => {
     const audit = audits.get(handle);
-    if (audit) void runDatabase(process, device, audit, () => isEnding).then(() => done.add(process));
+    if (audit) void runDatabase(process, device, audit, () => isEnding).then(() => audit.finished.add(process));
   });
 
   function checkDisks(): void {
@@ -99,9 +98,9 @@ export const volumes = defineAspect(weights, (cluster) => {
     world.schedule(checkEveryMs, checkDisks);
   }
 
-  async function create(random: Random, storageClass?: string): Promise<void> {
+  async function create(random: Random, storageClass?: string, claimCount?: 1 | 2): Promise<void> {
     if (users.created === 0) checkDisks();
-    if (users.created - users.deleted.size < volumesMax) await users.create(random, storageClass);
+    if (users.created - users.deleted.size < appsMax) await users.create(random, storageClass, claimCount);
   }
 
   /** Without a volume, the step creates one. */
@@ -130,31 +129,31 @@ export const volumes = defineAspect(weights, (cluster) => {
     const names = [r.deployments, r.statefulSets, r.persistentVolumeClaims].flatMap((kind) =>
       state.list(kind as never, namespace).flatMap(({ metadata }) => (metadata.deletionTimestamp ? [] : metadata.name)),
     );
-    for (const name of new Set(names)) {
+    for (const name of new Set(names.map(appNamed))) {
       const workload = state.get(r.deployments, `${namespace}/${name}`) ?? state.get(r.statefulSets, `${namespace}/${name}`);
       if (users.deleted.has(name) || !workload) await users.delete(operator, name);
       else if (workload.spec?.replicas === 0) await users.scale(operator, name, 1);
     }
     for (const known of users.volumes) {
       const volume = problemsOf(known).length > 0 ? await users.read(operator, known) : undefined;
-      if (!volume || users.deleted.has(claimOf(volume))) continue;
+      if (!volume || users.deleted.has(appOf(volume))) continue;
       const record = replicaRecordOf(volume);
       const holders = record ? replicaNodesOf(record) : [localVolumeOf(volume)!.node];
       const isLost = lossOf(volume, (name) => state.get(r.nodes, name) !== undefined) !== undefined;
       if (isLost && !holders.some((node) => isStored(volume, node))) {
         world.count('volumes: reported as lost');
-        await users.delete(operator, claimOf(volume));
-      } else if (record?.term === 0 && auditOf(volume).latest?.process.isAlive) await users.restart(operator, claimOf(volume));
+        await users.delete(operator, appOf(volume));
+      } else if (record?.term === 0 && auditOf(volume).latest?.process.isAlive) await users.restart(operator, appOf(volume));
       else await users.acceptLoss(operator, volume, (node) => isStored(volume, node));
     }
   }
 
   function problemsOf(volume: PersistentVolume): string[] {
     const [audit, record] = [auditOf(volume), replicaRecordOf(volume)];
-    if (users.deleted.has(claimOf(volume))) return ['outlives its PVC'];
+    if (users.deleted.has(appOf(volume))) return ['outlives its PVC'];
     if (moveOf(volume) ?? replicaMoveOf(volume)) return ['is still moving'];
     const container = audit.latest?.process;
-    if (!container?.isAlive || !done.has(container)) return [`is not being written: ${JSON.stringify(record)}`];
+    if (!container?.isAlive || !audit.finished.has(container)) return [`is not being written: ${JSON.stringify(record)}`];
     if (!record) return [];
     const usable = state.list(r.nodes).filter(({ metadata, spec }) => users.isReady(metadata.name) && !spec?.taints?.length);
     const { current, behind, wanted } = record;
@@ -196,12 +195,13 @@ export const volumes = defineAspect(weights, (cluster) => {
     actions: {
       'volume: create': create,
       'volume: create local': (random) => create(random, 'local'),
-      'volume: delete': withVolume((volume, random) => users.delete(random, claimOf(volume))),
-      'volume: restart pod': withVolume((volume, random) => users.restart(random, claimOf(volume))),
+      'volume: create two': (random) => create(random, 'mirrored', 2),
+      'volume: delete': withVolume((volume, random) => users.delete(random, appOf(volume))),
+      'volume: restart pod': withVolume((volume, random) => users.restart(random, appOf(volume))),
       'volume: stop pod': withVolume(async (volume, random) => {
-        await users.scale(random, claimOf(volume), 0);
+        await users.scale(random, appOf(volume), 0);
         await cluster.sleep(durationMs(random));
-        await users.scale(random, claimOf(volume), 1);
+        await users.scale(random, appOf(volume), 1);
       }),
       'volume: move': withVolume((volume, random) =>
         users.move(random, volume, pick(random, state.list(r.nodes))?.metadata.name ?? ''),
@@ -241,7 +241,7 @@ export const volumes = defineAspect(weights, (cluster) => {
       // An agent that is restarting would miss the deletion, and rightly keep its replica.
       await cluster.sleep(15_000);
       cleared = users.volumes.map(auditOf);
-      for (const volume of users.volumes) users.deleted.add(claimOf(volume));
+      for (const volume of users.volumes) users.deleted.add(appOf(volume));
       if (!(await cluster.until(isSettled, convergenceMs))) world.fail('no volume leaks', problems().join('; '));
     },
     async unsettled() {

@@ -9,7 +9,7 @@ import type { MountedFile, MountPoint, ServedFile } from '../../../../src/storag
 import type { SimHost, SimProcess } from '../kernel/index.ts';
 import { systemError } from '../kernel/socket.ts';
 
-export type BlockDevice = Pick<ServedFile, 'read' | 'write' | 'flush'>;
+export type BlockDevice = Pick<ServedFile, 'read' | 'write' | 'zero' | 'flush'>;
 
 export interface LoopDevice {
   openIn(process: SimProcess): BlockDevice;
@@ -141,6 +141,7 @@ export class VolumeMounts {
 const servedDevice = (file: FuseFile, process: SimProcess): BlockDevice => ({
   read: (at, length) => file.request(process, (served) => served.read(at, length)),
   write: (at, data) => file.request(process, (served) => served.write(at, data)),
+  zero: (at, length) => file.request(process, (served) => served.zero(at, length)),
   flush: () => file.request(process, (served) => served.flush()),
 });
 
@@ -150,5 +151,6 @@ const plainDevice = (fd: number): BlockDevice => ({
     return data.subarray(0, readSync(fd, data, 0, length, at));
   },
   write: async (at, data) => void writeSync(fd, data, 0, data.length, at),
+  zero: async (at, length) => void writeSync(fd, Buffer.alloc(length), 0, length, at),
   flush: () => new Promise((resolve, reject) => fdatasync(fd, (error) => (error ? reject(error) : resolve()))),
 });

@@ -1,4 +1,4 @@
-/** What users and operators do with volumes. Each application has one PVC and one pod, and all three have the same name. */
+/** What users and operators do with volumes. Each application has one pod, a PVC of its own name, and perhaps a second PVC. */
 import { choicesOf } from '../../../../src/cli/volumes/replica-checks.ts';
 import { withWanted } from '../../../../src/cli/volumes/volume-replicas.ts';
 import { lossOffer } from '../../../../src/cli/volumes/volume-replicas-text.ts';
@@ -25,6 +25,13 @@ export const namespace = 'volumes';
 
 export const claimOf = ({ spec }: PersistentVolume): string => spec?.claimRef?.name ?? '';
 
+const claimsOf = (app: string): string[] => [app, `${app}-log`];
+
+/** `name`: that of a PVC or a workload. */
+export const appNamed = (name: string): string => name.replace(/-log$/, '');
+
+export const appOf = (volume: PersistentVolume): string => appNamed(claimOf(volume));
+
 export class VolumeUsers {
   /** The applications that somebody has asked to delete. A restore may bring them back. */
   readonly deleted = new Set<string>();
@@ -45,36 +52,36 @@ export class VolumeUsers {
   }
 
   /** A Deployment starts a second pod while the first one may still run on a lost node. */
-  async create(random: Random, storageClass?: string): Promise<void> {
+  async create(random: Random, storageClass?: string, claimCount: 1 | 2 = 1): Promise<void> {
     const name = `db-${++this.created}`;
     const storageClassName = storageClass ?? (random.int(5) === 0 ? 'local' : 'mirrored');
     const kind = random.int(3) === 0 ? r.deployments : r.statefulSets;
-    this.#cluster.note(`creates ${kind.resource}/${name} with a ${storageClassName} volume`);
+    const claims = claimsOf(name).slice(0, claimCount);
+    this.#cluster.note(`creates ${kind.resource}/${name} with the ${storageClassName} PVCs ${claims}`);
     const metadata = { namespace, name };
     const claim = { storageClassName, accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } };
     const template = {
       metadata: { labels: { app: name } },
       spec: {
-        containers: [{ ...containerSpec(), volumeMounts: [{ name: 'data', mountPath: '/data' }] }],
-        volumes: [{ name: 'data', persistentVolumeClaim: { claimName: name } }],
+        containers: [{ ...containerSpec(), volumeMounts: claims.map((name) => ({ name, mountPath: `/${name}` })) }],
+        volumes: claims.map((name) => ({ name, persistentVolumeClaim: { claimName: name } })),
       },
     };
     const own = kind === r.deployments ? { strategy: { type: 'Recreate' } } : { serviceName: name };
     const spec = { replicas: 1, selector: { matchLabels: { app: name } }, template, ...own };
     await this.#send(random, (api, signal) => api.create(r.namespaces, { metadata: { name: namespace } }, { signal }));
-    if (
-      await this.#send(random, (api, signal) =>
-        api.create(r.persistentVolumeClaims, { metadata, spec: claim } as never, { signal }),
-      )
-    )
-      await this.#send(random, (api, signal) => api.create(kind as never, { metadata, spec } as never, { signal }));
+    for (const name of claims) {
+      const object = { metadata: { namespace, name }, spec: claim } as never;
+      if (!(await this.#send(random, (api, signal) => api.create(r.persistentVolumeClaims, object, { signal })))) return;
+    }
+    await this.#send(random, (api, signal) => api.create(kind as never, { metadata, spec } as never, { signal }));
   }
 
-  async delete(random: Random, name: string): Promise<void> {
-    this.#cluster.note(`deletes ${name} and its PVC`);
-    this.deleted.add(name);
+  async delete(random: Random, app: string): Promise<void> {
+    this.#cluster.note(`deletes ${app} and its PVCs`);
+    this.deleted.add(app);
     for (const kind of [r.deployments, r.statefulSets, r.persistentVolumeClaims] as never[]) {
-      if (this.#cluster.state.get(kind, `${namespace}/${name}`))
+      for (const name of claimsOf(app).filter((each) => this.#cluster.state.get(kind, `${namespace}/${each}`)))
         await this.#send(random, (api, signal) => api.delete(kind, name, { namespace, signal }));
     }
   }
@@ -104,7 +111,7 @@ export class VolumeUsers {
     if (!isProvisioned(volume) || moveOf(volume)) return;
     const next = withWanted(volume, wanted);
     if ((await this.#write(random, volume, `mirror --replicas ${wanted}`, next)) && next?.term === 0)
-      await this.restart(random, claimOf(volume));
+      await this.restart(random, appOf(volume));
   }
 
   /** `kontiki volume resolve` or `accept-loss`, if the product offers one. `mayWaitFor`: nodes whose writes must not be given up. */
@@ -117,7 +124,7 @@ export class VolumeUsers {
     const node = typeof offer === 'string' || offer.holders.some(mayWaitFor) ? pick(random, choices) : offer.node;
     if (node === undefined) return;
     // As the command asks, a lost node that still runs the pod is not given up.
-    const users = runningContainers(this.#cluster.world).filter(({ pod }) => pod.metadata.labels?.app === claimOf(volume));
+    const users = runningContainers(this.#cluster.world).filter(({ pod }) => pod.metadata.labels?.app === appOf(volume));
     if (users.some(({ host }) => !this.isReady(host.name))) return;
 
     const type = record.conflict || record.current.includes(node) ? 'choose' : 'accept-loss';

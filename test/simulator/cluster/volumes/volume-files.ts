@@ -10,6 +10,7 @@ import type { SimHost } from '../kernel/index.ts';
 export const blocks = 8;
 export const blockBytes = 4_096;
 export const regionBytes = 2 * blockBytes;
+const hole = Buffer.alloc(blockBytes);
 
 export interface DataFile {
   host: SimHost;
@@ -52,7 +53,12 @@ export const numbersIn = ({ file }: DataFile): Uint32Array =>
   Uint32Array.from({ length: blocks }, (_, block) => file.pages.get(block)?.readUInt32LE() ?? 0);
 
 /** Those that it is certain to hold after a power loss. */
-export function syncedNumbersIn(data: DataFile): Uint32Array {
-  const before = data.file.unsynced?.pages;
-  return numbersIn(data).map((number, block) => (before?.has(block) ? (before.get(block)?.readUInt32LE() ?? 0) : number));
+export const syncedNumbersIn = (data: DataFile): Uint32Array =>
+  Uint32Array.from(syncedBlocksIn(data), (block) => block.readUInt32LE());
+
+export const syncedBytesIn = (data: DataFile): Buffer => Buffer.concat(syncedBlocksIn(data));
+
+function syncedBlocksIn({ file }: DataFile): Buffer[] {
+  const before = file.unsynced?.pages;
+  return Array.from({ length: blocks }, (_, block) => (before?.has(block) ? before : file.pages).get(block) ?? hole);
 }
