@@ -120,7 +120,7 @@ export class Agents {
       replica: node.disk,
       record,
       timeline: `${node.name}-${world.outcome.terms}`,
-      bytesPerSecond: 1e9,
+      resyncs: process.resyncs,
       markEveryMs: 2_000,
       clock: node.clock,
       bootClock: node.clock,

@@ -36,6 +36,8 @@ function partition(world: World, node: Node): void {
 
 function crash(world: World, node: Node): void {
   world.takeDown(node, 6_000, world.pick(['kill', 'crash', 'vanish']));
+  // The next resync then compares all data.
+  if (world.chance(0.2)) node.disk.dropBaseline();
 }
 
 function freeze(world: World, { clock }: Node): void {

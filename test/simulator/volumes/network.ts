@@ -33,5 +33,5 @@ function channelOf<Sent, Received>({ process, clock }: Node, socket: SimulatedSo
 
   // A crashed process does not handle the messages that it has read already.
   const next = () => (signal.aborted ? Promise.reject(signal.reason) : messages.next());
-  return { ...channel, received: { [Symbol.asyncIterator]: () => ({ next }) } };
+  return Object.assign(channel, { received: { [Symbol.asyncIterator]: () => ({ next }) } });
 }

@@ -3,12 +3,14 @@
 import { setMaxListeners } from 'node:events';
 import { Follower } from '../../../src/storage/replication/follower.ts';
 import { isUsable, type ReplicaState } from '../../../src/storage/replication/history.ts';
+import { ResyncQueue } from '../../../src/storage/replication/resync-queue.ts';
 import type { Writer } from '../../../src/storage/replication/writer.ts';
 import type { NodeClock } from './node-clock.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 
 export interface Process {
   follower: Follower;
+  resyncs: ResyncQueue;
   writer?: Writer;
   /** Those of `writer`. */
   clients?: { stop(): void; erase(): void };
@@ -65,7 +67,8 @@ export class Node {
     // Each connection adds one.
     setMaxListeners(0, ended.signal);
     this.disk.open();
-    this.process = { follower: new Follower(this.disk, this.clock, async () => this.isReachable), ended };
+    const follower = new Follower(this.disk, this.clock, async () => this.isReachable);
+    this.process = { follower, resyncs: new ResyncQueue(this.clock), ended };
   }
 
   stop(ending: Ending = 'crash'): void {

@@ -139,7 +139,7 @@ export class SimulatedDisk implements VolumeReplica {
     return { stored: Buffer.from(this.#stored), state: this.#state, marks: this.#marks.slice() };
   }
 
-  /** This and the next two methods apply while the node is down. */
+  /** This and the next three methods apply while the node is down. */
   restore({ stored, state, marks }: DiskImage): void {
     this.#stored.set(stored);
     this.#unsynced = [];
@@ -152,6 +152,11 @@ export class SimulatedDisk implements VolumeReplica {
   loseFile(): void {
     const { term, line } = this.#state;
     this.restore({ stored: Buffer.alloc(this.size), state: { term, line, common: 0 }, marks: this.#marks });
+  }
+
+  /** As an earlier release does when it writes the state. */
+  dropBaseline(): void {
+    this.#state = { ...this.#state, baseline: undefined };
   }
 
   wipe(): void {

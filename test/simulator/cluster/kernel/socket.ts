@@ -49,7 +49,7 @@ export class SimSocket extends Duplex {
 
   #unblockSender(): void {
     const sender = this.#other;
-    if (!sender || !sender.#blocked || !this.#isReading || sender.#bytesInFlight > 0) return;
+    if (!sender || !this.#isReading || sender.#bytesInFlight > 0 || !sender.#blocked) return;
     this.#carry(sender.#blocked);
     sender.#blocked = undefined;
   }

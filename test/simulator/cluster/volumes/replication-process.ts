@@ -2,6 +2,7 @@
 
 import { dirname, relative } from 'node:path';
 import { AgentError } from '../../../../src/host/errors.ts';
+import { isZero } from '../../../../src/lib/files/file-bytes.ts';
 import { leaseFeedSocketIn } from '../../../../src/storage/replication/lease-feed.ts';
 import { linuxReplicaDisk } from '../../../../src/storage/replication/linux/replica-disk.ts';
 import type { ProcessOptions } from '../../../../src/storage/replication/process-calls.ts';
@@ -88,7 +89,12 @@ function replicaDiskOf(host: SimHost): ReplicaDisk {
             .map((page) => ({ from: Math.max(at, page * 4_096), to: Math.min(at + length, (page + 1) * 4_096) }))
             .filter(({ from, to }) => from < to),
         releaseUnwritten: async () => undefined,
-        zero: (at, length) => file.write(at, Buffer.alloc(length)),
+        async zero(at, length) {
+          await file.write(at, Buffer.alloc(length));
+          for (const [number, page] of data?.pages ?? []) {
+            if (number * 4_096 >= at && (number + 1) * 4_096 <= at + length && isZero(page)) data!.pages.delete(number);
+          }
+        },
         allocate: async () => undefined,
         dropCache: async () => undefined,
         async datasync() {
