@@ -78,8 +78,8 @@ export type ReplicaRecordChange =
   | { type: 'fill'; term: number; node: string }
   /** While there is no writer, a node finds its out-of-sync replica complete. It has the writes up to `at`. */
   | { type: 'complete'; node: string; at: string }
-  /** The writer reports that this node is in sync. */
-  | { type: 'join'; term: number; node: string }
+  /** The writer reports that this node is in sync. `since`: that of the replica which it has resynced; 1.0.0 sends none. */
+  | { type: 'join'; term: number; node: string; since?: string | undefined }
   /** The writer ends its term, or the leader does once the writer has certainly stopped; the replicas may then differ. */
   | { type: 'end'; term: number; equal: boolean }
   /** The writer's disk has lost writes: the others continue without its replica. A sole replica restarts from what it has. */
@@ -145,9 +145,12 @@ function nextRecord(record: ReplicaRecord, change: ReplicaRecordChange): Replica
       const since = Date.parse(change.at) < Date.parse(found.since) ? change.at : found.since;
       return { ...record, behind: { ...behind, [change.node]: { since } } };
     }
-    case 'join':
-      if (!behind[change.node]) return undefined;
+    case 'join': {
+      const found = behind[change.node];
+      // While the request was delayed, the node may have lost that replica and got a new, empty one.
+      if (!found || (change.since !== undefined && change.since !== found.since)) return undefined;
       return { ...record, current: [...current, change.node], behind: lacking(behind, change.node) };
+    }
     case 'end':
       return { ...record, writer: undefined, equal: change.equal || undefined };
     case 'fail': {

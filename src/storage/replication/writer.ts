@@ -459,6 +459,7 @@ export class Writer {
   }
 
   async #join(node: string, link: ReplicaLink): Promise<void> {
+    const since = this.#record.behind[node]?.since;
     this.#joining.add(node);
     this.#joinAttempts++;
     // It gets this request before the flush below, so its grant covers each lease that was reported without it.
@@ -468,7 +469,8 @@ export class Writer {
       const known = this.#marks.beginNow().then(() => this.#flushAll());
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
       assert(link.flushed > 0, 'a replica has flushed before it joins the in-sync set');
-      await this.#joined(node);
+      await this.#joined(node, since);
+      if (!this.#record.current.includes(node)) return;
       this.#health.noteInSync(node);
       this.#options.logger.info(releasedLogFields({ node }), 'replica is in sync');
     } finally {
@@ -480,12 +482,12 @@ export class Writer {
   }
 
   /** Retries until the record confirms the outcome: an agent may exit after sending the change, leaving it unknown. */
-  async #joined(node: string): Promise<void> {
+  async #joined(node: string, since: string | undefined): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#stopping;
     for (;;) {
       try {
-        await this.#change({ type: 'join', term: this.#term, node });
+        await this.#change({ type: 'join', term: this.#term, node, since });
         return;
       } catch {
         await delay(clock, joinRetryMs, signal);

@@ -37,6 +37,8 @@ class Pair {
   grantsLeases = true;
   /** False: changes of the record get no answer. */
   hasQuorum = true;
+  /** Runs while a change is on its way to the record. */
+  beforeChange: ((change: ReplicaRecordChange) => void) | undefined;
   /** The follower closes its connection after this many more replies. */
   repliesLeft = Number.POSITIVE_INFINITY;
   #leaseUntilMs = 0;
@@ -87,7 +89,10 @@ class Pair {
       onLease: (untilMs) => {
         if (node === 'a') this.#leaseUntilMs = untilMs;
       },
-      change: async (change) => (this.hasQuorum ? this.change(change) : new Promise(() => undefined)),
+      change: async (change) => {
+        this.beforeChange?.(change);
+        return this.hasQuorum ? this.change(change) : new Promise(() => undefined);
+      },
       connect: async (other, signal) => {
         if (!this.isConnected) throw new Error('unreachable');
         const end = { signal, clock };
@@ -117,6 +122,23 @@ test('a disk that hangs fails its requests, and the volume goes on with the othe
   assert.is(await pair.save(writer, 0).catch(errorCode), 'EIO');
   assert.ok(pair.clock.monotonicMs() < 40_000);
   assert.equal([pair.record.writer, pair.record.current], [undefined, ['b']]);
+});
+
+test('a delayed join does not admit a new replica on the same node', async () => {
+  const pair = new Pair();
+  pair.beforeChange = ({ type }) => {
+    if (type !== 'join') return;
+    pair.beforeChange = undefined;
+    pair.isConnected = false;
+    pair.change({ type: 'drop', node: 'b' });
+    pair.change({ type: 'place', node: 'b', at: 'later' });
+  };
+  await pair.begin('a');
+  assert.equal(pair.record.current, ['a']);
+
+  pair.isConnected = true;
+  await pair.wait(10_000);
+  assert.equal(pair.record.current, ['a', 'b']);
 });
 
 test('a slow disk is kept, and so is one that hangs together with the other', async () => {
