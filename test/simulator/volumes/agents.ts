@@ -37,7 +37,7 @@ export class Agents {
       const { name, state } = node;
       if (record.writer === name) world.apply({ type: 'end', term: record.term, equal: false });
       else if (record.current.includes(name) && !isAsRecorded(state, record))
-        world.apply({ type: 'lose', node: name, at: 'then' });
+        world.apply({ type: 'lose', node: name, at: world.isoTime });
 
       if (!state || replicaNodesOf(record).includes(name)) continue;
       const { step } = planUnlisted(state, record, this.#queryStates(node, record.current));
@@ -99,7 +99,7 @@ export class Agents {
     const world = this.#world;
     const before = world.record;
     await world.pause(20, node.clock, signal);
-    const next = planStart(before, node.name, this.#queryStates(node, replicaNodesOf(before)), new Date(0).toISOString());
+    const next = planStart(before, node.name, this.#queryStates(node, replicaNodesOf(before)), world.isoTime);
     await world.pause(apiLatencyMs(world), node.clock, signal);
     if (next.step === 'wait' || world.record !== before || node.isCutOff) return undefined;
 

@@ -41,12 +41,12 @@ export class Leader {
     const free = nodes.find(({ name }) => !replicaNodesOf(record).includes(name));
     if (!free || isOnHold(record)) return;
     this.#move = { from: record.current[0]!, to: free.name };
-    this.#world.apply({ type: 'place', node: free.name, at: 'then' });
+    this.#world.apply({ type: 'place', node: free.name, at: this.#world.isoTime });
   }
 
   /** `kontiki volume resolve` or `accept-loss`. */
   decide(type: 'choose' | 'accept-loss', node: string): void {
-    const next = changedReplicaRecord(this.#world.record, { type, node, at: 'then' });
+    const next = changedReplicaRecord(this.#world.record, { type, node, at: this.#world.isoTime });
     if (!next) return;
     this.#audit.onChosen(this.#world.node(node));
     this.#world.commit(next);
@@ -97,7 +97,7 @@ export class Leader {
     if (!world.chance(world.isHealing && holders.length < 2 ? 0.5 : 0.02)) return;
 
     const { name } = world.pick(world.nodes);
-    if (!holders.includes(name)) world.apply({ type: 'place', node: name, at: 'then' });
+    if (!holders.includes(name)) world.apply({ type: 'place', node: name, at: world.isoTime });
     else if (holders.length > 2) world.apply({ type: 'drop', node: name });
   }
 }

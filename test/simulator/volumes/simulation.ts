@@ -24,7 +24,7 @@ export async function simulate(seed: number): Promise<Outcome> {
   const audit = new Audit(world);
   const leader = new Leader(world, audit);
   for (const node of world.nodes) node.start();
-  world.apply({ type: 'place', node: 'b', at: 'then' });
+  world.apply({ type: 'place', node: 'b', at: world.isoTime });
 
   let isDone = false;
   async function finish(): Promise<void> {

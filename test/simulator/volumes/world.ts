@@ -56,6 +56,10 @@ export class World {
     return this.clock.monotonicMs();
   }
 
+  get isoTime(): string {
+    return new Date(this.clock.wallMs()).toISOString();
+  }
+
   node(name: string): Node {
     return this.nodes.find((node) => node.name === name)!;
   }
