@@ -8,6 +8,7 @@ import { clearNode } from '../../src/cluster/membership/linux/reset.ts';
 import { pathsOf } from '../../src/config/config.ts';
 import { loadConfig } from '../../src/config/linux/load.ts';
 import { errorCode } from '../../src/lib/errors.ts';
+import { mirrorPort } from '../../src/machinery/volumes/replica-status.ts';
 import type { Lab } from './lab.ts';
 
 export class Node {
@@ -44,6 +45,18 @@ export class Node {
   async thaw(): Promise<void> {
     await this.#signal('SIGCONT');
     await this.#lab.dev('heal');
+  }
+
+  /** Drops all packets to its replication port during `work`. To writers, it has vanished without a reset. */
+  async withBlockedReplication(work: () => Promise<void>): Promise<void> {
+    const rules = `add table inet blocked; add chain inet blocked input { type filter hook input priority -10; }
+      add rule inet blocked input tcp dport ${mirrorPort} drop`;
+    await this.#lab.on(this.name, 'nft', rules);
+    try {
+      await work();
+    } finally {
+      await this.#lab.on(this.name, 'nft', 'delete table inet blocked');
+    }
   }
 
   /** Delays each sync of the replica process, until `heal`. */

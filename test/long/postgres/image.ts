@@ -41,7 +41,19 @@ export function postgresImage(reference: string): ImageArchive {
   });
 }
 
-export const postgresSet = (name: string, replicas: number, storageClass: string): string => `apiVersion: apps/v1
+const sidecarOf = (script: string): string => `
+      - name: sidecar
+        image: postgres:test
+        command: [sh, -c, ${JSON.stringify(script)}]
+        volumeMounts: [{ name: data, mountPath: /data }]`;
+
+/** `sidecar`: the shell script of a second container with the same volume. */
+export const postgresSet = (
+  name: string,
+  replicas: number,
+  storageClass: string,
+  sidecar?: string,
+): string => `apiVersion: apps/v1
 kind: StatefulSet
 metadata: { name: ${name} }
 spec:
@@ -60,7 +72,7 @@ spec:
           exec: { command: [psql, -h, /tmp, -U, postgres, -c, select 1] }
           periodSeconds: 1
           timeoutSeconds: 10
-        volumeMounts: [{ name: data, mountPath: /data }]
+        volumeMounts: [{ name: data, mountPath: /data }]${sidecar ? sidecarOf(sidecar) : ''}
   volumeClaimTemplates:
   - metadata: { name: data }
     spec:

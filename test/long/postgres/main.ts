@@ -1,13 +1,14 @@
 /**
  * `npm run test:long -- postgres [--minutes 5 --seed 7 --class mirrored]`: three databases in a StatefulSet with PVCs. Under
  * write load, pods, daemons and agents are killed, nodes are drained and upgraded, and volumes are moved. With mirrored volumes
- * whole nodes fail too: see mirrored-faults.ts. Every acknowledged commit must survive.
+ * whole nodes fail too (mirrored-faults.ts), and each pod has a bulk writer. Every acknowledged commit must survive.
  */
 import { parseArgs } from 'node:util';
 import { buildVersion } from '../../../scripts/build-version.ts';
 import { writeImageArchive } from '../../../scripts/image-archive.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { mirroredClassName } from '../../../src/machinery/volumes/mirrored.ts';
+import { assertBulkWrites, bulkWriterScript } from '../../support/bulk-writer.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { copyAsVersion } from '../../support/programs.ts';
 import { postgresImage, postgresSet } from './image.ts';
@@ -98,7 +99,8 @@ try {
   await lab.up(3, {}, isMirrored ? diskMiB : undefined);
   writeImageArchive(`${lab.dir}/postgres.tar`, postgresImage('postgres:test'));
   await lab.kontiki('dev', 'image', 'import', `${lab.dir}/postgres.tar`);
-  await lab.ok(['apply', '-f', '-'], { input: postgresSet('db', databases.length, values.class) });
+  const sidecar = isMirrored ? bulkWriterScript({ fileMiB: 32, pauseSeconds: 3 }) : undefined;
+  await lab.ok(['apply', '-f', '-'], { input: postgresSet('db', databases.length, values.class, sidecar) });
   await ready();
   for (const name of databases) await lab.ok(psql(name, '-c', 'create table log (number int primary key)'));
   const kubectl = (words: string[]) => ['kubectl', ...words];
@@ -124,6 +126,9 @@ try {
     const pause = `${(writer.pauseMsMax / 1000).toFixed(1)} s`;
     say(`${name}: ${writer.acknowledged.length} acknowledged, ${missing.length} lost, longest pause ${pause}`);
     if (writer.acknowledged.length === 0) throw new Error(`nothing was written to ${name}`);
+    if (!isMirrored) continue;
+    await assertBulkWrites(lab, name);
+    await program('./kontiki', 'volume', 'verify', `data-${name}`);
   }
 } finally {
   await lab.down();

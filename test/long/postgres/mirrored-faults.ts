@@ -4,6 +4,7 @@ import type { Random } from '../../../src/lib/random.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
+import { assertBulkWrites } from '../../support/bulk-writer.ts';
 import { failover, volumeOf } from '../../support/failover.ts';
 import type { Lab } from '../../support/lab.ts';
 import { Node } from '../../support/lab-node.ts';
@@ -78,6 +79,13 @@ export function mirroredFaults({ lab, databases, random, renew, dev }: MirroredF
       await node.thaw();
       renew();
       return `froze ${node.name} for a moment, where ${name} ran`;
+    },
+    async function loseFollower(name) {
+      const volume = await volumeOf(lab, `data-${name}`);
+      const record = async () => replicaRecordOf(await lab.ask((client) => client.get(persistentVolumes, volume)));
+      const follower = await lab.eventually(`a follower of ${name}`, async () => (await record())?.current[1]);
+      await new Node(lab, follower).withBlockedReplication(() => assertBulkWrites(lab, name));
+      return `blocked the replication to ${follower}, and the bulk writer of ${name} went on`;
     },
     async function fill(name) {
       const node = await nodeOf(name);

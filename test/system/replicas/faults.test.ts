@@ -7,6 +7,7 @@ import { pathsOf } from '../../../src/config/config.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
 import { mirrorPort } from '../../../src/machinery/volumes/replica-status.ts';
+import { assertBulkWrites, bulkWriterScript, stopBulkWriter } from '../../support/bulk-writer.ts';
 import { Node as Host } from '../../support/lab-node.ts';
 import { test } from '../../support/uvu.ts';
 import { Cluster, type Node, nodes } from './cluster.ts';
@@ -102,19 +103,20 @@ test('a file system that turns read-only is reported, and works again after a re
   await lab.eventually('the end of the fault', async () => (ioFaultOf(await local.volume()) ? undefined : true));
 });
 
-test('why names a blocked replication port', async () => {
-  const rules = `add table inet blocked; add chain inet blocked input { type filter hook input priority -10; }
-    add rule inet blocked input tcp dport ${mirrorPort} drop`;
-  await lab.on('peer-2', 'nft', rules);
-  try {
+test('bulk writes go on when the replication port is blocked, and why names the port', async () => {
+  const script = bulkWriterScript({ fileMiB: 10, pauseSeconds: 0 });
+  await lab.ok(['exec', hung.pod, '--', 'sh', '-c', `(${script}) > /dev/null 2>&1 &`]);
+  await assertBulkWrites(lab, hung.pod);
+
+  await new Host(lab, 'peer-2').withBlockedReplication(async () => {
     await hung.until('a replica out of sync', ({ behind }) => 'peer-2' in behind);
+    await assertBulkWrites(lab, hung.pod);
+    await stopBulkWriter(lab, hung.pod);
     await lab.eventually('the port in the answer', async () => {
       assert.match(await cluster.kontiki('why', `pvc/${hung.claim}`), String(mirrorPort));
       return true;
     });
-  } finally {
-    await lab.on('peer-2', 'nft', 'delete table inet blocked');
-  }
+  });
   await hung.inSync();
 });
 
