@@ -1,5 +1,6 @@
 /** Lets other nodes write to this node's replica. Accepts one writer at a time, and none from a stale term. */
 
+import { AgentError } from '../../host/errors.ts';
 import { assert, BrokenInvariant } from '../../lib/assert.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -73,6 +74,10 @@ export class Follower {
     const { regions } = this.#replica;
     // Fence first: an earlier writer would find another lineage, and discard the replica.
     await this.end(term);
+    // Until it was fenced, that writer could find the replica outdated and begin to resync it.
+    if (!isUsable(regions.state))
+      throw new AgentError('Volume', "this node's replica is outdated, and its resync has not finished");
+
     this.#mayHaveUnwrittenSpace = true;
     if (regions.state.line < line) await regions.setState({ line });
   }

@@ -85,7 +85,8 @@ export class Agents {
     try {
       await process.follower.takeOver(record);
     } catch (error) {
-      if (errorCode(error) !== 'EIO') throw error;
+      const isOutdated = errorCode(error) === 'Volume' && this.#audit.hasRollback;
+      if (errorCode(error) !== 'EIO' && !isOutdated) throw error;
       return this.#world.apply({ type: 'end', term: record.term, equal: false });
     }
 

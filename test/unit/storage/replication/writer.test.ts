@@ -53,6 +53,10 @@ class Pair {
     return this.#leaseUntilMs > this.clock.monotonicMs();
   }
 
+  takeOver(node: 'a' | 'b', term: number): Promise<void> {
+    return this.run(this.#followers[node].takeOver({ term, line: 1 }));
+  }
+
   restartFollower(node: 'a' | 'b'): void {
     void this.#followers[node].end(0);
     this.#followers[node] = new Follower(this.disks[node], this.clock);
@@ -139,6 +143,22 @@ test('a delayed join does not admit a new replica on the same node', async () =>
   pair.isConnected = true;
   await pair.wait(10_000);
   assert.equal(pair.record.current, ['a', 'b']);
+});
+
+test('a node does not take over a replica that the previous writer has meanwhile begun to resync', async () => {
+  const pair = new Pair();
+  const writer = await pair.begin('a');
+  pair.isConnected = false;
+  pair.change({ type: 'strike', term: 1, nodes: ['b'], at: 'then' });
+  writer.follow(pair.record);
+  await pair.wait(100);
+
+  // The next hello waits for the disk.
+  pair.disks.b.hangsUntilMs = pair.clock.monotonicMs() + 3_000;
+  pair.isConnected = true;
+  await pair.wait(1_000);
+  assert.not.ok(pair.disks.b.state.partial);
+  assert.is(await pair.takeOver('b', 2).catch(errorCode), 'Volume');
 });
 
 test('a slow disk is kept, and so is one that hangs together with the other', async () => {
