@@ -91,8 +91,8 @@ function replicaDiskOf(host: SimHost): ReplicaDisk {
         releaseUnwritten: async () => undefined,
         async zero(at, length) {
           await file.write(at, Buffer.alloc(length));
-          for (const [number, page] of data?.pages ?? []) {
-            if (number * 4_096 >= at && (number + 1) * 4_096 <= at + length && isZero(page)) data!.pages.delete(number);
+          for (const [number, page] of data.pages) {
+            if (number * 4_096 >= at && (number + 1) * 4_096 <= at + length && isZero(page)) data.pages.delete(number);
           }
         },
         allocate: async () => undefined,
