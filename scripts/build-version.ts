@@ -15,7 +15,7 @@ export function buildVersion(dir = '.'): string {
   const git = (...words: string[]) =>
     execFileSync('git', ['-C', dir, '-c', 'safe.directory=*', ...words], { encoding: 'utf8', maxBuffer: bytesMax }).trim();
   try {
-    const changes = git('diff', 'HEAD', '--', 'src', 'package-lock.json');
+    const changes = git('diff', 'HEAD', '--', 'src', 'package-lock.json', 'programs.lock.json');
     if (changes === '' && git('tag', '--points-at', 'HEAD').split('\n').includes(`v${version}`)) return version;
     const [seconds, commit = ''] = git('log', '-1', '--format=%ct %H').split(' ');
     const time = new Date(Number(seconds) * 1_000).toISOString().replaceAll(/\D/g, '').slice(0, 14);

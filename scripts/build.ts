@@ -1,16 +1,18 @@
 /** `npm run build`: bundles the daemon into dist/ for the launcher. */
-import { copyFileSync, globSync } from 'node:fs';
+import { copyFileSync, globSync, writeFileSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { bundle, bundlePrograms } from './bundle.ts';
 import { bundlePage } from './bundle-page.ts';
 import { generateSchemas } from './generate-schemas.ts';
+import { noticesFile, noticesText } from './package/notices.ts';
+import { librariesIn, packagesOf } from './package/npm-libraries.ts';
 import { SourceLineTable } from './source-lines.ts';
 
 /** The source of the field descriptions of Kubernetes types (generate-schemas.ts). */
 const descriptions = ['node_modules/@kubernetes/client-node/package.json'];
 
-/** `out` is relative to the project's root, which must be the working directory. Returns the bundled source files. */
+/** `out` is relative to the project's root, which must be the working directory. Returns the bundled npm packages' directories. */
 export async function buildProgram(out: string): Promise<string[]> {
   generateSchemas(out);
   const lines = new SourceLineTable();
@@ -59,10 +61,14 @@ export async function buildProgram(out: string): Promise<string[]> {
   for (const program of globSync(['src/host/linux/perl/*.pl', 'src/network/ingress/*.lua', 'scripts/package/client.cjs'])) {
     copyFileSync(program, `${out}/${basename(program)}`);
   }
+
+  const packages = packagesOf([...files, ...others, ...page, ...descriptions]);
+  writeFileSync(`${out}/${noticesFile}`, noticesText(librariesIn(packages)));
+
   // The launcher compares other mtimes with this file's, so it must be the newest.
   const now = new Date();
   await utimes(`${out}/main.js`, now, now);
-  return [...files, ...others, ...page, ...descriptions];
+  return packages;
 }
 
 if (import.meta.main) await buildProgram('dist');

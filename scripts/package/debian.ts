@@ -20,6 +20,7 @@ import { systemdUnit } from '../../src/cli/install/service-files.ts';
 import { kontikiProgram } from '../../src/cli/program.ts';
 import { compress, normalizeMetadata } from './archive.ts';
 import { bashCompletion, manualPage, zshCompletion } from './manual.ts';
+import { noticesFile } from './notices.ts';
 import { settleTools } from './tools.ts';
 import type { Architecture } from './tree.ts';
 
@@ -73,6 +74,7 @@ export function makeDebianPackage(file: string, tree: string, made: DebianPackag
       copy(`cluster-config/${name}`, `usr/share/doc/kontiki/examples/${name}`);
     copy('docs/user/install.md', 'usr/share/doc/kontiki/INSTALL.md');
     copy('LICENSE', 'usr/share/doc/kontiki/copyright');
+    symlinkSync(`../../../lib/kontiki/dist/${noticesFile}`, targetPath(`usr/share/doc/kontiki/${noticesFile}`));
     const program = kontikiProgram();
     write('usr/share/man/man1/kontiki.1.gz', compress(manualPage(program, version)));
     write('usr/share/bash-completion/completions/kontiki', bashCompletion(program));

@@ -15,54 +15,65 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { installPages } from '../../src/cluster/gitops/linux/find-program.ts';
+import { type GoModule, goModules } from './go-modules.ts';
+import type { CondaProgram, Lock, LockPolicy } from './lock-file.ts';
 import type { Architecture } from './tree.ts';
-
-interface Program {
-  name: string;
-  package: string;
-  version: string;
-}
-
-export const gitOpsPrograms: Program[] = [
-  { name: 'kustomize', package: 'kustomize', version: '5.8.1' },
-  { name: 'helm', package: 'kubernetes-helm', version: '4.2.0' },
-];
 
 const platforms = { amd64: 'linux-64', arm64: 'linux-aarch64' };
 const optOut = 'set KONTIKI_WITHOUT_GITOPS_PROGRAMS=1 for a package whose nodes need kustomize and Helm on PATH';
 
+export interface GoProgram {
+  name: string;
+  version: string;
+  license: string;
+  /** Of the conda package. */
+  sha256: string;
+  purl: string;
+  modules: GoModule[];
+}
+
 interface CondaRecord {
+  name: string;
+  version: string;
   build: string;
+  subdir: string;
   license: string;
   sha256: string;
   extracted_package_dir: string;
 }
 
 /**
- * Puts the programs into programs/ of `tree`, with their licenses. Returns their CycloneDX components. Mirrors often lack arm64
- * builds: such a program is left out, and programs/NAME.missing says how to get it.
+ * Puts the programs into programs/ of `tree`, with their licenses. Mirrors often lack arm64 builds: such a program is left out, and
+ * programs/NAME.missing says how to get it. A locked build has exactly the builds that the lock has.
  */
 export function addGitOpsPrograms(
   tree: string,
   architecture: Architecture,
-  warn: (line: string) => void = console.error,
-): object[] {
-  if (process.env.KONTIKI_WITHOUT_GITOPS_PROGRAMS) return [];
-  const platform = platforms[architecture];
+  programs: Lock['conda'],
+  { isLocked, warn }: LockPolicy,
+): GoProgram[] {
+  if (process.env.KONTIKI_WITHOUT_GITOPS_PROGRAMS) {
+    if (isLocked) throw new Error('a locked build includes kustomize and Helm: unset KONTIKI_WITHOUT_GITOPS_PROGRAMS');
+    return [];
+  }
   const work = mkdtempSync(join(tmpdir(), 'kontiki-conda-'));
-  mkdirSync(join(tree, 'programs'));
+  mkdirSync(join(tree, 'programs'), { recursive: true });
 
   try {
-    return gitOpsPrograms.flatMap((program): object[] => {
-      const { name, version } = program;
-      const record = fetchProgram(program, platform, join(work, name));
-      if (record) return [addProgram(tree, program, platform, record)];
-      if (architecture === 'amd64') throw new Error(`cannot fetch ${name} ${version} for ${platform}: try again, or ${optOut}`);
+    return Object.entries(programs).flatMap(([name, program]) => {
+      const isInLock = architecture in program.builds;
+      const record = isInLock || !isLocked ? fetchProgram(program, architecture, join(work, name)) : undefined;
+      if (record && !isInLock) warn(`programs.lock.json has no hash of ${name} for ${architecture}: run npm run lock`);
+      if (record) return [addProgram(tree, name, record)];
+
+      const failure = `cannot fetch ${name} ${program.version} for ${architecture}: try again`;
+      if (isLocked && isInLock) throw new Error(failure);
+      if (architecture === 'amd64') throw new Error(`${failure}, or ${optOut}`);
 
       const fix = `To use it in GitOps, install it on PATH on all control-plane nodes: ${installPages[name]}`;
-      const notice = `The ${architecture} packages lack ${name} ${version}, which could not be fetched. ${fix}`;
+      const notice = `The ${architecture} packages lack ${name} ${program.version}, which could not be fetched. ${fix}`;
       writeFileSync(join(tree, 'programs', `${name}.missing`), `${notice}\n`);
-      warn(`kontiki: warning: ${notice}`);
+      warn(notice);
       return [];
     });
   } finally {
@@ -70,10 +81,21 @@ export function addGitOpsPrograms(
   }
 }
 
+/** For micromamba. */
+export function createArguments(spec: string, architecture: Architecture, prefix: string): string[] {
+  const source = ['--override-channels', '--channel=conda-forge', `--platform=${platforms[architecture]}`];
+  return ['create', '--yes', '--no-deps', ...source, '--prefix', prefix, spec];
+}
+
 /** Undefined if micromamba fails; it prints the reason. */
-function fetchProgram({ package: id, version }: Program, platform: string, prefix: string): CondaRecord | undefined {
-  const options = ['--quiet', '--yes', '--no-deps', '--override-channels', '--channel=conda-forge', `--platform=${platform}`];
-  const { status, signal, error } = spawnSync('micromamba', ['create', ...options, '--prefix', prefix, `${id}==${version}`], {
+function fetchProgram(
+  { package: id, version, builds }: CondaProgram,
+  architecture: Architecture,
+  prefix: string,
+): CondaRecord | undefined {
+  const locked = builds[architecture];
+  const spec = locked ? `${id}==${version}=${locked.build}` : `${id}==${version}`;
+  const { status, signal, error } = spawnSync('micromamba', [...createArguments(spec, architecture, prefix), '--quiet'], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   if (error) throw new Error(`cannot run micromamba: install it, or ${optOut}`, { cause: error });
@@ -81,26 +103,24 @@ function fetchProgram({ package: id, version }: Program, platform: string, prefi
   if (status !== 0) return undefined;
 
   const [file = ''] = globSync(join(prefix, `conda-meta/${id}-${version}-*.json`));
-  return JSON.parse(readFileSync(file, 'utf8')) as CondaRecord;
+  const record = JSON.parse(readFileSync(file, 'utf8')) as CondaRecord;
+  // micromamba has verified the download against this hash.
+  if (locked && record.sha256 !== locked.sha256)
+    throw new Error(`${spec} does not have the hash in programs.lock.json: the mirror or the lock is damaged`);
+  return record;
 }
 
-function addProgram(tree: string, { name, package: id, version }: Program, platform: string, record: CondaRecord): object {
-  const { build, license, sha256, extracted_package_dir: unpacked } = record;
+function addProgram(tree: string, name: string, record: CondaRecord): GoProgram {
+  const { version, build, subdir, license, sha256, extracted_package_dir: unpacked } = record;
+  const file = join(tree, 'programs', name);
 
   // The copy in the prefix may have the prefix written into it, which differs between builds.
-  copyFileSync(join(unpacked, 'bin', name), join(tree, 'programs', name));
-  chmodSync(join(tree, 'programs', name), 0o755);
+  copyFileSync(join(unpacked, 'bin', name), file);
+  chmodSync(file, 0o755);
   cpSync(join(unpacked, 'info/licenses'), join(tree, 'programs/licenses', name), { recursive: true });
 
-  return {
-    type: 'application',
-    name,
-    version,
-    description: `programs/licenses/${name} has its license and those of its libraries`,
-    licenses: [{ expression: license }],
-    hashes: [{ alg: 'SHA-256', content: sha256 }],
-    purl: `pkg:conda/${id}@${version}?build=${build}&channel=conda-forge&subdir=${platform}`,
-  };
+  const purl = `pkg:conda/${record.name}@${version}?build=${build}&channel=conda-forge&subdir=${subdir}`;
+  return { name, version, license, sha256, purl, modules: goModules(readFileSync(file), version) };
 }
 
 /** Runs `pack` while `tree` has helm.xz in place of Helm, which makes the single binary 6 MB smaller. unpack.sh decompresses it. */

@@ -16,9 +16,12 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compress, plainArchive } from './archive.ts';
-import { debianFiles } from './debian-files.ts';
+import type { DebianFiles } from './debian-files.ts';
+import { addDebianNotices } from './notices.ts';
 import { settleTools } from './tools.ts';
 import type { Architecture } from './tree.ts';
+
+export const imagePackages = ['busybox-static', 'ca-certificates', 'netbase'];
 
 const home = 'usr/lib/kontiki';
 const dataDir = '/var/lib/kontiki';
@@ -37,7 +40,12 @@ export interface MadeImage {
   level?: number;
 }
 
-export function makeImage(file: string, tree: string, { architecture, version, time, level = 6 }: MadeImage): void {
+export function makeImage(
+  file: string,
+  tree: string,
+  debian: DebianFiles,
+  { architecture, version, time, level = 6 }: MadeImage,
+): void {
   const work = mkdtempSync(join(tmpdir(), 'kontiki-image-'));
   const [root, image] = [join(work, 'root'), join(work, 'image')];
   try {
@@ -48,7 +56,8 @@ export function makeImage(file: string, tree: string, { architecture, version, t
     copyFileSync('scripts/package/container.sh', join(root, home, 'container'));
     chmodSync(join(root, home, 'container'), 0o755);
     symlinkSync(`/${home}/kontiki`, join(root, 'usr/bin/kontiki'));
-    fillRoot(root, join(work, 'debian'), architecture);
+    fillRoot(root, debian.root);
+    addDebianNotices(join(root, home), debian, imagePackages);
 
     const blob = (content: Buffer): Blob => {
       const hash = createHash('sha256').update(content).digest('hex');
@@ -106,8 +115,7 @@ export function makeImage(file: string, tree: string, { architecture, version, t
 }
 
 /** Adds what else a container needs: a shell with the usual commands, and the CA certificates for registries. */
-function fillRoot(root: string, work: string, architecture: Architecture): void {
-  const { root: debian } = debianFiles(work, ['busybox-static', 'ca-certificates', 'netbase'], architecture);
+function fillRoot(root: string, debian: string): void {
   const [busybox = ''] = globSync('{usr/,}bin/busybox', { cwd: debian });
   copyFileSync(join(debian, busybox), join(root, 'bin/busybox'));
   // Lists the host busybox's applets, since the image's may be for another architecture.

@@ -12,17 +12,15 @@ import {
   existsSync,
   globSync,
   mkdirSync,
-  mkdtempSync,
   readFileSync,
   realpathSync,
-  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
-import { type DebianSource, debianFiles } from './debian-files.ts';
+import type { DebianFiles } from './debian-files.ts';
 import { reserveLoaderPath } from './gitops-programs.ts';
+import { addCommonLicenses, addDebianNotices } from './notices.ts';
 import type { Architecture } from './tree.ts';
 
 /** The binaries, by Debian package. docs/contributing/dependencies.md gives their purpose. */
@@ -78,6 +76,7 @@ const data = {
 };
 /** The packages of the seccomp profile and of the fallbacks, and what Node.js needs. */
 const others = ['golang-github-containers-common', 'git', 'iptables', 'openssh-client', 'libstdc++6', 'libatomic1'];
+export const toolPackages = [...Object.keys(programs), ...others];
 
 const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
 /** Placeholders that are long enough for any path. */
@@ -86,63 +85,59 @@ const [loaderPlaceholder, librariesPlaceholder] = ['/loader', '/folder'].map((na
 const patchelf = (...words: string[]) => execFileSync('patchelf', words, { encoding: 'utf8' });
 
 /** Builds tools/ in `tree`, and links the tree's Node.js against it. Returns the packages used. */
-export function makeTools(tree: string, architecture: Architecture): DebianSource[] {
-  const work = mkdtempSync(join(tmpdir(), 'kontiki-tools-'));
-  try {
-    const { root, owners } = debianFiles(work, [...Object.keys(programs), ...others], architecture);
-    const sources = new Map<string, DebianSource>();
-    /** Copies the pattern's first match. Returns its path below `tree`. */
-    const take = (pattern: string, to: string) => {
-      const [from] = globSync(pattern, { cwd: root });
-      if (!from) throw new Error(`none of Debian's packages has ${pattern}`);
-      const file = realpathSync(join(root, from));
-      const source = owners.get(relative(root, file)) ?? owners.get(`${relative(root, file)}/`);
-      if (!source) throw new Error(`${from} belongs to none of Debian's packages`);
-      sources.set(source.package, source);
-      mkdirSync(dirname(join(tree, to)), { recursive: true });
-      cpSync(file, join(tree, to), { recursive: true, verbatimSymlinks: true });
-      return to;
-    };
-    const taken = Object.values(programs).flatMap((names) => names.split(' '));
-    const executables = taken.map((name) => take(`{usr/,}{s,}bin/${name}`, `tools/bin/${name}`));
-    for (const [name, program] of Object.entries(otherNames)) symlinkSync(program, join(tree, 'tools/bin', name));
-    executables.push(...Object.entries(fallbacks).map(([to, pattern]) => take(pattern, to)));
-    for (const [name, script] of Object.entries(wrappers))
-      copyFileSync(`scripts/package/${script}`, join(tree, 'tools/fallback', name));
-    for (const [name, program] of Object.entries(gitNames)) symlinkSync(program, join(tree, 'tools/libexec', name));
-    for (const [name, pattern] of Object.entries(data)) take(pattern, `tools/share/${name}`);
+export function makeTools(tree: string, architecture: Architecture, files: DebianFiles): string[] {
+  const { root, owners } = files;
+  const used = new Set<string>();
+  /** Copies the pattern's first match. Returns its path below `tree`. */
+  const take = (pattern: string, to: string) => {
+    const [from] = globSync(pattern, { cwd: root });
+    if (!from) throw new Error(`none of Debian's packages has ${pattern}`);
+    const file = realpathSync(join(root, from));
+    const owner = owners.get(relative(root, file)) ?? owners.get(`${relative(root, file)}/`);
+    if (!owner) throw new Error(`${from} belongs to none of Debian's packages`);
+    used.add(owner);
+    mkdirSync(dirname(join(tree, to)), { recursive: true });
+    cpSync(file, join(tree, to), { recursive: true, verbatimSymlinks: true });
+    return to;
+  };
 
-    const [node = ''] = globSync('node_modules/node-linux-*/bin/node', { cwd: tree });
-    const addOns = globSync(['node_modules/**/*.node', 'tools/share/{perl,xtables}/**/*.so'], { cwd: tree });
-    const loader = `tools/lib/${loaders[architecture]}`;
-    const linked = [node, ...executables, ...addOns];
-    // The list grows during the loop: libraries need libraries.
-    for (const file of linked) {
-      for (const name of patchelf('--print-needed', join(tree, file)).split('\n').filter(Boolean)) {
-        const targetPath = `tools/lib/${name}`;
-        if (!linked.includes(targetPath)) linked.push(take(`{usr/,}lib/*-linux-gnu/${name}`, targetPath));
-      }
+  const taken = Object.values(programs).flatMap((names) => names.split(' '));
+  const executables = taken.map((name) => take(`{usr/,}{s,}bin/${name}`, `tools/bin/${name}`));
+  for (const [name, program] of Object.entries(otherNames)) symlinkSync(program, join(tree, 'tools/bin', name));
+  executables.push(...Object.entries(fallbacks).map(([to, pattern]) => take(pattern, to)));
+  for (const [name, script] of Object.entries(wrappers))
+    copyFileSync(`scripts/package/${script}`, join(tree, 'tools/fallback', name));
+  for (const [name, program] of Object.entries(gitNames)) symlinkSync(program, join(tree, 'tools/libexec', name));
+  for (const [name, pattern] of Object.entries(data)) take(pattern, `tools/share/${name}`);
+
+  const [node = ''] = globSync('node_modules/node-linux-*/bin/node', { cwd: tree });
+  const addOns = globSync(['node_modules/**/*.node', 'tools/share/{perl,xtables}/**/*.so'], { cwd: tree });
+  const loader = `tools/lib/${loaders[architecture]}`;
+  const linked = [node, ...executables, ...addOns];
+  // The list grows during the loop: libraries need libraries.
+  for (const file of linked) {
+    for (const name of patchelf('--print-needed', join(tree, file)).split('\n').filter(Boolean)) {
+      const targetPath = `tools/lib/${name}`;
+      if (!linked.includes(targetPath)) linked.push(take(`{usr/,}lib/*-linux-gnu/${name}`, targetPath));
     }
-    if (!linked.includes(loader)) take(`{usr/,}lib/*-linux-gnu/${basename(loader)}`, loader);
-    const settled = [node, ...executables].filter((file) => isDynamic(join(tree, file)));
-    const patchLines = settled.map((file) => {
-      // Unlike RUNPATH, RPATH also applies to indirect dependencies, and takes precedence over LD_LIBRARY_PATH.
-      patchelf('--force-rpath', '--set-rpath', librariesPlaceholder, '--set-interpreter', loaderPlaceholder, join(tree, file));
-      const content = readFileSync(join(tree, file));
-      return `${content.indexOf(loaderPlaceholder)} ${file} ${loader}\n${content.indexOf(librariesPlaceholder)} ${file} tools/lib\n`;
-    });
-    patchLines.push(...reserveLoaderPath(tree, loaderPlaceholder, loader));
-    writeFileSync(join(tree, 'tools/places'), patchLines.join(''));
-    copyFileSync('scripts/package/settle.sh', join(tree, 'tools/settle'));
-    for (const name of sources.keys()) {
-      const text = realpathSync(join(root, `usr/share/doc/${name}/copyright`));
-      mkdirSync(join(tree, 'tools/licenses'), { recursive: true });
-      copyFileSync(text, join(tree, 'tools/licenses', name));
-    }
-    return [...sources.values()].sort((one, other) => (one.package < other.package ? -1 : 1));
-  } finally {
-    rmSync(work, { recursive: true });
   }
+  if (!linked.includes(loader)) take(`{usr/,}lib/*-linux-gnu/${basename(loader)}`, loader);
+
+  const settled = [node, ...executables].filter((file) => isDynamic(join(tree, file)));
+  const patchLines = settled.map((file) => {
+    // Unlike RUNPATH, RPATH also applies to indirect dependencies, and takes precedence over LD_LIBRARY_PATH.
+    patchelf('--force-rpath', '--set-rpath', librariesPlaceholder, '--set-interpreter', loaderPlaceholder, join(tree, file));
+    const content = readFileSync(join(tree, file));
+    return `${content.indexOf(loaderPlaceholder)} ${file} ${loader}\n${content.indexOf(librariesPlaceholder)} ${file} tools/lib\n`;
+  });
+  patchLines.push(...reserveLoaderPath(tree, loaderPlaceholder, loader));
+  writeFileSync(join(tree, 'tools/places'), patchLines.join(''));
+  copyFileSync('scripts/package/settle.sh', join(tree, 'tools/settle'));
+
+  const names = [...used].sort();
+  addCommonLicenses(tree, files);
+  addDebianNotices(tree, files, names);
+  return names;
 }
 
 /** `targetPath`: the final location of `tree`. Does nothing without tools. */

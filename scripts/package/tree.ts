@@ -2,12 +2,14 @@
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
+import { isLicenseFile } from './npm-libraries.ts';
 
 /** Debian's architecture names, mapped to Node.js'. */
 export const cpus = { amd64: 'x64', arm64: 'arm64' } as const;
 export type Architecture = keyof typeof cpus;
+export const architectures = Object.keys(cpus) as Architecture[];
 
 /** Unneeded files of npm packages: sources, binaries for other platforms, and development files. */
 const needless = (cpu: string) => [
@@ -25,7 +27,7 @@ const needless = (cpu: string) => [
 /** `modules` is a node_modules directory as npm has installed it. */
 export function removeNeedless(modules: string, architecture: Architecture): void {
   for (const path of globSync(needless(cpus[architecture]), { cwd: modules }))
-    rmSync(join(modules, path), { recursive: true, force: true });
+    if (!isLicenseFile(basename(path))) rmSync(join(modules, path), { recursive: true, force: true });
 }
 
 /** Builds the tree in `dir` from the build in `dist` and the npm packages in the lock file. */

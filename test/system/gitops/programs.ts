@@ -2,14 +2,14 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { gitOpsPrograms } from '../../../scripts/package/gitops-programs.ts';
+import { readLock } from '../../../scripts/package/lock-file.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { createCa, issueCertificate } from '../../../src/records/pki.ts';
 import { condaPrograms } from '../../support/conda.ts';
 
 /** Puts them first on PATH, also for the nodes that start afterwards. */
 export async function installPrograms(): Promise<void> {
-  for (const spec of [...gitOpsPrograms.map((one) => `${one.package}=${one.version}`), 'go-sops=3.13.1'])
+  for (const spec of [...Object.values(readLock().conda).map((one) => `${one.package}=${one.version}`), 'go-sops=3.13.1'])
     process.env.PATH = `${await condaPrograms(spec)}:${process.env.PATH}`;
 }
 

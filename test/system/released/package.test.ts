@@ -9,9 +9,13 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { buildVersion } from '../../../scripts/build-version.ts';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
+import { bundledFiles } from '../../../scripts/package/bundled.ts';
+import type { DebianFiles } from '../../../scripts/package/debian-files.ts';
 import { makeExecutable } from '../../../scripts/package/executable.ts';
 import { makeImage } from '../../../scripts/package/image.ts';
+import { preferLock } from '../../../scripts/package/lock-file.ts';
 import { bashCompletion, manualPage } from '../../../scripts/package/manual.ts';
+import { noticesFile } from '../../../scripts/package/notices.ts';
 import { makeTools } from '../../../scripts/package/tools.ts';
 import { removeNeedless } from '../../../scripts/package/tree.ts';
 import { kontikiProgram } from '../../../src/cli/program.ts';
@@ -35,6 +39,7 @@ const dir = mkdtempSync(join(tmpdir(), 'kontiki-package-'));
 /** The tree as every package has it. */
 const tree = join(dir, 'prefix/lib/node_modules/kontiki');
 const version = (command: string) => execFileSync(command, ['--version'], { cwd: '/', encoding: 'utf8' }).trim();
+let debian: DebianFiles;
 test.after(() => rmSync(dir, { recursive: true }));
 
 test('the package for npm holds what runs and nothing else', () => {
@@ -47,7 +52,22 @@ test('the package for npm holds what runs and nothing else', () => {
   npm('install', '--global', '--prefix', join(dir, 'prefix'), '--prefer-offline', join(dir, packed.filename));
   assert.is(version(join(dir, 'prefix/bin/kontiki')), buildVersion());
   removeNeedless(join(tree, 'node_modules'), 'amd64');
-  makeTools(tree, 'amd64');
+});
+
+test('the tree has the license notices of its libraries and programs', () => {
+  // Not a locked build: the tests must pass when Debian's archive has moved on.
+  debian = bundledFiles(join(dir, 'debian'), 'amd64', preferLock);
+  const used = makeTools(tree, 'amd64', debian);
+  const read = (path: string) => readFileSync(join(tree, path), 'utf8');
+
+  for (const name of ['ws', 'yaml', 'msgpackr', 'preact', '@xterm/xterm'])
+    assert.ok(read(`dist/${noticesFile}`).includes(readFileSync(`node_modules/${name}/LICENSE`, 'utf8').trim()), name);
+  assert.match(read('node_modules/maybe-combine-errors/LICENSE.md'), 'Copyright');
+
+  for (const name of used) assert.match(read(`tools/licenses/${name}`), /copyright/i);
+  for (const name of ['GPL-2', 'GPL-3', 'LGPL-2.1'])
+    assert.match(read(`tools/licenses/common-licenses/${name}`), 'GENERAL PUBLIC LICENSE');
+  assert.match(read('tools/licenses/SOURCES'), /^libssl3: openssl=3/m);
 });
 
 test('hosts that have only a shell form a cluster from the single binary', async () => {
@@ -91,7 +111,7 @@ test('the single binary repairs what it has unpacked, and reports when it is dam
 
 test('containers of the image become a cluster, which goes on without one of them', async () => {
   const image = join(dir, 'kontiki-image.tar');
-  makeImage(image, tree, { architecture: 'amd64', version: buildVersion(), time: 0, level: 1 });
+  makeImage(image, tree, debian, { architecture: 'amd64', version: buildVersion(), time: 0, level: 1 });
   const apps = join(dir, 'image.tar');
   writeImageArchive(apps, busyboxImage('test:1'));
   const podmanHosts = new PodmanHosts();
