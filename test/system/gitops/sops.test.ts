@@ -20,11 +20,17 @@ const ours = new Sops(async () => [key.secret]);
 await installPrograms();
 test.after(() => rmSync(scratch, { recursive: true }));
 
-const valuesOf = (content: Uint8Array) => parseAllDocuments(Buffer.from(content).toString()).map((one) => one.toJS());
+const valuesOf = (content: Uint8Array) =>
+  parseAllDocuments(Buffer.from(content).toString()).map((one) => one.errors[0] ?? one.toJS());
 const partly = '--encrypted-regex=^k1$';
 
-/** Fails if we return anything but the output of sops. */
-async function compare(name: string, type: string, plain: string | Buffer, ...options: string[]): Promise<'same' | 'refused'> {
+/** Fails unless we return the output of sops, or YAML with the values of `plain` and everything in quotes. */
+async function compare(
+  name: string,
+  type: string,
+  plain: string | Buffer,
+  ...options: string[]
+): Promise<'same' | 'values' | 'refused'> {
   const types = [`--input-type=${type}`, `--output-type=${type}`];
   const file = Buffer.from(encrypted(scratch, key.recipient, name, plain, ...types, ...options));
   writeTree(scratch, { [name]: file });
@@ -33,6 +39,11 @@ async function compare(name: string, type: string, plain: string | Buffer, ...op
 
   const output = await ours.decrypted(file, name, 'data').catch(ifManifestError);
   if (output instanceof Error) return 'refused';
+  if (type === 'yaml' && !stdout.equals(output) && /^(#.*\n)*(\? )?"/.test(Buffer.from(output).toString())) {
+    assert.equal(valuesOf(output), valuesOf(Buffer.from(plain)), `seed ${seed}: ${plain}`);
+    return 'values';
+  }
+
   assert.fixture(Buffer.from(output).toString('latin1'), stdout.toString('latin1'), `seed ${seed}, ${name} ${options}`);
   if (type === 'yaml' || type === 'json') assert.equal(valuesOf(await ours.decrypted(file, name, 'text')), valuesOf(stdout));
   return 'same';
@@ -43,6 +54,9 @@ const forms: [name: string, type: string, plain: string | Buffer][] = [
   ['config.json.encrypted', 'json', '{"user":"<ann>","2":[],"1":{},"__proto__":[null,true,{"a":1}]}'],
   ['numbers.json', 'json', `{"a":[${numbers}]}`],
   ['data.json', 'json', '{"data":"text"}'],
+  ['nested.json', 'json', '{"data":"{}"}'],
+  ['broken.json.enc', 'binary', 'text'],
+  ['infinite.yaml', 'yaml', 'a: [.inf, -.inf]\n'],
   ['data.conf', 'yaml', 'data: text\n'],
   ['config.yaml', 'binary', 'user:   ann'],
   ['config.json.enc', 'binary', '{"user":"ann"}'],
@@ -71,25 +85,70 @@ test('bytes that are not UTF-8 are kept', async () => {
   for (const type of ['binary', 'dotenv']) assert.is(await compare('a', type, Buffer.from('A=\xff\r\n', 'latin1')), 'same');
 });
 
-test('what is ambiguous or irregular is refused', async () => {
-  assert.is(await compare('config.json', 'binary', '{"user":"ann"}'), 'refused');
-  assert.is(await compare('data.json.encrypted', 'json', '{"data":"text"}'), 'refused');
+test('a YAML value that is not UTF-8 is refused', async () => {
+  assert.is(await compare('a.yaml', 'yaml', 'a: !!binary /w=='), 'refused');
+});
+
+const irregular = 'mqtt:\n  auth:\n    password: example\n    # user: ann\n\n  # tls: true\n\nport: 80\n';
+const decrypt = async (file: string, use?: 'text' | 'data') =>
+  Buffer.from(await ours.decrypted(Buffer.from(file), 'a.yaml', use));
+
+test('YAML that sops writes irregularly keeps its values', async () => {
   for (const plain of [
-    'a: !!binary /w==',
+    irregular,
+    'receivers:\n  # by mail\n  - name: mail # the default\n    password: example\n',
+    'password: example\nlabels: {}\n  # team: shop\n\nhosts: [] # none\n',
+    `a:\n- ? ${'k'.repeat(1_100)}\n  : {b: 1}`,
     'a:\n  b:\n  - c\n  # d\n  - e: 1\n    f: [[g]]\n    # h\n',
     'a: "\\tb\\nc"',
     'a: [" b\\nc"]',
     'a: "b\\Lc"',
     `${'k'.repeat(129)}: 1`,
   ])
-    assert.is(await compare('a.yaml', 'yaml', plain), 'refused', plain);
+    assert.is(await compare('a.yaml', 'yaml', plain), 'values', plain);
+});
+
+test('an irregular file keeps its header, and its MAC is checked', async () => {
+  const file = encrypted(scratch, key.recipient, 'a.yaml', `#cloud-config\n${irregular}`);
+  assert.match((await decrypt(file)).toString(), /^#cloud-config\n"mqtt":/);
+  assert.instance(await decrypt(file.replace(/^port:.*\n/m, '')).catch(ifManifestError), Error);
+});
+
+test('a file whose entries are all commented out is an empty map', async () => {
+  assert.equal(valuesOf(await decrypt(encrypted(scratch, key.recipient, 'a.yaml', '# user: ann\n{}\n'))), [{}]);
+});
+
+test('unencrypted parts may be edited by hand', async () => {
+  const file = encrypted(scratch, key.recipient, 'a.yaml', 'k1: secret\nmode: 420\n"2": a\n"1": a\nport: "80"\n', partly);
+  const edited = file.replace('mode: 420', 'mode: 0644').replace('a\n"1": a', '&a a\n"1": *a').replace('"80"', '!!str 80');
+  for (const use of ['text', 'data'] as const) {
+    assert.equal(valuesOf(await decrypt(edited, use)), [{ k1: 'secret', mode: 420, 2: 'a', 1: 'a', port: '80' }]);
+    for (const mode of ['0600', '&b [*b]', '['])
+      assert.instance(await decrypt(edited.replace('mode: 0644', `mode: ${mode}`), use).catch(ifManifestError), Error);
+  }
+});
+
+test('an editor may change line endings, and the space around comments', async () => {
+  const yaml = encrypted(scratch, key.recipient, 'a.yaml', '# one\na: b\n# two\nc: d\n');
+  for (const edited of [
+    yaml.replaceAll('\n', '\r\n'),
+    yaml.replaceAll('comment]', 'comment] '),
+    yaml.replaceAll('#ENC', '# ENC'),
+  ]) {
+    assert.equal(valuesOf(await decrypt(edited)), [{ a: 'b', c: 'd' }]);
+    assert.not.match((await decrypt(edited)).toString(), 'ENC[');
+  }
+
+  const dotenv = encrypted(scratch, key.recipient, 'a.env', 'A=b\n');
+  for (const edited of [dotenv.replaceAll('\n', '\r\n'), `  # note\n${dotenv}`])
+    assert.is((await decrypt(edited)).toString(), 'A=b\n');
 });
 
 test('manifests may be concatenated, and may have any string', async () => {
   const parts = ['a: [" b\\nc", "\\tb\\nc", "\\nb", "b\\Lc"]\n', 'plain: &a yes\nb: *a\n', 'c: 1\n'];
   const file = parts.map((part, index) => (index === 1 ? part : encrypted(scratch, key.recipient, 'a.yaml', part)));
-  const output = await ours.decrypted(Buffer.from(file.join('---\n')), 'a.yaml', 'text');
-  assert.equal(valuesOf(output), valuesOf(Buffer.from(parts.join('---\n'))));
+  for (const use of ['text', 'data'] as const)
+    assert.equal(valuesOf(await decrypt(file.join('---\n'), use)), valuesOf(Buffer.from(parts.join('---\n'))));
 });
 
 const pieces = [
@@ -160,12 +219,15 @@ function collections(depth: number, isList: boolean): fc.Arbitrary<string[]> {
     ]);
 }
 
-test('generated YAML with comments is written as by sops, or refused', async () => {
+test('generated YAML with comments is written as by sops, or keeps its values', async () => {
   const options = fc.constantFrom([], [partly]);
   let same = 0;
-  for (const [lines, chosen] of fc.sample(fc.tuple(collections(3, false), options), { seed, numRuns }))
-    if ((await compare('a.yaml', 'yaml', `${lines.join('\n')}\n`, ...chosen)) === 'same') same++;
-  assert.ok(same >= numRuns / 2, `only ${same} of ${numRuns} files were accepted`);
+  for (const [lines, chosen] of fc.sample(fc.tuple(collections(3, false), options), { seed, numRuns })) {
+    const result = await compare('a.yaml', 'yaml', `${lines.join('\n')}\n`, ...chosen);
+    assert.is.not(result, 'refused', lines.join('\n'));
+    if (result === 'same') same++;
+  }
+  assert.ok(same >= numRuns / 2, `only ${same} of ${numRuns} files have the bytes of sops`);
 });
 
 test('the indentation of the encrypted file does not matter', async () => {

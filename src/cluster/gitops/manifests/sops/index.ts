@@ -9,6 +9,7 @@ import type { Manifest } from '../../../../machinery/manifests/reading.ts';
 import { binaryOutput, dotenvOutput, jsonOutput, yamlOutput } from './output.ts';
 import {
   type Collection,
+  type Fidelity,
   isCollection,
   isComment,
   marker,
@@ -36,26 +37,37 @@ export class Sops {
   }
 
   /**
-   * For `data`, returns the bytes that `sops decrypt` writes. `text` is parsed next, so only its values count. Returns `content`
-   * itself if it is not encrypted. Throws ManifestError.
+   * For `data`, returns the bytes that `sops decrypt` writes, or the same values where its output is irregular. `text` is parsed
+   * next, so only its values count. Returns `content` itself if it is not encrypted. Throws ManifestError.
    */
   async decrypted(content: Uint8Array, file: string, use: 'text' | 'data' = 'data'): Promise<Uint8Array> {
+    const { text } = decodeText(content);
     try {
-      return (await this.#plaintext(decodeText(content).text, file, use === 'data')) ?? content;
+      return (await (use === 'data' ? this.#closestPlaintext(text, file) : this.#plaintext(text, file, 'values'))) ?? content;
     } catch (error) {
       if (error instanceof YamlProblem) throw new ManifestError({ file }, error.message);
       if (!(error instanceof UnsupportedForm)) throw error;
       const fix = use === 'data' ? 'name the plain file NAME.bin and encrypt that' : 'change that with sops edit';
-      throw new ManifestError({ file }, `cannot decrypt this file exactly as sops does, since it has ${error.message}: ${fix}`);
+      throw new ManifestError({ file }, `cannot decrypt this SOPS file, since it has ${error.message}: ${fix}`);
+    }
+  }
+
+  async #closestPlaintext(text: string, file: string): Promise<Buffer | undefined> {
+    try {
+      return await this.#plaintext(text, file, 'bytes');
+    } catch (error) {
+      if (!(error instanceof UnsupportedForm)) throw error;
+      return this.#plaintext(text, file, 'header');
     }
   }
 
   /** The syntax shows the format. The name may not: sops has options to override it. */
-  async #plaintext(text: string, file: string, isExact: boolean): Promise<Buffer | undefined> {
+  async #plaintext(text: string, file: string, fidelity: Fidelity): Promise<Buffer | undefined> {
+    const isExact = fidelity === 'bytes';
     const isDotenv = /^sops_mac=ENC\[/m.test(text);
     if (!isDotenv && !(text.includes(marker) && /\bsops"?\s*:/.test(text))) return undefined;
 
-    const documents = isDotenv ? parseDotenv(text, isExact) : parseYaml(text, isExact);
+    const documents = isDotenv ? parseDotenv(text, isExact) : parseYaml(text, fidelity);
     const parts = documents.flatMap(({ encrypted }) => encrypted ?? []);
     if (!parts[0]) return undefined;
 
@@ -80,28 +92,24 @@ export class Sops {
   }
 
   /** Decrypts in place, and verifies the MAC. */
-  async #decrypt(
-    roots: readonly Collection[],
-    metadata: Record<string, unknown>,
-    file: string,
-    keepsComments: boolean,
-  ): Promise<void> {
+  async #decrypt(roots: readonly Collection[], metadata: Record<string, unknown>, file: string, isExact: boolean): Promise<void> {
     const key = await this.#dataKey(JSON.stringify(metadata).replaceAll('\\n', '\n'), file);
     const changed = (what: string) => new ManifestError({ file }, `${what}: the file was changed without sops`);
     const isPartial = String(metadata.mac_only_encrypted) === 'true';
     const mac = createHash('sha512').update(isPartial ? partialMacPrefix : '');
 
     const decrypt = (value: Scalar, path: readonly string[]): Scalar => {
-      const text = value.bytes.toString();
+      // A formatter may have put spaces around an encrypted comment.
+      const text = value.type === 'comment' ? value.bytes.toString().trim() : value.bytes.toString();
       if (!text.startsWith(marker)) {
         if (!isPartial && value.type !== 'comment') mac.update(value.bytes);
         return value;
       }
 
       const plain = opened(text, key, `${path.join(':')}:`);
-      if (text.endsWith('type:comment]')) {
-        if (!plain && keepsComments) throw new UnsupportedForm('a comment that has moved since it was encrypted');
-        return plain ?? { ...value, type: 'comment' };
+      if (value.type === 'comment' || text.endsWith('type:comment]')) {
+        if (!plain && isExact) throw new UnsupportedForm('a comment that has moved since it was encrypted');
+        return { type: 'comment', bytes: plain?.bytes ?? Buffer.alloc(0) };
       }
       if (!plain) throw changed(`cannot decrypt ${path.join('.')}`);
       mac.update(plain.bytes);
@@ -115,7 +123,11 @@ export class Sops {
         if (isCollection(entry.value)) visit(entry.value, path);
         else entry.value = decrypt(entry.value, path);
       }
-      if (!keepsComments) collection.entries = collection.entries.filter((entry) => !isComment(entry));
+      // sops stores the comments of a list as items, so the parser could not leave them out. The header stays.
+      if (!isExact)
+        collection.entries = collection.entries.filter(
+          (entry) => !isComment(entry) || (parent.length === 0 && entry.key === undefined),
+        );
     };
     for (const root of roots) visit(root, []);
 

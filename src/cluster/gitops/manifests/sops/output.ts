@@ -5,6 +5,8 @@ import { doubleQuoted, stringLines } from './yaml-strings.ts';
 
 /** go-yaml writes longer keys in another syntax. */
 const keyBytesMax = 128;
+/** YAML allows no longer key without a question mark. */
+const implicitKeyMax = 1024;
 const yamlIndent = 4;
 
 function textOf({ bytes }: Scalar): string {
@@ -18,13 +20,8 @@ export function binaryOutput({ entries }: Collection, file: string): Buffer | un
   if (entries.length > 1 || only?.key !== 'data' || isCollection(only.value)) return undefined;
   const { type, bytes } = only.value;
   if (type !== 'str' && type !== 'bytes') return undefined;
-  if (!/\.json(?:\.(?:enc|encrypted|sops))?$/.test(file)) return bytes;
-
-  // Without options sops goes by the last extension. The content must not suggest the opposite.
-  const isBinary = !file.endsWith('.json');
-  if (isBinary !== /^\s*(?:[{[]|\/[/*]\s)/.test(bytes.toString()))
-    throw new UnsupportedForm('only the key "data", and may have been encrypted as JSON or as binary');
-  return isBinary ? bytes : undefined;
+  // Without options, sops also goes by the last extension.
+  return file.endsWith('.json') ? undefined : bytes;
 }
 
 export function dotenvOutput({ entries }: Collection): Buffer {
@@ -75,7 +72,7 @@ function yamlLines({ isList, entries }: Collection, column: number, isExact: boo
     if (isInline) return [];
     if (isComment({ value })) return [`${margin}#${textOf(value as Scalar)}`];
 
-    const start = margin + (key === undefined ? '-' : `${yamlKey(key, isExact)}:`);
+    const start = margin + (key === undefined ? '-' : keyPrefix(yamlKey(key, isExact), margin));
     if (isCollection(value)) {
       const lines = yamlLines(value, inner, isExact);
       if (!isList && value.entries.length > 0) return [start, ...lines];
@@ -94,6 +91,8 @@ function yamlLines({ isList, entries }: Collection, column: number, isExact: boo
     return [`${start} ${first}${comment}`, ...rest.map((line) => line && ' '.repeat(inner) + line)];
   });
 }
+
+const keyPrefix = (key: string, margin: string) => (key.length < implicitKeyMax ? `${key}:` : `? ${key}\n${margin}:`);
 
 function yamlKey(key: string, isExact: boolean): string {
   if (key === '<<') return '!!merge <<';

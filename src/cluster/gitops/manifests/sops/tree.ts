@@ -1,16 +1,22 @@
 /** Parses a SOPS file into the tree that sops works on: ordered, typed, and with comments. Pure. */
+import { isDeep } from '../../../../machinery/bodies/depth.ts';
 import {
   isMap,
   isScalar,
   isSeq,
   type ParsedNode,
+  readYaml,
   readYamlSyntax,
   type YamlComment,
+  type YamlLocation,
 } from '../../../../machinery/bodies/yaml-text.ts';
 import { isTyped } from './yaml-strings.ts';
 
 /** The file cannot be decrypted to what sops would write. The message continues "it has", and shows no value. */
 export class UnsupportedForm extends Error {}
+
+/** What the output keeps: the bytes of `sops decrypt`; the values and the comments before them, such as `#cloud-config`; or the values. */
+export type Fidelity = 'bytes' | 'header' | 'values';
 
 export interface Scalar {
   /** `null`, or the type of an encrypted value: str, int, float, bool, time or comment. */
@@ -45,35 +51,73 @@ export const marker = 'ENC[AES256_GCM,';
 /** The SOPS operator decrypts its objects itself. */
 export const operatorKind = 'SopsSecret';
 
-export function parseDotenv(text: string, keepsComments: boolean): Document[] {
+export function parseDotenv(text: string, isExact: boolean): Document[] {
   const entries: Entry[] = [];
   const metadata: Record<string, string> = {};
-  for (const line of text.split('\n').filter((one) => one.trim() !== '')) {
+  // Git or an editor may have converted the line endings.
+  const lineEnd = /^sops_mac=.*\r/m.test(text) ? /\r?\n/ : '\n';
+
+  for (const line of text.split(lineEnd).filter((one) => one.trim() !== '')) {
     const [, key, value = ''] = /^([^=]*)=(.*)$/s.exec(line) ?? [];
     if (line.startsWith('#')) {
-      if (keepsComments) entries.push({ value: scalar('comment', line.slice(1)) });
-    } else if (key === undefined) throw new UnsupportedForm('a line without =');
-    else if (key.startsWith('sops_')) metadata[key.slice('sops_'.length)] = value.replaceAll('\\n', '\n');
+      if (isExact) entries.push({ value: scalar('comment', line.slice(1)) });
+    } else if (key === undefined) {
+      if (isExact) throw new UnsupportedForm('a line without =');
+    } else if (key.startsWith('sops_')) metadata[key.slice('sops_'.length)] = value.replaceAll('\\n', '\n');
     else entries.push({ key, value: scalar('str', value.replaceAll('\\n', '\n')) });
   }
   return [{ text, encrypted: { root: { isList: false, entries }, metadata } }];
 }
 
 /** Also parses JSON. Throws YamlProblem or UnsupportedForm. */
-export function parseYaml(text: string, keepsComments: boolean): Document[] {
+export function parseYaml(text: string, fidelity: Fidelity): Document[] {
   const { documents, comments } = readYamlSyntax(text);
-  const reader = new TreeReader(text, keepsComments ? comments : []);
-  return documents.map((document): Document => {
+  const reader = new TreeReader(text, fidelity === 'bytes' ? comments : []);
+
+  return documents.map((document, index): Document => {
     const { contents, range, errors } = document;
     const own = text.slice(range[0], range[2]).replace(/^---/, '');
     const metadata = isMap(contents) ? document.get('sops') : undefined;
     if (!isMap(metadata) || document.get('kind') === operatorKind) return { text: own };
-    if (errors[0]) throw new UnsupportedForm(`invalid syntax in line ${text.slice(0, errors[0].pos[0]).split('\n').length}`);
 
-    const { entries } = reader.read(contents, range[2]) as Collection;
-    const root = { isList: false, entries: entries.filter(({ key }) => key !== 'sops') };
-    return { text: own, encrypted: { root, metadata: metadata.toJSON() } };
+    const read = (): Entry['value'] => {
+      try {
+        if (errors[0]) throw new UnsupportedForm('invalid syntax');
+        return reader.read(contents, range[2]);
+      } catch (error) {
+        if (fidelity === 'bytes' || !(error instanceof UnsupportedForm)) throw error;
+        return readValues(own, text.slice(0, range[0]).split('\n').length);
+      }
+    };
+
+    const body = (read() as Collection).entries.filter(({ key }) => key !== 'sops');
+    const hasHeader = fidelity === 'header' && index === 0 && body.length > 0;
+    const header = hasHeader ? comments.filter(({ offset }) => offset < contents!.range[0]) : [];
+    const entries = [...header.map(commentEntry), ...body];
+    return { text: own, encrypted: { root: { isList: false, entries }, metadata: metadata.toJSON() } };
   });
+}
+
+const commentEntry = ({ source }: YamlComment) => ({ value: scalar('comment', source.slice(1)) });
+
+/** Unencrypted parts may be edited by hand, and then have aliases, tags or numbers like 0644. They are read as in any manifest. */
+function readValues(text: string, firstLine: number): Entry['value'] {
+  const { value, location, duplicates } = readYaml(text, { locations: true, firstLine });
+  if (duplicates.length > 0) throw new UnsupportedForm('duplicate keys');
+  if (isDeep(value)) throw new UnsupportedForm('a circular alias, or too many levels');
+  return treeOf(value, location!);
+}
+
+function treeOf(value: unknown, location: YamlLocation): Entry['value'] {
+  if (typeof value === 'string') return scalar('str', value);
+  if (typeof value === 'number' && !Number.isFinite(value)) return scalar('float', String(value).replace('Infinity', 'Inf'));
+  if (typeof value !== 'object' || value === null) return plainScalar(String(value));
+  if (Array.isArray(value))
+    return { isList: true, entries: value.map((item, index) => ({ value: treeOf(item, location.at(index)) })) };
+
+  // JavaScript puts numeric keys first, but the MAC follows the file.
+  const members = Object.entries(value).sort(([a], [b]) => location.at(a).line - location.at(b).line);
+  return { isList: false, entries: members.map(([key, member]) => ({ key, value: treeOf(member, location.at(key)) })) };
 }
 
 /** A comment belongs to the collection in whose column it starts, which is where sops puts it. */
@@ -122,7 +166,7 @@ class TreeReader {
   #take(end: number, column?: number): { value: Scalar }[] {
     const entries: { value: Scalar }[] = [];
     while (this.#nextOffset() < end && (column === undefined || this.#column(this.#nextOffset()) === column))
-      entries.push({ value: scalar('comment', this.#comments.pop()!.source.slice(1)) });
+      entries.push(commentEntry(this.#comments.pop()!));
     return entries;
   }
 
@@ -135,6 +179,13 @@ class TreeReader {
   }
 }
 
+/** As Go prints them. */
+const nonFinite = new Map([
+  ['.inf', '+Inf'],
+  ['-.inf', '-Inf'],
+  ['.nan', 'NaN'],
+]);
+
 /** Knows the forms that sops writes. */
 function plainScalar(text: string): Scalar {
   if (/^(?:null|~|)$/.test(text)) return scalar('null', '');
@@ -143,6 +194,7 @@ function plainScalar(text: string): Scalar {
   if (/^\d{4}-\d\d-\d\dT\d\d:\d\d:[\d.]+(?:Z|[-+]\d\d:\d\d)$/.test(text)) return scalar('time', text);
   if (/^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[-+]\d+)?$/.test(text) && Number.isFinite(Number(text)))
     return scalar('float', Number(text).toLocaleString('en-US', { useGrouping: false, maximumSignificantDigits: 21 }));
+  if (nonFinite.has(text)) return scalar('float', nonFinite.get(text)!);
   if (isTyped(text)) throw new UnsupportedForm('an unencrypted number or date in a notation that sops does not write');
   return scalar('str', text);
 }
