@@ -21,6 +21,7 @@ import { examineFirewall, readFirewalls } from './firewall.ts';
 import { examineCgroups, examineDisk, examineKernel, examineMirroring, examinePrograms } from './host.ts';
 import { examineHostSystem } from './host-system.ts';
 import { examineKubeletPort } from './kubelet-port.ts';
+import { examineOldPrograms } from './old-programs.ts';
 import { examinePodNetwork } from './pod-network.ts';
 import { examineAppArmor } from './protection.ts';
 import { examineRegistries } from './registries.ts';
@@ -34,6 +35,7 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
   const pendingDefaults = pendingBeside(readAdoptedDefaults(linuxFiles, pathsOf(config.dataDir)));
   return [
     examinePrograms(config.agent.runtime),
+    ...examineOldPrograms(runningDaemon(pathsOf(config.dataDir)), config.nodeName),
     examineKernel(probeKernel(config.cluster.podCidr)),
     ...examineMirroring(),
     examineCgroups(),

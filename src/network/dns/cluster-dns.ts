@@ -133,7 +133,7 @@ export class ClusterDns {
       await network.setDnsListeners(JSON.parse(listeners) as DnsListener[]);
       this.#listeners = listeners;
     };
-    if (await this.#process.keep(process.execPath, [...nodeFlags, entry, options], versionOf(entry), routeTo)) {
+    if (await this.#process.keep(process.execPath, [...nodeFlags, entry, options], versionOf(entry) + process.version, routeTo)) {
       logger.info({ addresses }, 'cluster DNS is serving');
     }
   }

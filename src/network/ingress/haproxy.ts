@@ -1,12 +1,12 @@
 /**
  * Runs haproxy on this node. Changes are applied by socket commands or by a reload, which drops no connections. The process
- * outlives the agent. Its files are only in memory, since they contain private keys.
+ * outlives the agent, and is replaced after an upgrade. Its files are only in memory, since they contain private keys.
  */
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -19,6 +19,8 @@ import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import { mountUnswappable } from '../../host/linux/executor/system-calls.ts';
 import { mountsBelow } from '../../host/linux/file-systems/mounts.ts';
 import { DetachedProcess } from '../../host/linux/processes/detached-process.ts';
+import { parentOf } from '../../host/linux/processes/process-identity.ts';
+import { executableOf, runsReplacedCode } from '../../host/linux/processes/running-program.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { trustSystemCas } from '../../lib/net/system-trust.ts';
@@ -35,6 +37,8 @@ const program = 'haproxy';
 const configFile = 'haproxy.cfg';
 /** The shortest time from the start of one reload to the next. Changes that come earlier wait. */
 const reloadPauseMs = 1_000;
+/** The pause after a failed attempt to replace an outdated haproxy. */
+const replacePauseMs = 60_000;
 const startTimeoutMs = 10_000;
 /** Extra startup time per certificate. Loading one takes 1 ms of CPU, which may be scarce on a busy node. */
 const certificateTimeoutMs = 50;
@@ -75,6 +79,9 @@ export class Haproxy {
   #reloadedMs = Number.NEGATIVE_INFINITY;
   /** A reload takes seconds with thousands of certificates, so reloads are limited to half of the time. */
   #reloadTookMs = 0;
+  /** When to check that the process of an earlier agent runs the installed program. Infinite once it does. */
+  #replaceAtMs = Number.NEGATIVE_INFINITY;
+  #replacing: Promise<void> = Promise.resolve();
 
   constructor(options: HaproxyOptions) {
     this.#options = options;
@@ -101,6 +108,11 @@ export class Haproxy {
     }
     // The process from an earlier agent may already have this configuration.
     if (!this.#state && (await readOptional(this.#keyFile)) === keyOf(state)) this.#state = state;
+    if (this.#isReplaceDue) {
+      this.#replacing = this.#replaceIfOutdated(state);
+      await this.#replacing;
+    }
+
     if (await this.#changeTo(state)) {
       await this.#record(state, keyOf(state));
       return 0;
@@ -119,9 +131,9 @@ export class Haproxy {
     return configErrorOf(join(this.settings.dir, configFile), this.#options.executor);
   }
 
-  /** Whether haproxy runs. Also removes servers whose connections have ended. */
+  /** False if `apply` must start or replace haproxy. Also removes servers whose connections have ended. */
   async check(): Promise<boolean> {
-    if (!(await this.#process.isAlive())) return false;
+    if (this.#isReplaceDue || !(await this.#process.isAlive())) return false;
     for (const server of this.#leaving) {
       if ((await this.#ask(`del server ${server}`)).startsWith('Server deleted')) this.#leaving.delete(server);
     }
@@ -130,7 +142,9 @@ export class Haproxy {
   }
 
   /** The master process id; undefined if none runs. */
-  pid(): Promise<number | undefined> {
+  async pid(): Promise<number | undefined> {
+    // Until then, either of two processes may hold the ports.
+    await this.#replacing;
     return this.#process.pid();
   }
 
@@ -197,18 +211,60 @@ export class Haproxy {
   }
 
   async #begin(state: HaproxyState): Promise<void> {
-    const { executor, logger } = this.#options;
-    const { exitCode } = await executor.run('sh', ['-c', `command -v ${program}`]);
-    if (exitCode !== 0) throw new AgentError('CommandFailed', 'haproxy is not installed (apt-get install haproxy)', { program });
+    await this.#findProgram();
     // Debian's package creates this directory.
     await mkdir(root, { recursive: true });
     await this.#check(state);
+
+    await this.#process.keep('sh', this.#shellArguments(), '');
+    this.#replaceAtMs = Number.POSITIVE_INFINITY;
+    await this.#started(state);
+    this.#options.logger.info({}, 'haproxy is serving Ingresses');
+  }
+
+  async #findProgram(): Promise<string> {
+    const { exitCode, stdout } = await this.#options.executor.run('sh', ['-c', `command -v ${program}`]);
+    if (exitCode !== 0) throw new AgentError('CommandFailed', 'haproxy is not installed (apt-get install haproxy)', { program });
+    return stdout.trim();
+  }
+
+  #shellArguments(...options: string[]): string[] {
     // The limit of open files also limits connections. The last argument is the process's name.
     const script = `ulimit -n $(ulimit -Hn); echo ready >&3; log=$1; shift; exec ${program} "$@" >>"$log" 2>>"$0" 3>&-`;
-    const args = [this.#errorFile, this.#accessLog, '-W', '-f', join(this.settings.dir, configFile), '-L'];
-    await this.#process.keep('sh', ['-c', script, ...args], '');
-    await this.#started(state);
-    logger.info({}, 'haproxy is serving Ingresses');
+    return ['-c', script, this.#errorFile, this.#accessLog, '-W', ...options, '-f', join(this.settings.dir, configFile), '-L'];
+  }
+
+  get #isReplaceDue(): boolean {
+    return this.#options.clock.monotonicMs() >= this.#replaceAtMs;
+  }
+
+  /** Does not throw: an old haproxy that cannot be replaced must still get changes. */
+  async #replaceIfOutdated(state: HaproxyState): Promise<void> {
+    const { clock, logger } = this.#options;
+    try {
+      const installed = await realpath(await this.#findProgram());
+      const pid = await this.#process.pid();
+      if (pid !== undefined && (executableOf(pid) !== installed || runsReplacedCode(pid))) await this.#replace(pid, state);
+      this.#replaceAtMs = Number.POSITIVE_INFINITY;
+    } catch (error) {
+      this.#replaceAtMs = clock.monotonicMs() + replacePauseMs;
+      logger.warn({ code: 'HaproxyNotReplaced', error }, 'failed to replace the haproxy of the previous version; retrying');
+    }
+  }
+
+  /**
+   * A reload would start the old build's program again. So a new master takes over the listening sockets (-x), and tells the old
+   * one to finish its connections (-sf), even if the agent ends meanwhile.
+   */
+  async #replace(oldPid: number, state: HaproxyState): Promise<void> {
+    const { clock, logger, socket } = this.#options;
+    await this.#check(state);
+    this.#state = undefined;
+
+    const args = this.#shellArguments('-x', socket, '-sf', String(oldPid));
+    await this.#process.takeOver('sh', args, (pid) => this.#started(state, pid), 'SIGUSR1');
+    this.#reloadedMs = clock.monotonicMs();
+    logger.info({ code: 'HaproxyReplaced', oldPid }, 'replaced the haproxy of the previous version');
   }
 
   async #reload(state: HaproxyState): Promise<void> {
@@ -223,13 +279,17 @@ export class Haproxy {
     logger.debug({ tookMs: Math.round(this.#reloadTookMs) }, 'haproxy reloaded its configuration');
   }
 
-  /** Resolves when the process with this configuration answers. */
-  async #started(state: HaproxyState): Promise<void> {
+  /** Resolves when the process with this configuration answers. The worker of a new `master` may share it with the old one. */
+  async #started(state: HaproxyState, master?: number): Promise<void> {
     const { clock } = this.#options;
     const key = keyOf(state);
     const untilMs = clock.monotonicMs() + startTimeoutMs + state.certificates.size * certificateTimeoutMs;
-    while (!(await this.#info()).includes(key)) {
-      if (clock.monotonicMs() > untilMs || !(await this.#process.isAlive())) {
+    const isExpected = (pid: number | undefined) => master === undefined || pid === master;
+    const isStarted = (info: string) => info.includes(key) && isExpected(parentOf(Number(/^Pid: (\d+)/m.exec(info)?.[1])));
+
+    while (!isStarted(await this.#info())) {
+      const pid = await this.#process.pid();
+      if (clock.monotonicMs() > untilMs || pid === undefined || !isExpected(pid)) {
         const why = alertsIn(await readFile(this.#errorFile, 'utf8'));
         throw new AgentError('CommandFailed', `failed to start haproxy: ${why || 'it is not responding'}`, { program });
       }

@@ -77,8 +77,8 @@ export class PortOwners {
 
   /** Polls the host's listeners and reports changes on the Node. */
   async check(): Promise<void> {
-    const { executor, serverPid } = this.#options;
-    const open = async (processes: boolean) => this.#openPorts(await this.#foreign(await readListeners(executor, { processes })));
+    const { serverPid } = this.#options;
+    const open = async (processes: boolean) => this.#openPorts(await this.#foreign({ processes }));
     const ports = await open(false);
     const text = ports.join();
     let seen = this.#seen;
@@ -108,8 +108,8 @@ export class PortOwners {
   /** Reserves for the ingress server those ports that no host process or pod holds. */
   async claim(wanted: readonly number[]): Promise<{ usable: number[]; taken: number[] }> {
     const isKnown = (port: number) => this.#served.some((one) => one.port === port);
-    const listeners = wanted.every(isKnown) ? [] : await readListeners(this.#options.executor, { processes: true });
-    const programs = (await this.#foreign(listeners)).filter(({ protocol }) => protocol === 'TCP');
+    const listeners = wanted.every(isKnown) ? [] : await this.#foreign({ processes: true });
+    const programs = listeners.filter(({ protocol }) => protocol === 'TCP');
     const pods = this.#hostPorts().filter(({ protocol }) => protocol === 'TCP');
     const isTaken = (port: number) => [...programs, ...pods].some((one) => one.port === port);
     const usable = wanted.filter((port) => !isTaken(port)).sort((a, b) => a - b);
@@ -129,9 +129,14 @@ export class PortOwners {
   }
 
   /** The listeners, except the ingress server's. */
-  async #foreign(listeners: readonly Listener[]): Promise<Listener[]> {
-    const server = await this.#options.serverPid();
-    const isServer = (pid: number) => server !== undefined && (pid === server || parentOf(pid) === server);
+  async #foreign(query: { processes: boolean }): Promise<Listener[]> {
+    const { executor, serverPid } = this.#options;
+    const before = await serverPid();
+    const listeners = await readListeners(executor, query);
+    // After an upgrade, a new server may have taken over meanwhile.
+    const servers = [before, await serverPid()].filter((pid) => pid !== undefined);
+
+    const isServer = (pid: number) => servers.some((server) => pid === server || parentOf(pid) === server);
     return listeners.filter(({ pids }) => !pids.some(isServer));
   }
 

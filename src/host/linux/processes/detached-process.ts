@@ -16,6 +16,8 @@ interface Running extends ProcessIdentity {
   key: string;
   /** Its output after `ready`; missing from earlier releases. */
   said?: string;
+  /** Set during a takeover. If this process exits, that one counts again. */
+  predecessor?: Running | undefined;
 }
 
 export interface DetachedProcessOptions {
@@ -30,6 +32,12 @@ export function versionOf(program: string): string {
   if (!versions.has(program)) versions.set(program, createHash('sha256').update(readFileSync(program)).digest('hex'));
   return versions.get(program)!;
 }
+
+const keyOf = (command: string, args: readonly string[], version: string) =>
+  createHash('sha256')
+    .update(JSON.stringify([command, args]))
+    .update(version)
+    .digest('hex');
 
 export class DetachedProcess {
   readonly #options: DetachedProcessOptions;
@@ -57,17 +65,46 @@ export class DetachedProcess {
   }
 
   async #keep(command: string, args: readonly string[], version: string, use: (said: string) => Promise<void>): Promise<boolean> {
-    const { executor } = this.#options;
     const before = await this.#known();
-    const key = createHash('sha256')
-      .update(JSON.stringify([command, args]))
-      .update(version)
-      .digest('hex');
+    const key = keyOf(command, args, version);
     if (before?.key === key && (await isAlive(before))) {
       await use(before.said ?? '');
       return false;
     }
-    const { pid, line } = await executor.detach(command, [...args, sparedName], { syncPipe: true });
+
+    const started = await this.#start(command, args, key);
+    await this.#write(started);
+    try {
+      await use(started.said);
+    } finally {
+      if (before) await signalProcess(before, 'SIGTERM');
+    }
+    return true;
+  }
+
+  /**
+   * Starts a replacement that can still fail after `ready`. The old process gets `signal` once `serving` resolves. Until then it
+   * stays on record, so that it is not lost if the replacement exits.
+   */
+  takeOver(
+    command: string,
+    args: readonly string[],
+    serving: (pid: number) => Promise<void>,
+    signal: NodeJS.Signals,
+  ): Promise<void> {
+    return this.#exclusively(async () => {
+      const predecessor = (await this.#known()) ?? undefined;
+      const started = await this.#start(command, args, keyOf(command, args, ''));
+      await this.#write({ ...started, predecessor });
+
+      await serving(started.pid);
+      if (predecessor) await signalProcess(predecessor, signal);
+      await this.#write(started);
+    });
+  }
+
+  async #start(command: string, args: readonly string[], key: string): Promise<Running & { said: string }> {
+    const { pid, line } = await this.#options.executor.detach(command, [...args, sparedName], { syncPipe: true });
     const start = await processStart(pid);
     const [word, ...rest] = line.trim().split(' ');
     if (word !== 'ready' || start === undefined) {
@@ -75,14 +112,7 @@ export class DetachedProcess {
       const why = word ? `: ${line.trim()}` : '';
       throw new AgentError('CommandFailed', `${command} did not become ready${why}`, { command, args, pid });
     }
-    const said = rest.join(' ');
-    await this.#write({ pid, start, key, said });
-    try {
-      await use(said);
-    } finally {
-      if (before) await signalProcess(before, 'SIGTERM');
-    }
-    return true;
+    return { pid, start, key, said: rest.join(' ') };
   }
 
   async isAlive(): Promise<boolean> {
@@ -113,7 +143,8 @@ export class DetachedProcess {
     if (this.#running === undefined) {
       this.#running = (await readUnsynced<Running>(this.#options.file)) ?? null;
     }
-    return this.#running;
+    const running = this.#running;
+    return running?.predecessor && !(await isAlive(running)) ? running.predecessor : running;
   }
 
   async #write(running: Running | null): Promise<void> {

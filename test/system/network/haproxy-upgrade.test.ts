@@ -1,0 +1,152 @@
+/** The agent of a new build replaces the haproxy of the old one. Real processes, on a loopback port. */
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import * as assert from 'uvu/assert';
+import type { Executor } from '../../../src/host/executor.ts';
+import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
+import { parentOf, processStart } from '../../../src/host/linux/processes/process-identity.ts';
+import { executableOf } from '../../../src/host/linux/processes/running-program.ts';
+import { tolerating } from '../../../src/lib/errors.ts';
+import { silentLogger as logger } from '../../../src/lib/logging/logger.ts';
+import { type Clock, delay, systemClock } from '../../../src/lib/time/clock.ts';
+import { Haproxy } from '../../../src/network/ingress/haproxy.ts';
+import { haproxyState } from '../../../src/network/ingress/haproxy-config.ts';
+import { routingOf } from '../../../src/routing/ingress/routing.ts';
+import { suite } from '../../support/uvu.ts';
+
+const test = suite('haproxy after an upgrade');
+const originalPath = process.env.PATH;
+const executors: Executor[] = [];
+const masters = new Set<number>();
+let dataDir = '';
+let port = 0;
+let skippedMs = 0;
+const clock: Clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
+
+test.before.each(async () => {
+  dataDir = mkdtempSync('/tmp/kontiki-haproxy-');
+  const server = createServer().listen(0, '127.0.0.81');
+  await once(server, 'listening');
+  port = (server.address() as AddressInfo).port;
+  await once(server.close(), 'close');
+});
+
+test.after.each(async () => {
+  process.env.PATH = originalPath;
+  // haproxy misses signals while it reloads.
+  for (const pid of masters) {
+    while (await processStart(pid)) {
+      tolerating(['ESRCH'], () => process.kill(pid));
+      await delay(clock, 20);
+    }
+  }
+  masters.clear();
+
+  for (const executor of executors.splice(0)) executor.close();
+  execFileSync('umount', [join(dataDir, 'ingress')]);
+  rmSync(dataDir, { recursive: true });
+});
+
+function install(build: string): string {
+  const file = join(dataDir, build, 'haproxy');
+  mkdirSync(join(dataDir, build), { recursive: true });
+  rmSync(file, { force: true });
+  copyFileSync('/usr/sbin/haproxy', file);
+  return file;
+}
+
+async function agentOf(build: string): Promise<Haproxy> {
+  process.env.PATH = `${join(dataDir, build)}:${originalPath}`;
+  const executor = await createExecutor({ logger });
+  executors.push(executor);
+  return new Haproxy({ dataDir, socket: join(dataDir, 's'), executor, defaultCertificate: async () => '', clock, logger });
+}
+
+/** Makes haproxy answer with `word` and its worker's PID. Returns the master's. */
+async function serve(haproxy: Haproxy, word = 'same'): Promise<number> {
+  const base = haproxyState({ ...routingOf([], () => undefined), ports: [] }, () => [], haproxy.settings);
+  const answer = `http-request return content-type text/plain lf-string "${word} %pid"`;
+  const state = { ...base, text: `${base.text}\nfrontend test\n  bind 127.0.0.81:${port}\n  ${answer}\n` };
+  for (let waitMs = await haproxy.apply(state); waitMs > 0; waitMs = await haproxy.apply(state)) await delay(clock, waitMs);
+
+  const pid = (await haproxy.pid())!;
+  masters.add(pid);
+  return pid;
+}
+
+/** Sends half of a request. The result sends the rest. */
+async function beginRequest(): Promise<() => Promise<{ word: string; worker: number }>> {
+  const socket = connect(port, '127.0.0.81');
+  await once(socket, 'connect');
+  socket.write('GET / HTTP/1.0\r\n');
+
+  return async () => {
+    socket.write('\r\n');
+    const [, word, worker] = /\r\n\r\n(\w+) (\d+)$/.exec(await text(socket)) ?? [];
+    assert.ok(word, 'no answer');
+    return { word, worker: Number(worker) };
+  };
+}
+
+const request = async () => (await beginRequest())();
+
+async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
+  const deadline = AbortSignal.timeout(120_000);
+  while (!(await isDone())) {
+    assert.not.ok(deadline.aborted, what);
+    await delay(clock, 5);
+  }
+}
+
+for (const [kind, build] of [
+  ['in another directory', 'new'],
+  ['in the same place', 'old'],
+] as const) {
+  test(`a program ${kind} takes over, and no request fails`, async () => {
+    install('old');
+    const old = await serve(await agentOf('old'));
+    assert.is(await serve(await agentOf('old')), old, 'a restart of the agent replaces nothing');
+    const finishRequest = await beginRequest();
+    const { worker } = await request();
+
+    const file = install(build);
+    const haproxy = await agentOf(build);
+    const traffic = until('a new worker answers', async () => (await request()).worker !== worker);
+    const [current] = await Promise.all([serve(haproxy), traffic]);
+    assert.is(executableOf(current), file);
+
+    const listeners = () => execFileSync('ss', ['-Hltnp', 'src', `127.0.0.81:${port}`], { encoding: 'utf8' });
+    await until('the old worker stops listening', async () => !listeners().includes(`pid=${worker},`));
+    assert.is(parentOf((await request()).worker), current);
+    assert.is((await finishRequest()).worker, worker);
+    await until('the old master exits', async () => !(await processStart(old)));
+
+    assert.is(await serve(haproxy, 'reloaded'), current);
+    await until('the reload applies', async () => (await request()).word === 'reloaded');
+  });
+}
+
+test('while the new program does not start, the old one gets changes; it is replaced later', async () => {
+  install('old');
+  const old = await serve(await agentOf('old'));
+  // It passes the check of the configuration.
+  writeFileSync(install('new'), '#!/bin/sh\n[ "$1" != -W ] || { sleep 1; exit 1; }\n');
+
+  const haproxy = await agentOf('new');
+  assert.is(await serve(haproxy, 'changed'), old);
+  await until('the change applies', async () => (await request()).word === 'changed');
+  assert.is(await (await agentOf('new')).pid(), old, 'the next agent finds it too');
+
+  const file = install('new');
+  skippedMs += 60_000;
+  assert.is(await haproxy.check(), false);
+  assert.is(executableOf(await serve(haproxy, 'changed')), file);
+  assert.is(await haproxy.check(), true);
+  await until('the old master exits', async () => !(await processStart(old)));
+});
+
+test.run();
