@@ -128,7 +128,12 @@ export class DebianArchive {
   }
 
   #run(program: string, words: readonly string[], cwd?: string): string {
-    return output(program, [...this.#options, ...words], cwd);
+    try {
+      return output(program, [...this.#options, ...words], cwd);
+    } catch (cause) {
+      const fix = 'If the mirror lacks a file, set KONTIKI_DEBIAN_MIRROR or KONTIKI_DEBIAN_SECURITY_MIRROR to another';
+      throw new Error(`${program} ${words[0]} failed; its messages are above. ${fix}`, { cause });
+    }
   }
 }
 

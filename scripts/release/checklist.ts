@@ -6,7 +6,7 @@ export interface Step {
   command: string;
   /** The step fails when it takes longer. Default: `defaultTimeoutHours`. */
   timeoutHours?: number;
-  /** Produces files, which may have changed since it passed: every full run repeats it. */
+  /** Depends on more than the commit, such as files or Debian's archive: every full run repeats it. */
   alwaysRuns?: true;
   /** A manual check that no exit code covers. */
   review?: string;
@@ -24,6 +24,8 @@ function inParts(name: string, command: string, parts: Record<string, string>): 
 const upgrades = ['32b177d', '1061250c', 'e16c4e04', '6004f112', '9fdb4c3e', '0f24e4e4', 'replicas'];
 
 export const checklist: readonly Step[] = [
+  { name: 'lock', command: 'npm run lock -- --check', alwaysRuns: true },
+  { name: 'signing-key', command: 'bash scripts/release/sign.sh --check', alwaysRuns: true },
   { name: 'workflows', command: 'bash scripts/release/actionlint.sh' },
   // Once named, the smoke suite fails on a host that cannot run a cluster, instead of being skipped.
   { name: 'test', command: 'npm run test -- unit smoke' },
@@ -105,4 +107,12 @@ export const checklist: readonly Step[] = [
     review:
       'run `npm run release -- --only packages` on a second host, and compare packages/SHA256SUMS; read the warnings in packages.log',
   },
+  { name: 'sources', command: 'npm run package -- --sources', alwaysRuns: true },
+  { name: 'sign', command: 'bash scripts/release/sign.sh', alwaysRuns: true },
 ];
+
+const latestRelease = upgrades.findLast((name) => /^[\da-f]+$/.test(name));
+const patchSteps = ['lock', 'signing-key', 'test', 'system', `upgrade-${latestRelease}`, 'packages', 'sources', 'sign'];
+
+/** For a release with only new bundled programs or a small fix. It must stay within two hours, and uses no new seed. */
+export const patchChecklist: readonly Step[] = checklist.filter(({ name }) => patchSteps.includes(name));

@@ -17,5 +17,5 @@ if is_intact && is_current; then
 fi
 
 rm -f "$stamp"
-npm run package -- --arch "$architecture"
+npm run package -- --arch "$architecture" --locked
 if is_clean; then describe >"$stamp"; fi

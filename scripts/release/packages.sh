@@ -15,7 +15,8 @@ echo '== building again in a clean clone'
 git clone --quiet --no-checkout . "$clone"
 git -C "$clone" checkout --quiet --detach "$(git rev-parse HEAD)"
 (cd "$clone" && build)
-if ! diff packages/SHA256SUMS "$clone/packages/SHA256SUMS"; then
+# A later step adds the archive of sources, so a resumed release may have it already.
+if ! grep -v -e '-sources\.tar$' packages/SHA256SUMS | diff - "$clone/packages/SHA256SUMS"; then
   echo 'kontiki: the build is not reproducible: the checksums above differ between this checkout (<) and a clean clone (>)' >&2
   exit 1
 fi

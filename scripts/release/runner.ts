@@ -101,10 +101,14 @@ async function runSteps({ root, steps, only, signal, say }: ReleaseOptions): Pro
     say(`${name}: ${step.command}`);
     const failure = signal.aborted ? 'interrupted' : await runStep(step, { root, seed: state.seed, logFile, signal });
     if (failure) {
-      throw new ReleaseError('StepFailed', `step ${name} did not pass: ${failure}; see ${logFile}\nTo resume: npm run release`, {
-        name,
-        failure,
-      });
+      throw new ReleaseError(
+        'StepFailed',
+        `step ${name} did not pass: ${failure}; see ${logFile}\nTo resume, run the same command again`,
+        {
+          name,
+          failure,
+        },
+      );
     }
     // The result counts only if the commit did not change during the step.
     if (commitOf(root) !== commit)
@@ -115,9 +119,8 @@ async function runSteps({ root, steps, only, signal, say }: ReleaseOptions): Pro
     say(`${name}: passed in ${Math.round((performance.now() - startMs) / 1000)} s`);
   }
   if (only !== undefined) {
-    say(
-      `Only ${only} was run; ${state.passed.length} of ${steps.length} steps have passed. To finish the release: npm run release`,
-    );
+    const passed = steps.filter(({ name }) => state.passed.includes(name));
+    say(`Only ${only} was run; ${passed.length} of ${steps.length} steps have passed. To finish the release, omit --only`);
     return false;
   }
   say(`All ${steps.length} steps have passed on ${commit}.`);

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import manifest from '../../../package.json' with { type: 'json' };
 import { longTests } from '../../../scripts/long-tests.ts';
-import { checklist } from '../../../scripts/release/checklist.ts';
+import { checklist, patchChecklist } from '../../../scripts/release/checklist.ts';
 import { applications } from '../../long/applications/all.ts';
 import { events } from '../../long/years/all.ts';
 import { releases } from '../../support/programs.ts';
@@ -13,9 +13,17 @@ const test = suite('release checklist');
 const named = (pattern: RegExp) =>
   checklist.flatMap(({ command }) => [...command.matchAll(pattern)].map(([, name = '']) => name));
 
-test('each step has its own name, and the packages come last', () => {
+test('each step has its own name', () => {
   assert.is(new Set(checklist.map(({ name }) => name)).size, checklist.length);
-  assert.is(checklist.at(-1)?.name, 'packages');
+});
+
+test('each checklist starts with the lock, tests an upgrade, and ends with signed packages', () => {
+  for (const steps of [checklist, patchChecklist]) {
+    const names = steps.map(({ name }) => name);
+    assert.equal([names[0], ...names.slice(-3)], ['lock', 'packages', 'sources', 'sign']);
+    assert.ok(['test', 'system'].every((name) => names.includes(name)));
+    assert.ok(releases.some((release) => names.includes(`upgrade-${release}`)));
+  }
 });
 
 test('each step runs an npm script or a file that exists', () => {

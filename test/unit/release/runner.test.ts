@@ -120,7 +120,7 @@ test('a step that hangs times out', async () => {
 /** Runs the real packages.sh in a project whose `npm run package` writes `content`. */
 function packageWith(content: string): number | null {
   for (const script of ['scripts/release/packages.sh', 'scripts/release/ensure-packages.sh']) cpSync(script, join(root, script));
-  const build = `mkdir -p packages; cd packages; touch built; echo ${content} >$2; sha256sum a*64 >SHA256SUMS`;
+  const build = `[ $3 = --locked ] || exit 2; mkdir -p packages; cd packages; touch built; echo ${content} >$2; sha256sum a*64 >SHA256SUMS`;
   writeFileSync(join(root, 'build.sh'), build);
   writeFileSync(join(root, 'package.json'), JSON.stringify({ scripts: { package: 'sh build.sh' } }));
   sh(commit);
