@@ -65,6 +65,15 @@ export async function examineExposure(node: ExposedNode, run = runHere): Promise
   }
 }
 
+/** Whether the host's firewall restricts the clients of Services. One that cannot be read may do so. */
+export async function filtersServices({ nodeIp }: Pick<ExposedNode, 'nodeIp'>, run = runHere): Promise<boolean> {
+  const chains = await readHostChains(run).catch(() => undefined);
+  if (!chains) return true;
+
+  const filters = families.map((family) => clientFilterOf({ chains, links: [], nodeIp }, family));
+  return filters.some(({ internal, published }) => internal.length + published.length > 0);
+}
+
 function findingFor(name: string, exposures: readonly Exposure[]): Finding {
   const about = `open on ${name}`;
   const groups = Map.groupBy(exposures, ({ kind, isForAll }) => (isForAll ? kind : `${kind} (some sources only)`));

@@ -1,8 +1,10 @@
 /** Checks what this release would change in a running cluster. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { configFileOf } from '../../config/linux/config-file.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { pathsOf } from '../../config/paths.ts';
+import { filtersServices } from '../../doctor/exposure.ts';
 import { RegistriesFile, unmirroredHosts } from '../../images/index.ts';
 import { version, versionIn } from '../../lib/version.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -32,9 +34,16 @@ const isControlPlane = (access: AccessOptions) => !selectsIdentity(access) && ex
 const kubeconfigOf = (config: string | undefined) => pathsOf(loadConfig(config).dataDir).kubeconfig;
 
 export function withSurvey<T>(access: AccessOptions, use: (survey: Survey) => Promise<T>): Promise<T> {
-  const registries = () =>
-    isControlPlane(access) ? unmirroredHosts(new RegistriesFile(loadConfig(access.config).agent.registriesFile).read()) : [];
-  return withClient(access, (client) => use(surveyOf(client, registries)));
+  return withClient(access, (client) => use(surveyOf(client, isControlPlane(access) ? thisNode(access.config) : undefined)));
+}
+
+function thisNode(file: string | undefined): Survey['node'] {
+  const config = loadConfig(file);
+  return {
+    name: config.nodeName,
+    unmirroredRegistries: () => unmirroredHosts(new RegistriesFile(config.agent.registriesFile).read()),
+    hasFirewall: () => filtersServices(config),
+  };
 }
 
 const versionsOf = async (survey: Survey) =>
@@ -67,9 +76,10 @@ export async function refuseUnconfirmedUpgrade(): Promise<void> {
   // Workers are upgraded after the control plane.
   if (!isControlPlane({ config })) return;
 
-  const objects = await withApi({}, ({ client }) => unconfirmedObjects(surveyOf(client)), sourceOfNode(kubeconfigOf(config)));
+  const find = ({ client }: { client: Client }) => unconfirmedObjects(surveyOf(client, thisNode(config)));
+  const objects = await withApi({}, find, sourceOfNode(kubeconfigOf(config)));
   if (objects.length === 0) return;
-  const fix = 'To see why and to confirm, run the new binary: sh FILE upgrade start FILE';
+  const fix = 'To see why and to confirm, run the new binary on that node: sh FILE upgrade start FILE';
   throw commandFailed(`this upgrade needs a confirmation. ${fix}. It affects ${objects.join(', ')}`);
 }
 

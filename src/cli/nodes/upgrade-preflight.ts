@@ -30,11 +30,11 @@ export async function preflight(files: readonly string[], options: AccessOptions
   if (typeof check === 'string') {
     const instead = options.yes ? 'going on because of --yes' : 'the first node checks it instead';
     process.stderr.write(`warning: the new binary cannot check the cluster from here (${check}); ${instead}\n`);
-    if (!options.yes) return;
-  } else {
-    process.stdout.write(checkText(check));
-    if (!check.changes.some(needsConfirmation)) return;
-  }
+  } else process.stdout.write(checkText(check));
+
+  // With --yes it is confirmed in any case, since other nodes may find more on their hosts.
+  const isAffected = typeof check !== 'string' && check.changes.some(needsConfirmation);
+  if (!isAffected && !options.yes) return;
 
   if (!(await confirmed(options.yes, `Upgrade to ${binary.version}?`))) throw commandFailed('nothing was changed');
   await confirmUpgrade(options, binary.version);

@@ -22,7 +22,10 @@ export const avoidingControlPlane = workloads(({ spec }) => {
     .some(({ key, operator }) => key === controlPlaneLabel && ['DoesNotExist', 'NotIn'].includes(operator));
 });
 
-export const unmirroredRegistries: Finder = async (survey) => survey.unmirroredRegistries().map((host) => `registry ${host}`);
+export const unmirroredRegistries: Finder = async ({ node }) =>
+  node?.unmirroredRegistries().map((host) => `registry ${host}`) ?? [];
+
+export const firewalledNodes: Finder = async ({ node }) => (node && (await node.hasFirewall()) ? [`Node ${node.name}`] : []);
 
 interface WebhookConfiguration extends KubeObject {
   webhooks?: { clientConfig: { url?: string } }[];

@@ -1,4 +1,4 @@
-/** Reads a cluster through its API only, so that it also works with an earlier release. */
+/** Reads a cluster through its API, so that it also works with an earlier release. */
 import type { Client } from '../client/client.ts';
 import * as r from '../resources.ts';
 import { ifFound } from '../status.ts';
@@ -7,15 +7,15 @@ import type { Container, KubeObject, Pod } from '../types.ts';
 export interface Survey {
   /** Empty if the cluster does not serve the kind. */
   list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]>;
-  /** From this host's registries.yaml. The API does not show the files of nodes. */
-  unmirroredRegistries(): readonly string[];
+  /** What the API does not show. It is known only for the node on which a command runs. */
+  node?: { name: string; unmirroredRegistries(): readonly string[]; hasFirewall(): Promise<boolean> };
 }
 
 /** Names what a change may affect, as `KIND NAMESPACE/NAME`. */
 export type Finder = (survey: Survey) => Promise<string[]>;
 
 /** Each kind is listed once. */
-export function surveyOf(client: Client, unmirroredRegistries: Survey['unmirroredRegistries'] = () => []): Survey {
+export function surveyOf(client: Client, node?: Survey['node']): Survey {
   const lists = new Map<object, KubeObject[]>();
 
   async function list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]> {
@@ -23,7 +23,7 @@ export function surveyOf(client: Client, unmirroredRegistries: Survey['unmirrore
     return lists.get(resource) as T[];
   }
 
-  return { list, unmirroredRegistries };
+  return { list, node };
 }
 
 export function objects<T extends KubeObject>(resource: r.Resource<T>, matches: (object: T) => unknown): Finder {

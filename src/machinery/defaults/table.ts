@@ -85,6 +85,13 @@ export const changedDefaults = {
     fix: 'allow for their size, or set backup.skipImages: true',
     affected: find.backupTargets,
   },
+  'firewall-rules': {
+    release: '1.0.0',
+    change: "a host's firewall closes ClusterIPs and pod IPs to other hosts, and its deny rules apply to NodePorts",
+    fix: 'on each node with a firewall, allow such clients, as with: ufw route allow from CLIENTS to CIDR',
+    affected: find.firewalledNodes,
+    isEnforced: true,
+  },
   'privileged-inputs': {
     release: '1.0.0',
     change: 'rights in a namespace do not suffice to change the inputs of Helm, GitOps and CNI plugins',

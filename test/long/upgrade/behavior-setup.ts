@@ -13,8 +13,10 @@ const mirrorIp = `${subnet}201`;
 const webhookIp = `${subnet}202`;
 
 export const privateRegistry = `${mirrorIp}:1`;
-/** A NodePort on a second interface of peer-1, which only peer-2 reaches. */
-export const outerNodePort = 'http://10.98.0.1:30001/busybox';
+/** A second interface of peer-1, which only peer-2 reaches. */
+export const outerIp = '10.98.0.1';
+/** The firewall of peer-1 denies by default there, and has a rule for one of these. */
+export const nodePorts = { unlisted: 30001, denied: 30002 };
 
 /** The daemons' environment. */
 export const proxyVariables = { HTTPS_PROXY: `http://${mirrorIp}:5000`, NO_PROXY: `127.0.0.1,${subnet}0/25,${mirrorIp}` };
@@ -57,15 +59,22 @@ async function addInterfaces(lab: Lab): Promise<void> {
     await lab.on(peer, 'sh', '-ec', `ip address add 10.98.0.${peer}/24 dev eth1; ip link set eth1 up`);
   for (const ip of [mirrorIp, webhookIp]) await lab.on('2', 'ip', 'address', 'add', `${ip}/32`, 'dev', 'lo');
 
-  const chain = 'chain input { type filter hook input priority 0; policy drop; iifname != "eth1" accept; }';
+  const chain = `chain input { type filter hook input priority 0; policy drop; iifname != "eth1" accept; tcp dport ${nodePorts.denied} drop; }`;
   await lab.on('1', 'nft', `table inet host { ${chain}; }`);
 }
 
 async function addObjects(lab: Lab): Promise<void> {
-  await lab.ok(['create', 'service', 'nodeport', 'on-peer-1', '--tcp=8080', '--node-port=30001']);
   await lab.ok(['create', 'rolebinding', 'editor', '--clusterrole=edit', '--user=editor']);
 
   const metadata = { name: 'app' };
+  const ports = Object.entries(nodePorts).map(([name, port]) => ({ name, port, nodePort: port, targetPort: 8080 }));
+  await apply(lab, {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata,
+    spec: { type: 'NodePort', selector: { app: 'on-peer-1' }, ports },
+  });
+
   const valuesSecrets = [{ name: 'values', keys: ['values'] }];
   await apply(lab, { apiVersion: 'helm.cattle.io/v1', kind: 'HelmChartConfig', metadata, spec: { valuesSecrets } });
 

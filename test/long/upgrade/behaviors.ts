@@ -11,7 +11,7 @@ import { bindRecordName } from '../../../src/machinery/pods/bind-mounts.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Container, Pod } from '../../../src/machinery/types.ts';
 import type { Lab } from '../../support/lab.ts';
-import { apply, outerNodePort, privateRegistry } from './behavior-setup.ts';
+import { apply, nodePorts, outerIp, privateRegistry } from './behavior-setup.ts';
 
 const inNamespace = { namespace: 'default' };
 const asEditor = ['--as=editor', '--dry-run=server'];
@@ -25,8 +25,9 @@ interface Target {
 
 /** Each resolves with whether the new behavior applies. */
 const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | 'needs a CSI driver'> = {
-  'service-firewall': async ({ lab }) =>
-    !(await succeeds(lab.on('2', 'timeout', '5', 'busybox', 'wget', '-Y', 'off', '-qO', '/dev/null', outerNodePort))),
+  'service-firewall': ({ lab }) => isClosed(lab, nodePorts.unlisted),
+
+  'firewall-rules': ({ lab }) => isClosed(lab, nodePorts.denied),
 
   'control-plane-label': async ({ lab }) => (await lab.ok(['get', 'nodes', '-l', controlPlaneLabel, '-o', 'name'])) !== '',
 
@@ -98,6 +99,11 @@ export async function expectBehaviors(target: Target, applied: readonly DefaultN
     const what = `the ${wanted ? 'new' : 'old'} behavior of ${name}`;
     await target.lab.eventually(what, async () => (await isNew(target)) === wanted || undefined, 90_000);
   }
+}
+
+async function isClosed(lab: Lab, port: number): Promise<boolean> {
+  const url = `http://${outerIp}:${port}/busybox`;
+  return !(await succeeds(lab.on('2', 'timeout', '5', 'busybox', 'wget', '-Y', 'off', '-qO', '/dev/null', url)));
 }
 
 function podOf(container: Partial<Container>, spec: Partial<Pod['spec']>, labels = {}): Pod {

@@ -89,10 +89,13 @@ test('an enforced change stops the upgrade, and names its object', async () => {
   assert.equal([failure?.what, running], ['refused', []]);
   assert.match(failure?.detail ?? '', 'default/values');
 
+  const denial = 'table inet host { chain input { type filter hook input priority 0; tcp dport 30001 drop; }; }';
+  assert.not.match(failure?.detail ?? '', 'Node solo');
+  execFileSync('nsenter', [node.network, 'nft', denial]);
   for (const words of [['check'], ['start', next]]) {
     const { code, stdout } = await upgrade(...words);
     assert.is(code, 1);
-    assert.match(stdout, 'default/values');
+    for (const object of ['default/values', 'Node solo']) assert.match(stdout, object);
   }
 });
 

@@ -27,7 +27,7 @@ const volumes = [{ name: 'data', hostPath: { path: '/srv/shop', type: 'Directory
 const parameters = { 'csi.storage.k8s.io/provisioner-secret-namespace': '${pvc.name}' };
 
 type Example = { kind: string; [field: string]: unknown };
-const examples: Record<Exclude<DefaultName, 'registry-mirrors'>, Example> = {
+const examples: Record<Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules'>, Example> = {
   'service-firewall': { kind: 'Service', metadata, spec: { type: 'NodePort' } },
   'control-plane-label': cronJob(
     {},
@@ -56,7 +56,7 @@ const unaffected = [
 for (const [name, example] of Object.entries(examples)) {
   test(name, async () => {
     const list: Survey['list'] = async ({ kind }) => [example, ...unaffected].filter((one) => one.kind === kind) as never;
-    const found = await changedDefaults[name as DefaultName].affected({ list, unmirroredRegistries: () => [] });
+    const found = await changedDefaults[name as DefaultName].affected({ list });
     assert.equal(found, [`${example.kind} x`]);
   });
 }
