@@ -12,7 +12,7 @@ export function enforcedChanges(impacts: readonly Impact[]): Problem[] {
       id: `defaults/${name}`,
       name: 'ChangeEnforced',
       about: 'the cluster',
-      cause: `since ${release}, ${change}; this affects ${objects.slice(0, objectsMax).join(', ')}${rest}`,
+      cause: `${change} (new in ${release}); this affects ${objects.slice(0, objectsMax).join(', ')}${rest}`,
       fix: `${fix}; then run: kontiki upgrade defaults --adopt ${name}`,
       afterMs: 0,
     };
