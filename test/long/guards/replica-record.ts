@@ -4,7 +4,7 @@ import { type GuardedFile, guarded } from './mutation.ts';
 export const replicaRecordGuards: GuardedFile[] = [
   guarded(
     'machinery/volumes/replica-record.ts',
-    ['unit/machinery/volumes/replica-record'],
+    ['unit/machinery/volumes/replica-record', 'unit/storage/replication/writer'],
     [
       ['the writer of an earlier term changes the record', '|| record.term !== change.term', ''],
       ['a writer changes the record after its term', '(record.writer === undefined || record.term', '(record.term'],
@@ -15,7 +15,8 @@ export const replicaRecordGuards: GuardedFile[] = [
       ['replicas stay in sync after an unclean end', 'if (record.equal) return', 'return'],
       ['a conflict ends without a user', '|| record.conflict ||', '||'],
       ['a replica counts as complete during its resync', '{ ...found, mixed: true }', 'found'],
-      ['a dropped replica joins', 'if (!behind[change.node]) return undefined;', ''],
+      ['a dropped replica joins', '!found || (change.since', '(change.since'],
+      ['a delayed join admits a new, empty replica', 'change.since !== found.since', 'false'],
       ['the last in-sync replica is dropped', '|| left.length === 0', ''],
       ['the replica of the writer is dropped', 'change.node === record.writer ||', ''],
       ['an out-of-sync replica becomes the primary', '|| !current.includes(change.node)', ''],

@@ -32,6 +32,7 @@ export const replicationGuards: GuardedFile[] = [
       ['an abandoned replica is overwritten', 'if (isUsable(own) && own.line < line) return givenUp;', ''],
       ['a replica counts as complete during its resync', '|| hello.isBehind', ''],
       ['a restarted follower forgets its grant', 'if (replica.regions.state.isFollower) this.#lease.grant();', ''],
+      ['a node takes over during its resync', 'if (!isUsable(regions.state))', 'if (false)'],
       ['a takeover reads unsynced data', 'await this.#replica.sync();', ''],
       ['a replica keeps the baseline of another writer', 'own.baseline === writer?.baseline', 'true'],
     ],
