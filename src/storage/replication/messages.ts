@@ -63,15 +63,12 @@ export type FromReplica =
 
 /** A trusted connection between two processes. Messages arrive complete and in order, or it closes. */
 export interface Channel<Sent, Received> {
+  /** Never waits: senders bound what is unanswered. */
   send(message: Sent): void;
-  /** Whether the sender should wait for `drained`. */
-  isFull(): boolean;
-  /** Resolves when the send buffer has drained or the connection has closed. */
-  drained(): Promise<void>;
   /** Ends with the connection. */
   readonly received: AsyncIterable<Received>;
   /** Called when a part of a message has arrived. */
   onPartial?: () => void;
-  /** Ends `received` and `drained` soon, also if the peer has vanished. */
+  /** Ends `received` soon, also if the peer has vanished. */
   close(): void;
 }

@@ -3,7 +3,6 @@
 import type { Duplex } from 'node:stream';
 import { Packr, RESERVE_START_SPACE } from 'msgpackr';
 import { AgentError } from '../../host/errors.ts';
-import { drained } from '../../lib/streams/drained.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Channel } from './messages.ts';
 
@@ -28,8 +27,6 @@ export function packedChannel<Sent, Received>(socket: Duplex, bytesMax: number, 
       }
       socket.write(frame);
     },
-    isFull: () => socket.writableNeedDrain,
-    drained: () => drained(socket),
     received: valuesOf<Received>(socket, bytesMax, () => channel.onPartial?.()),
     close() {
       if (!clock || socket.writableNeedDrain || socket.destroyed) {

@@ -59,8 +59,6 @@ export function channelPair<Sent, Received>(
       send: (message) => {
         if (!signal.aborted && !out.isClosed) out.put(message);
       },
-      isFull: () => false,
-      drained: async () => undefined,
       received: until(signal, into.received(own, random, isUp)),
       close,
     };

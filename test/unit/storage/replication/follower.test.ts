@@ -32,8 +32,6 @@ async function storedCheckpoint(finish: (first: Sync, second: Sync) => void): Pr
     received,
     send() {},
     close() {},
-    isFull: () => false,
-    async drained() {},
   });
   await setImmediate();
   assert.is(waiting.length, 0);
@@ -76,7 +74,7 @@ async function writeAndFlush(positions: number[]): Promise<{ started: PromiseWit
 
   const replies: string[] = [];
   const send = ({ type }: FromReplica) => replies.push(type);
-  void new Follower(replica, new EventClock()).follow({ received, send, close() {}, isFull: () => false, async drained() {} });
+  void new Follower(replica, new EventClock()).follow({ received, send, close() {} });
   await setImmediate();
   return { started, replies };
 }
@@ -118,7 +116,7 @@ test('a replica that an operator has chosen survives a handshake that waited for
     const received = new PassThrough({ objectMode: true });
     received.write({ type: 'hello', term: 1, line: 1, mark: 5, size: 0 });
     received.end({ type: 'flush', id });
-    void follower.follow({ received, send() {}, close() {}, isFull: () => false, async drained() {} });
+    void follower.follow({ received, send() {}, close() {} });
     await setImmediate();
   }
 

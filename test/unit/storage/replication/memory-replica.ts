@@ -87,8 +87,6 @@ export function connectTo(follower: Follower): Channel<ToReplica, FromReplica> {
       requests.end();
       replies.end();
     },
-    isFull: () => false,
-    async drained() {},
   });
 
   void follower.follow(channel(replies, requests));

@@ -13,7 +13,7 @@ function openLink(): { link: ReplicaLink; sent: string[]; timers: (() => void)[]
     return { cancel() {} };
   };
   const send = ({ type }: ToReplica) => sent.push(type);
-  const channel = { received: new PassThrough(), send, close() {}, isFull: () => false, async drained() {} };
+  const channel = { received: new PassThrough(), send, close() {} };
   return { link: new ReplicaLink(channel, { ...systemClock, setTimer }), sent, timers };
 }
 

@@ -226,9 +226,7 @@ export class SizedVolume {
     const toFollower = new PassThrough({ objectMode: true });
     const toWriter = new PassThrough({ objectMode: true });
     const deliver = (to: PassThrough, message: unknown) => vanished.has(node) || to.writableEnded || to.write(message);
-    const end = { isFull: () => false, async drained() {} };
     void this.#followers[node]!.follow({
-      ...end,
       received: toFollower,
       send: (message: FromReplica) => deliver(toWriter, isOld ? { ...message, revision: undefined } : message),
       close: () => toFollower.end(),
@@ -239,7 +237,7 @@ export class SizedVolume {
       const isUnknown = isOld && ['ping', 'extents', 'dirty', 'keep', 'baseline'].includes(message.type);
       if (!isUnknown) deliver(toFollower, message);
     };
-    return { ...end, received: toWriter, send, close: () => toWriter.end() };
+    return { received: toWriter, send, close: () => toWriter.end() };
   }
 }
 
