@@ -87,6 +87,11 @@ export const fencingGuards: GuardedFile[] = [
     ],
   ),
   guarded(
+    'controllers/fencing/node-ties.ts',
+    ['simulator/cluster/tests/fencing'],
+    [["the scheduler's choice ties a pod to its node", 'nodeName: template?.nodeName', 'nodeName: pod.spec?.nodeName']],
+  ),
+  guarded(
     'controllers/stopped-nodes.ts',
     ['unit/controllers/stopped-nodes'],
     [

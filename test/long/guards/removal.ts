@@ -163,6 +163,24 @@ export const removalGuards: GuardedFile[] = [
     ],
   ),
   guarded(
+    'agent/layout/pod-logs.ts',
+    ['unit/agent/layout/logs'],
+    [["another pod's logs are deleted", 'podUidIn(each) === podUid', 'podUidIn(each) !== podUid']],
+  ),
+  guarded(
+    'agent/layout/retained-logs.ts',
+    ['unit/agent/layout/logs'],
+    [['logs are deleted before they expire', 'const { pod } of due', 'const { pod } of all']],
+  ),
+  guarded(
+    'cli/compose/volume-plan.ts',
+    ['unit/cli/compose/volume-plan'],
+    [
+      ['a container with data outside its volumes is replaced', 'if (unkept.length === 0)', 'if (true)'],
+      ['a container whose image is unreadable is replaced', ': { refusal: unread };', ': undefined;'],
+    ],
+  ),
+  guarded(
     'images/garbage.ts',
     ['unit/images/image-collector'],
     [

@@ -29,6 +29,8 @@ export const replicationGuards: GuardedFile[] = [
     ['unit/storage/replication/safety-guards', 'unit/storage/replication/writer'],
     [
       ['a writer overwrites newer data', 'writer && !covers(writer, own) ?', 'false ?'],
+      ['a stale writer disconnects the current one', 'hello.term < this.#replica.regions.state.term', 'false'],
+      ['a stale writer that has waited is accepted', 'if (term < own.term) return staleTerm;', ''],
       ['an abandoned replica is overwritten', 'if (isUsable(own) && own.line < line) return givenUp;', ''],
       ['a replica counts as complete during its resync', '|| hello.isBehind', ''],
       ['a restarted follower forgets its grant', 'if (replica.regions.state.isFollower) this.#lease.grant();', ''],

@@ -103,4 +103,11 @@ test('a pod that has outlived its namespace is not assigned to the next one of t
   assert.equal([uids.take('u'), uids.take(successor.metadata.uid!)], [undefined, namespace.metadata.uid]);
 });
 
+test("removing a pod's logs leaves those of its successor with the same name", async () => {
+  const logs = new PodLogs({ dataDir, hostDir: undefined, onHostError: () => undefined, logger });
+  logs.addContainer({ ...pod, metadata: { ...pod.metadata, uid: 'v' } }, 'main');
+  await logs.remove('u');
+  assert.equal(logs.podUids(), ['v']);
+});
+
 test.run();

@@ -262,4 +262,32 @@ test('a replica gets its baseline only after the full resync is on its disk', as
   assert.is(volume.follower.regions.state.baseline, 'first');
 });
 
+test('a writer of an earlier term is refused, also if it has waited for the disk, and does not disconnect the current one', async () => {
+  const replica = new MemoryReplica();
+  const follower = new Follower(replica, new ManualClock());
+  const greet = (term: number) => {
+    const channel = connectTo(follower);
+    const replies: unknown[] = [];
+    channel.send({ type: 'hello', term, line: 1, mark: 5, size: replica.size });
+    void Array.fromAsync(channel.received, (reply) => replies.push(reply.type === 'failed' ? reply.code : reply.type));
+    return { channel, replies };
+  };
+
+  const resume = replica.hold('sync');
+  const fenced = follower.end(0);
+  const takenOver = follower.takeOver({ term: 2, line: 1 });
+  const waiting = greet(1);
+  await settle();
+  resume();
+  await Promise.all([fenced, takenOver, settle()]);
+
+  const current = greet(3);
+  await settle();
+  const late = greet(1);
+  await settle();
+  current.channel.send({ type: 'flush', id: 1 });
+  await settle();
+  assert.equal([waiting.replies, late.replies, current.replies], [['ESTALE'], ['ESTALE'], ['welcome', 'done']]);
+});
+
 test.run();
