@@ -64,12 +64,14 @@ export async function scrub(
   for await (const { at, length } of piecesWithData(replica, links, from)) {
     if (done >= bytes) return { next: at, differing, coversAllData: true };
 
-    const [areEqual] = await Promise.all([
-      compareRange({ links, locks }, { at, length }, () => digestOf(replica, at, length)),
-      delay(clock, (length / bytesPerSecond) * 1_000, signal),
-    ]);
+    const sinceMs = clock.monotonicMs();
+    const areEqual = await compareRange({ links, locks }, { at, length }, () => digestOf(replica, at, length));
     for (const [index, node] of nodes.entries()) if (!areEqual[index]) differing[node]! += length;
     done += length;
+
+    // Writes wait while a follower reads, so a slow disk is theirs for half of the time.
+    const tookMs = clock.monotonicMs() - sinceMs;
+    await delay(clock, Math.max(tookMs, (length / bytesPerSecond) * 1_000 - tookMs), signal);
   }
   return { next: undefined, differing, coversAllData: true };
 }

@@ -3,6 +3,7 @@
  * local daemon or get local pods evicted. A replica whose disk has lost writes is dropped.
  */
 
+import { errorCode } from '../../lib/errors.ts';
 import type { Extent, StoredReplica, VolumeReplica } from './volume-replica.ts';
 
 export interface Disk {
@@ -41,8 +42,15 @@ export class FollowerReplica implements VolumeReplica {
     return this.#replica.read(at, length);
   }
 
-  /** Rejects with ENOSPC when the replica has grown into the reserve. */
-  async write(at: number, data: Uint8Array): Promise<void> {
+  /** Rejects with ENOSPC when the disk is full, or the replica has grown into the reserve. */
+  write(at: number, data: Uint8Array): Promise<void> {
+    return this.#write(at, data).catch((error) => {
+      if (errorCode(error) === 'ENOSPC') this.#disk.isUnfit(error);
+      throw error;
+    });
+  }
+
+  async #write(at: number, data: Uint8Array): Promise<void> {
     this.#taken ??= (await this.#replica.facts()).taken;
     await this.#replica.write(at, data);
     this.#unseen += data.length;
@@ -51,11 +59,7 @@ export class FollowerReplica implements VolumeReplica {
     const { taken } = await this.#replica.facts();
     const hasGrown = taken > this.#taken;
     this.#taken = taken;
-    if (!hasGrown) return;
-    await this.#checkFreeSpace(0).catch((error) => {
-      this.#disk.isUnfit(error);
-      throw error;
-    });
+    if (hasGrown) await this.#checkFreeSpace(0);
   }
 
   zero(at: number, length: number): Promise<void> {

@@ -1,6 +1,7 @@
 /** An open file that can move to a copy while it is read and written. Linux cannot give a deleted file a name again. */
-import { isZero } from '../../lib/files/file-bytes.ts';
+
 import { Allocations } from './allocations.ts';
+import { blockBytes, runsIn } from './pieces.ts';
 import { RangeLocks } from './range-locks.ts';
 import type { OpenFile } from './replica-disk.ts';
 import type { Extent } from './volume-replica.ts';
@@ -86,7 +87,8 @@ export class ReplaceableFile implements OpenFile {
   async dataBytes(): Promise<number> {
     let bytes = 0;
     for await (const { from, to } of this.#pieces()) bytes += to - from;
-    return bytes;
+    // The extents include small holes, and the disk usage includes preallocated space.
+    return Math.min(bytes, (await this.stat()).taken);
   }
 
   /**
@@ -135,7 +137,9 @@ export class ReplaceableFile implements OpenFile {
       signal.throwIfAborted();
       await this.#locks.run(from, to - from, async () => {
         const data = await this.#file.read(from, to - from);
-        if (!isZero(data)) await target.write(from, data);
+        for (const run of runsIn(data, blockBytes)) {
+          if (!run.isZero) await target.write(from + run.from, data.subarray(run.from, run.to));
+        }
       });
 
       unsyncedBytes += to - from;

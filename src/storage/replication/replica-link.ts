@@ -52,6 +52,8 @@ export class ReplicaLink {
   /** The follower's ApplicationLoad. */
   load = 0;
   readonly window: SendWindow;
+  /** Until then it gets no writes: they would wait for a follower that still hangs. The resync covers them. */
+  isWelcomed = false;
   #reportsHang = false;
   #grantsLeases = false;
   readonly #held: ToReplica[] = [];
@@ -181,6 +183,7 @@ export class ReplicaLink {
         if (message.type === 'welcome') {
           this.#grantsLeases = message.grantsLeases === true;
           this.isCurrent = (message.revision ?? 1) >= protocolRevision;
+          this.isWelcomed = true;
           this.#welcome.resolve(message);
         } else if (message.type === 'granted') this.onGrant?.(message.askedMs);
         else if (message.type === 'failed' && message.id === 0) return new LinkEnded(message.code);

@@ -138,7 +138,6 @@ export class Replicator {
     const { node, replica, locks, lease, health, record, isJoining, strike } = this.#options;
     const { regions, size } = replica;
     const { term, line } = record();
-    const earlierChanges = locks.settled();
     const state = this.#ownState;
     const greeted = link.greet({ type: 'hello', term, line, mark: regions.mark, size, state, isBehind: !this.#isNeeded });
     health.scheduleCheck();
@@ -151,8 +150,8 @@ export class Replicator {
     // It cannot be struck before its join is decided.
     if (!isUsable(welcome.state) && isJoining()) return undefined;
 
-    // The link has missed them, so the resync must find them on the disk.
-    await earlierChanges;
+    // The link has missed the changes before its welcome, so the resync must find them on the disk.
+    await locks.settled();
     if (replica.size > size) await link.ask((id) => ({ type: 'resize', id, size: replica.size }));
     return welcome;
   }

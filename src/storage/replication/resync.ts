@@ -1,9 +1,8 @@
 /** Makes a remote replica equal to the writer's while the volume is in use. All new writes must be sent to it meanwhile. */
 import { errorMessage } from '../../lib/errors.ts';
-import { isZero } from '../../lib/files/file-bytes.ts';
 import { checksumOf, compareRange } from './comparison.ts';
 import type { ReplicaState } from './history.ts';
-import { piecesIn, piecesOfRegion, regionsOfSpan } from './pieces.ts';
+import { blockBytes, piecesIn, piecesOfRegion, regionsOfSpan, runsIn } from './pieces.ts';
 import type { RangeLocks } from './range-locks.ts';
 import { dirtyRegions } from './regions.ts';
 import type { ReplicaLink } from './replica-link.ts';
@@ -26,6 +25,9 @@ export class CannotKeep extends Error {}
 const ownData = 1;
 const theirData = 2;
 const unmarked = 4;
+
+/** Punching a hole costs more than writing this many zeros. */
+const punchBytesMin = 64 << 10;
 
 export class Resync {
   /** All bytes to compare or copy. */
@@ -112,7 +114,7 @@ export class Resync {
     const { link, locks } = this.#options;
     const mayBeEqual = flags !== ownData && flags !== theirData;
     if (mayBeEqual) {
-      const ownDigest = async () => checksumOf((await this.#read(at, length, flags)) ?? Buffer.alloc(length));
+      const ownDigest = async () => checksumOf(await this.#read(at, length, flags));
       const [isEqual] = await compareRange({ links: [link], locks }, { at, length }, ownDigest);
       if (isEqual) return;
     }
@@ -121,8 +123,10 @@ export class Resync {
 
     await locks.run(at, length, async () => {
       const data = await this.#read(at, length, flags);
-      if (data && !isZero(data)) link.send({ type: 'write', at, data });
-      else if (flags !== ownData) link.send({ type: 'zero', at, length });
+      for (const { from, to, isZero } of runsIn(data, flags === ownData ? blockBytes : punchBytesMin)) {
+        if (!isZero) link.send({ type: 'write', at: at + from, data: data.subarray(from, to) });
+        else if (flags !== ownData) link.send({ type: 'zero', at: at + from, length: to - from });
+      }
     });
     await link.window.confirmed();
   }
@@ -139,11 +143,11 @@ export class Resync {
       });
   }
 
-  /** Undefined for a hole. The caller holds the range's lock. */
-  async #read(at: number, length: number, flags: number): Promise<Uint8Array | undefined> {
+  /** Does not read a hole. The caller holds the range's lock. */
+  async #read(at: number, length: number, flags: number): Promise<Uint8Array> {
     const { replica } = this.#options;
     // It may have been written since the plan.
     const hasData = flags & ownData || (await replica.extents(at, length)).length > 0;
-    return hasData ? replica.read(at, length) : undefined;
+    return hasData ? replica.read(at, length) : Buffer.alloc(length);
   }
 }

@@ -340,7 +340,7 @@ export class Writer {
       const marked = message.type === 'zero' ? replica.markData(at, length) : replica.markDirty(at, length);
       if (marked) await marked;
       this.#stopping.signal.throwIfAborted();
-      const links = [...this.#links.values()];
+      const links = [...this.#links.values()].filter((link) => link.isWelcomed);
       for (const link of links) link.send(message);
       try {
         await change(replica);

@@ -51,6 +51,22 @@ test("a follower replica is dropped when it would use the disk's reserve, but no
   assert.is(full, 1);
 });
 
+test('a follower replica is dropped when its disk is already full', async () => {
+  let drops = 0;
+  const guest = new FollowerReplica(copy, { keepFree: 0, isUnfit: () => drops++ });
+  copy.write = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }));
+  assert.equal([await codeOf(guest.write(0, Buffer.of(1))), drops], ['ENOSPC', 1]);
+});
+
+test('scattered data needs and takes no more space when it is saved again', async () => {
+  for (let piece = 0; piece < 20; piece++) await copy.write(piece * mebibyte, Buffer.of(1));
+  assert.ok((await copy.dataBytes()) < 2 * mebibyte);
+
+  await copy.saveAgain(async () => undefined, new AbortController().signal);
+  assert.ok((await copy.facts()).taken < 2 * mebibyte);
+  assert.equal(await copy.read(19 * mebibyte, 2), Buffer.of(1, 0));
+});
+
 test('a follower frees preallocated space, but no data, even if that is still in the page cache', async () => {
   const guest = new FollowerReplica(copy, { keepFree: 0, isUnfit() {} });
   const data = Buffer.alloc(4_096, 1);

@@ -127,4 +127,15 @@ test('a follower preallocates nothing, and a former writer releases what it had'
   assert.is(a.allocatedBytes, 0);
 });
 
+test('scattered data takes no more space on a new or resynced replica', async () => {
+  const { world, volume, a, b, c } = await mirroredVolume();
+  await volume.save(0, 4, 1);
+  world.vanished.add('b');
+  for (let piece = 0; piece < 4; piece++) await world.run(volume.writer.zero((piece + 1 / 16) * mebibyte, (7 / 8) * mebibyte));
+  await world.run(volume.writer.flush());
+
+  for (const node of ['b', 'c'] as const) await volume.join(node);
+  for (const { blocks } of [b, c]) assert.equal(Object.fromEntries(blocks), Object.fromEntries(a.blocks));
+});
+
 test.run();

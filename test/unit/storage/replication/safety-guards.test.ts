@@ -269,7 +269,10 @@ test('a writer of an earlier term is refused, also if it has waited for the disk
     const channel = connectTo(follower);
     const replies: unknown[] = [];
     channel.send({ type: 'hello', term, line: 1, mark: 5, size: replica.size });
-    void Array.fromAsync(channel.received, (reply) => replies.push(reply.type === 'failed' ? reply.code : reply.type));
+    const collect = async () => {
+      for await (const reply of channel.received) replies.push(reply.type === 'failed' ? reply.code : reply.type);
+    };
+    void collect();
     return { channel, replies };
   };
 

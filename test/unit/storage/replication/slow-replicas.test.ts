@@ -54,6 +54,25 @@ test('a follower whose disk hangs is removed, although it sends heartbeats', asy
   }
 });
 
+test('a follower that still hangs after its removal pauses no more writes', async () => {
+  const { world, volume, b } = await mirroredVolume();
+  b.sync = () => new Promise(() => undefined);
+  await volume.save(0, 1, 1);
+
+  for (let left = 10; left > 0; left--) {
+    await world.wait(2);
+    assert.ok((await volume.save(0, 2, 1)) < 1);
+  }
+});
+
+test('a scrub of a slow disk leaves writes half of the time', async () => {
+  const { world, volume, b } = await mirroredVolume();
+  await volume.save(0, 5, 1);
+  const read = b.read.bind(b);
+  b.read = (at, length) => delay(world.clock, 2_000).then(() => read(at, length));
+  assert.ok((await world.run(volume.writer.scrub({ from: 0, bytes: 1e9, bytesPerSecond: 1e9 }))) > 19);
+});
+
 test('a failed background sync counts like a failed flush, on either node', async () => {
   for (const node of ['a', 'b'] as const) {
     const { world, volume } = await mirroredVolume();
