@@ -17,8 +17,15 @@ try {
   }
 } catch (error) {
   if (isCausedByClosedPipe(error)) process.exit(closedPipeExitCode);
+  await drained(process.stdout);
   process.stderr.write(`kontiki: ${failureText(error)}\n`);
   if (process.env.KONTIKI_TRACE) console.error(error);
+  await drained(process.stderr);
   // The exit code is not enough: a daemon that could not start may have threads, which would keep the process.
   process.exit(1);
+}
+
+/** An exit would drop what a pipe's reader has not taken yet. */
+async function drained(stream: NodeJS.WriteStream): Promise<void> {
+  if (stream.writable && stream.writableLength > 0) await new Promise((resolve) => stream.write('', resolve));
 }

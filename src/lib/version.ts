@@ -14,3 +14,5 @@ export const versionIn = (reported: string | undefined) => /\+kontiki(.+)$/.exec
 
 /** A build between two releases, such as 1.0.0-20270101000000.g1a2b3c4d, came after the one in its name. */
 export const isAtLeast = (one: string, release: string): boolean => one.localeCompare(release, 'en', { numeric: true }) >= 0;
+
+export const isOlderThanThis = (other: string): boolean => !isAtLeast(other, version);

@@ -150,7 +150,7 @@ export const calls = {
 
   // Upgrade
   'GET /upgrade': call<undefined, Upgrade>(everyone),
-  'POST /upgrade': call<{ files: string[] }, StartedUpgrade>(admins),
+  'POST /upgrade': call<{ files: string[]; force?: boolean }, StartedUpgrade>(admins),
   'POST /upgrade/part': call<UploadChunk, { has: number }>(admins, 2 * 1024 * 1024),
   'POST /upgrade/change': call<{ undo?: boolean; force?: boolean; paused?: boolean }, Upgrade>(admins),
   'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),

@@ -5,6 +5,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 
 type Rule = (current: number) => number;
 
@@ -18,12 +19,16 @@ function atLeast(wanted: number): Rule {
   return (current) => current && Math.max(current, wanted);
 }
 
-function rules(cpus: number): Record<string, Rule> {
+const kubeletRules = {
+  'vm.overcommit_memory': unlessSet(1),
+  'kernel.panic': unlessSet(10),
+  'kernel.panic_on_oops': unlessSet(1),
+};
+
+function rules(cpus: number, pending: PendingDefaults): Record<string, Rule> {
   const connections = Math.max(131_072, 32_768 * cpus);
   return {
-    'vm.overcommit_memory': unlessSet(1),
-    'kernel.panic': unlessSet(10),
-    'kernel.panic_on_oops': unlessSet(1),
+    ...(!pending.includes('kernel-settings') && kubeletRules),
     'net.netfilter.nf_conntrack_max': atLeast(connections),
     'net.netfilter.nf_conntrack_buckets': atLeast(connections / 4),
   };
@@ -36,8 +41,13 @@ export function ownsKernel(env = process.env, root = '/proc/sys'): boolean {
 }
 
 /** Logs what it cannot set. */
-export async function setKernelDefaults(logger: Logger, root = '/proc/sys', cpus = availableParallelism()): Promise<void> {
-  for (const [name, rule] of Object.entries(rules(cpus))) {
+export async function setKernelDefaults(
+  logger: Logger,
+  pending: PendingDefaults = [],
+  root = '/proc/sys',
+  cpus = availableParallelism(),
+): Promise<void> {
+  for (const [name, rule] of Object.entries(rules(cpus, pending))) {
     const file = join(root, ...name.split('.'));
     try {
       const before = Number(await readFile(file, 'utf8'));

@@ -6,22 +6,21 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { pathsOf } from '../../config/paths.ts';
 import { filtersServices } from '../../doctor/exposure.ts';
 import { RegistriesFile, unmirroredHosts } from '../../images/index.ts';
-import { version, versionIn } from '../../lib/version.ts';
+import { systemClock } from '../../lib/time/clock.ts';
+import { isAtLeast, version } from '../../lib/version.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { type Impact, impactsOf, needsConfirmation } from '../../machinery/defaults/impact.ts';
-import { type Survey, surveyOf } from '../../machinery/defaults/survey.ts';
-import { type DefaultName, defaultNames, defaultsOf, isEnforced } from '../../machinery/defaults/table.ts';
-import { clusterSettings, nodes } from '../../machinery/resources.ts';
-import { settingsName } from '../../machinery/settings/cluster-settings.ts';
+import { type Impact, impactsOf } from '../../machinery/defaults/impact.ts';
+import { type Survey, surveyOf, versionsOf } from '../../machinery/defaults/survey.ts';
+import { changesSince } from '../../machinery/defaults/table.ts';
 import { type AccessOptions, selectsIdentity, sourceHere, sourceOfNode, sourceOfUser, withApi } from '../client/api-access.ts';
 import { commandFailed } from '../terminal/errors.ts';
-
-/** On ClusterSettings, because earlier releases can store it there. Its value is the confirmed version. */
-const confirmedAnnotation = 'kontiki.io/confirmed-upgrade';
+import { admitNode, recordConfirmation } from './upgrade-confirmation.ts';
 
 /** The JSON output of `upgrade check`. Earlier releases read it. */
 export interface UpgradeCheck {
   version: string;
+  /** Set if a node runs a later release. */
+  newerVersion?: string;
   changes: Impact[];
 }
 
@@ -46,24 +45,19 @@ function thisNode(file: string | undefined): Survey['node'] {
   };
 }
 
-const versionsOf = async (survey: Survey) =>
-  (await survey.list(nodes)).flatMap(({ status }) => versionIn(status?.nodeInfo?.kubeletVersion) ?? []);
-
-/** The changes that one of these versions lacks. */
-const changesSince = (versions: readonly string[]): DefaultName[] =>
-  defaultNames.filter((name) => versions.some((one) => !defaultsOf(one).includes(name)));
-
 export function checkUpgrade(access: AccessOptions): Promise<UpgradeCheck> {
   return withSurvey(access, async (survey) => {
     const versions = await versionsOf(survey);
     if (versions.length === 0) throw commandFailed('this cluster has no Kontiki node: choose another one with --context');
-    return { version, changes: await impactsOf(changesSince(versions), survey) };
+
+    // Builds of one release differ only in their suffix.
+    const newerVersion = versions.find((one) => !isAtLeast(version, one.replace(/-.*/, '')));
+    return { version, newerVersion, changes: await impactsOf(changesSince(versions), survey) };
   });
 }
 
-export async function confirmUpgrade(access: AccessOptions, to: string): Promise<void> {
-  const patch = { metadata: { annotations: { [confirmedAnnotation]: to } } };
-  await withClient(access, (client) => client.patch(clusterSettings, settingsName, 'merge', patch));
+export function confirmUpgrade(access: AccessOptions, to: string): Promise<void> {
+  return withClient(access, (client) => recordConfirmation(client, to, systemClock.wallMs()));
 }
 
 /**
@@ -76,17 +70,9 @@ export async function refuseUnconfirmedUpgrade(): Promise<void> {
   // Workers are upgraded after the control plane.
   if (!isControlPlane({ config })) return;
 
-  const find = ({ client }: { client: Client }) => unconfirmedObjects(surveyOf(client, thisNode(config)));
+  const find = ({ client }: { client: Client }) => admitNode(client, thisNode(config), systemClock.wallMs());
   const objects = await withApi({}, find, sourceOfNode(kubeconfigOf(config)));
   if (objects.length === 0) return;
   const fix = 'To see why and to confirm, run the new binary on that node: sh FILE upgrade start FILE';
   throw commandFailed(`this upgrade needs a confirmation. ${fix}. It affects ${objects.join(', ')}`);
-}
-
-async function unconfirmedObjects(survey: Survey): Promise<string[]> {
-  const [settings] = await survey.list(clusterSettings);
-  if (settings?.metadata.annotations?.[confirmedAnnotation] === version) return [];
-
-  const impacts = await impactsOf(changesSince(await versionsOf(survey)).filter(isEnforced), survey);
-  return impacts.filter(needsConfirmation).flatMap(({ objects }) => objects);
 }

@@ -36,6 +36,7 @@ export function addUpgradeCommand(program: Command): void {
     'start a rolling upgrade from a release binary. Pass one binary per architecture. The upgrade rolls back if a node fails its health check',
   )
     .option('--yes', 'upgrade even if the check finds affected objects')
+    .option('--force', 'install an older version even if it cannot use the cluster settings or stored formats')
     .action(start);
   withOutput(command('status', "show each node's version and the progress of the upgrade")).action(status);
   command('pause', 'pause the upgrade before the next node').action((access: AccessOptions) => change(access, { paused: true }));
@@ -52,16 +53,16 @@ async function check(options: AccessOptions & { output?: string }): Promise<void
 
   if (isJson) print(result);
   else process.stdout.write(checkText(result));
-  if (result.changes.some(needsConfirmation)) process.exitCode = 1;
+  if (result.newerVersion || result.changes.some(needsConfirmation)) process.exitCode = 1;
 }
 
-async function start(files: string[], access: AccessOptions & { yes?: boolean }): Promise<void> {
+async function start(files: string[], access: AccessOptions & { yes?: boolean; force?: boolean }): Promise<void> {
   await preflight(files, access);
 
   const ordered = await withCluster(access, async (call) => {
     const names: string[] = [];
     for (const file of files) names.push(await withProgress(`uploading ${file}`, send(file, call)));
-    return withProgress('verifying the release', call('POST /upgrade', { files: names }, checksTimeoutMs));
+    return withProgress('verifying the release', call('POST /upgrade', { files: names, force: access.force }, checksTimeoutMs));
   });
   process.stdout.write(upgradeRequestedText(ordered));
 }

@@ -50,7 +50,12 @@ export function impactText({ name, release, change, fix, isEnforced, objects }: 
   return `${[title, ...details].join('\n  ')}\n`;
 }
 
-export function checkText({ version, changes }: UpgradeCheck): string {
+export function checkText({ version, newerVersion, changes }: UpgradeCheck): string {
+  const downgrade = newerVersion
+    ? `${version} is a downgrade: the cluster has nodes with ${newerVersion}, whose changes this binary cannot check\n`
+    : '';
+  if (downgrade && changes.length === 0) return downgrade;
+
   const enforced = changes.filter(needsConfirmation);
   const kept = changes.filter(({ isEnforced }) => !isEnforced).map(({ name }) => name);
 
@@ -60,5 +65,5 @@ export function checkText({ version, changes }: UpgradeCheck): string {
       : [`found no object that the upgrade to ${version} affects`];
   if (kept.length > 0)
     lines.push(`these defaults change only when you adopt them with kontiki upgrade defaults: ${kept.join(', ')}`);
-  return `${lines.join('\n')}\n`;
+  return `${downgrade}${lines.join('\n')}\n`;
 }

@@ -24,7 +24,7 @@ export function ignoredSettings(keys: readonly string[]): Problem[] {
     id: `settings/${key}`,
     name: 'SettingIgnored',
     about: 'the cluster',
-    cause: `the leader's release does not know the cluster setting ${key}, or refuses its value and ignores its section`,
+    cause: `the leader's release does not know the cluster setting ${key}, or refuses its value and ignores its section or alert receiver`,
     fix: 'upgrade all nodes, or correct it: kubectl edit clustersettings',
     afterMs: 0,
   }));

@@ -34,14 +34,28 @@ export function effectiveSettings(file: ClusterPart, spec: Spec, before = file):
   const problems: Problem[] = [];
   const sections = clusterSections.map((name) => {
     if (spec?.[name] === undefined) return [name, file[name]];
-    const checked = checkSettings({ [name]: spec[name] });
-    problems.push(...checked.problems);
-    // The checked value lacks the unknown keys.
-    const isInvalid = checked.problems.length > 0 && checkSettings(checked.value).problems.length > 0;
-    const decided = (isInvalid ? before : (checked.value as ClusterPart))[name];
+    problems.push(...checkSettings({ [name]: spec[name] }).problems);
+
+    const section = name === 'alerts' ? withUsableReceivers(spec[name]) : spec[name];
+    const decided = (usableSettings({ [name]: section }) ?? before)[name];
     return [name, { ...onlyInFile(file, name), ...decided }];
   });
   return { now: Object.fromEntries(sections) as ClusterPart, problems };
+}
+
+/** Undefined if a value is invalid. */
+function usableSettings(spec: object): ClusterPart | undefined {
+  const { value, problems } = checkSettings(spec);
+  // The checked value lacks the unknown keys.
+  return problems.length > 0 && checkSettings(value).problems.length > 0 ? undefined : (value as ClusterPart);
+}
+
+/** The other receivers must still get alerts, among them the one about the skipped receiver. */
+function withUsableReceivers(alerts: { receivers?: unknown }): object {
+  if (!Array.isArray(alerts?.receivers)) return alerts;
+
+  const receivers = alerts.receivers.filter((one) => usableSettings({ alerts: { receivers: [one] } }));
+  return receivers.length > 0 ? { ...alerts, receivers } : alerts;
 }
 
 /** The keys that the file sets to a non-default value. */

@@ -2,16 +2,17 @@
 
 import { NodeError } from '../../lib/node-error.ts';
 import { randomBytes } from '../../lib/random.ts';
+import { isOlderThanThis } from '../../lib/version.ts';
 import type { UpgradeProblem, UpgradeReport } from '../../machinery/upgrade-report.ts';
 import type { Architecture, MemberRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
-import type { Handlers } from '../../rpc/table.ts';
+import type { Handlers, RequestOf } from '../../rpc/table.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { Binaries, StoredBinary } from './linux/binary-store.ts';
 import { isUpgradable, runsNew } from './plan.ts';
 import { type UpgradeRecord, upgradeRecord } from './record.ts';
-import { type RollbackCheckOptions, rollbackProblems } from './rollback-check.ts';
+import { formatProblems, type RollbackCheckOptions, rollbackProblems } from './rollback-check.ts';
 
 export interface UpgradeHandlerOptions extends RollbackCheckOptions {
   ownId: string;
@@ -37,6 +38,14 @@ export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers
     throw refusal(`nothing was rolled back, because the previous version would not work:\n  ${problems.join('\n  ')}\n${fix}`);
   }
 
+  /** The settings are checked by each node, once it has the binary. */
+  function checkDowngrade(version: string): void {
+    const problems = formatProblems(store, version);
+    if (problems.length === 0) return;
+    const fix = 'to skip the check: kontiki upgrade start --force';
+    throw refusal(`nothing was changed, because this older version would not work:\n  ${problems.join('\n  ')}\n${fix}`);
+  }
+
   return {
     'GET /upgrade': async () => ({ upgrade: upgradeReport(store) ?? null }),
     'POST /upgrade/part': async (part) => ({ has: await files.add(part) }),
@@ -58,6 +67,12 @@ export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers
       };
       const ordered = begun(record, membersByName(store));
       if (ordered.nodes.length === 0) return ordered;
+
+      if (isOlderThanThis(record.version)) {
+        if (request.force) record.force = true;
+        else checkDowngrade(record.version);
+      }
+
       const { ok } = await store.write({ conditions: [unchanged], operations: [upgradeRecord.put(record)] }, signal);
       if (!ok) throw refusal('another upgrade has just been started');
       await files.keepOnly(kept.map(({ sha256 }) => sha256));
@@ -107,11 +122,12 @@ export function begun(record: UpgradeRecord, members: readonly MemberRecord[]): 
 }
 
 /** Throws NodeError 'UpgradeRefused' when there is nothing to change. */
-export function changed(record: UpgradeRecord, { undo, paused }: { undo?: boolean; paused?: boolean }): UpgradeRecord {
+export function changed(record: UpgradeRecord, { undo, force, paused }: RequestOf<'POST /upgrade/change'>): UpgradeRecord {
   const { paused: _paused, endedMs, ...rest } = record;
   if (undo) {
     if (record.to === 'old') throw refusal(`the upgrade to ${record.version} is already rolled back`);
-    return { ...rest, to: 'old' };
+    const { force: _earlier, ...unforced } = rest;
+    return { ...unforced, to: 'old', ...(force && { force }) };
   }
   if (endedMs !== undefined) throw refusal('no upgrade is in progress');
   return paused ? { ...rest, paused: true } : rest;

@@ -5,6 +5,7 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { cutText } from '../../lib/text/cut-text.ts';
 import { type Clock, delay, timeoutSignal } from '../../lib/time/clock.ts';
+import { isOlderThanThis } from '../../lib/version.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { ProgramFile, UpgradeSpec } from '../../rpc/messages/upgrade.ts';
 import type { ByteStream } from '../../rpc/table.ts';
@@ -68,15 +69,15 @@ export class NodeUpgrade extends Reconciler {
   }
 
   async reconcile(signal: AbortSignal): Promise<void> {
-    const { id, program, channel, logger } = this.#options;
+    const { id, program, channel, settings, logger } = this.#options;
     await channel.register?.(() => program.facts, signal);
     if (program.file === undefined || this.#ends) return;
     await program.works();
     const order = await channel.order(this.#facts(), signal);
 
-    if (program.awaitsPod) await this.#advancePodTrial(order);
+    if (program.awaitsPod) await this.#advancePodTrial(order, signal);
     if (this.#ends) return;
-    if (order) await this.#checkRollback(order);
+    if (order) await this.#checkRollback(order, signal);
     if (this.#hasNews) await channel.report(this.#facts(), signal);
     this.#hasNews = false;
 
@@ -102,14 +103,16 @@ export class NodeUpgrade extends Reconciler {
       await channel.report(program.facts, signal);
     };
     try {
-      if (order.to === 'old') await program.versionOf('.old');
+      if (order.to === 'old') await program.versionOf('.old', signal);
       else {
         await this.#download(order.holder, file, signal);
-        const version = await program.versionOf('.next');
+        const version = await program.versionOf('.next', signal);
         if (version !== order.version)
           throw new NodeError('UpgradeRefused', `version mismatch: the binary reports ${cutText(version, 80)}`);
       }
-      await program.checkConfig(order.to === 'old' ? '.old' : '.next');
+      // An earlier release may silently ignore a whole section that has a newer key.
+      const checksSettings = !order.force && (order.to === 'old' || isOlderThanThis(order.version));
+      await program.checkConfig(order.to === 'old' ? '.old' : '.next', checksSettings ? settings?.() : undefined, signal);
     } catch (error) {
       return refuse(error);
     }
@@ -132,7 +135,7 @@ export class NodeUpgrade extends Reconciler {
   }
 
   /** The pod runs in the background, so that a rollback need not wait for it. */
-  async #advancePodTrial(order: UpgradeSpec | undefined): Promise<void> {
+  async #advancePodTrial(order: UpgradeSpec | undefined, signal: AbortSignal): Promise<void> {
     const { id, program, tryPod, restart, logger } = this.#options;
     if (!order) return;
 
@@ -143,7 +146,10 @@ export class NodeUpgrade extends Reconciler {
       const { problem } = this.#trialPod;
       if (problem !== undefined) {
         logger.error({ problem }, 'rolling back: a new pod does not start with this version');
-        const detail = cutText(`a new pod did not start: ${problem}`, detailMax);
+        // A node that starts no pods cannot stay, so the check only warns.
+        const previous = await this.#askPrevious(signal);
+        const warning = previous.problem ? `; the previous version reports: ${cutText(previous.problem, detailMax)}` : '';
+        const detail = cutText(`a new pod did not start: ${problem}`, detailMax) + warning;
         await program.goBack();
         // The previous version reads this, and reports it.
         await program.refuse({ order: order.id, build: program.build ?? '', failed: { what: 'refused', detail } });
@@ -164,20 +170,27 @@ export class NodeUpgrade extends Reconciler {
     return 'running';
   }
 
-  async #checkRollback({ rollbackCheck: check, changed, files }: UpgradeSpec): Promise<void> {
-    const { id, program, settings } = this.#options;
+  async #checkRollback({ rollbackCheck: check, changed, files }: UpgradeSpec, signal: AbortSignal): Promise<void> {
+    const { id, program } = this.#options;
     const isUpgraded = changed.includes(id) && program.build === files[program.facts.architecture]?.build;
     if (!isUpgraded || check === undefined || check === this.#rollback?.check) return;
 
+    this.#rollback = { check, ...(await this.#askPrevious(signal)) };
+    this.#hasNews = true;
+  }
+
+  /** The previous binary's version, and what it refuses. */
+  async #askPrevious(signal: AbortSignal): Promise<{ version?: string; problem?: string }> {
+    const { program, settings } = this.#options;
     let version: string | undefined;
     try {
-      version = await program.versionOf('.old');
-      await program.checkConfig('.old', settings?.());
-      this.#rollback = { check, version };
+      version = await program.versionOf('.old', signal);
+      await program.checkConfig('.old', settings?.(), signal);
+      return { version };
     } catch (error) {
-      this.#rollback = { check, version, problem: cutText(errorMessage(error), rollbackProblemMax) };
+      signal.throwIfAborted();
+      return { version, problem: cutText(errorMessage(error), rollbackProblemMax) };
     }
-    this.#hasNews = true;
   }
 
   async #download(holder: string, { sha256, bytes }: ProgramFile, signal: AbortSignal): Promise<void> {

@@ -69,7 +69,7 @@ export async function rollbackProblems(
   return [...ofNodes, ...[...versions].flatMap((version) => formatProblems(store, version))];
 }
 
-function formatProblems(store: StoreReader, version: string): string[] {
+export function formatProblems(store: StoreReader, version: string): string[] {
   return storedFormats.flatMap(({ release, problem, affected }) => {
     const names = isAtLeast(version, release) ? [] : affected(store);
     return names.length > 0 ? `${version} ${problem}: ${names.join(', ')}` : [];

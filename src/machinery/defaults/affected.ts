@@ -8,6 +8,8 @@ import { permissionUses } from '../pods/compose-permissions.ts';
 import * as r from '../resources.ts';
 import type { ManifestsConfig } from '../settings/repositories.ts';
 import type { ClusterSettings, KubeObject } from '../types.ts';
+import { wantsBackup } from '../volumes/backups.ts';
+import { isSnapshot, volumeSnapshots } from '../volumes/snapshots.ts';
 import { anyOf, containers, type Finder, objects, workloads } from './survey.ts';
 
 export const publishedPorts = anyOf(
@@ -61,11 +63,9 @@ export const addingAndDropping = containers(({ securityContext }, pod) => {
   return !isComposePod(pod) && add.some((name) => drop.map(bareCapability).includes(bareCapability(name)));
 });
 
-export const withVolumesOnDisk = workloads(({ spec }) =>
-  spec?.volumes?.some(
-    ({ hostPath, persistentVolumeClaim, emptyDir }) => hostPath || persistentVolumeClaim || (emptyDir && !emptyDir.medium),
-  ),
-);
+export const allWorkloads = workloads(() => true);
+
+export const allNodes = objects(r.nodes, () => true);
 
 export const privileged = containers(({ securityContext }, pod) => securityContext?.privileged && !isComposePod(pod));
 
@@ -74,6 +74,13 @@ export const withoutMemoryLimit = containers(({ resources }) => !resources?.limi
 export const withStorageLimit = containers(({ resources }) => resources?.limits?.['ephemeral-storage']);
 
 export const backupTargets = objects(r.clusterSettings, ({ spec }) => spec?.backup);
+
+export const backedUpVolumes = objects(r.persistentVolumes, wantsBackup);
+
+export const retainedSnapshots: Finder = async (survey) => {
+  const existing = new Set((await survey.list(volumeSnapshots)).map(({ metadata }) => metadata.uid));
+  return objects(r.persistentVolumes, (volume) => isSnapshot(volume) && !existing.has(volume.spec?.claimRef?.uid))(survey);
+};
 
 const helmInputs: Finder = async (survey) => {
   const charts: HelmChart[] = [...(await survey.list(helmCharts)), ...(await survey.list(helmChartConfigs))];
@@ -90,6 +97,7 @@ const repositorySecrets: Finder = async (survey) =>
 
 export const privilegedInputs = anyOf(
   helmInputs,
+  objects(helmCharts, () => true),
   repositorySecrets,
   objects(networkAttachmentDefinitions, () => true),
 );

@@ -1,4 +1,5 @@
 /** Reads a cluster through its API, so that it also works with an earlier release. */
+import { versionIn } from '../../lib/version.ts';
 import type { Client } from '../client/client.ts';
 import * as r from '../resources.ts';
 import { ifFound } from '../status.ts';
@@ -26,6 +27,10 @@ export function surveyOf(client: Client, node?: Survey['node']): Survey {
   return { list, node };
 }
 
+/** The Kontiki version of each node. */
+export const versionsOf = async (survey: Survey): Promise<string[]> =>
+  (await survey.list(r.nodes)).flatMap(({ status }) => versionIn(status?.nodeInfo?.kubeletVersion) ?? []);
+
 export function objects<T extends KubeObject>(resource: r.Resource<T>, matches: (object: T) => unknown): Finder {
   const nameOf = ({ metadata: { namespace, name } }: T) => `${resource.kind} ${namespace ? `${namespace}/` : ''}${name}`;
   return async (survey) => (await survey.list(resource)).filter(matches).map(nameOf);
@@ -41,8 +46,12 @@ interface Workload extends KubeObject {
 
 const workloadKinds = [r.deployments, r.statefulSets, r.daemonSets, r.cronJobs, r.jobs, r.replicaSets, r.replicationControllers];
 
+const groupOf = (apiVersion: string) => apiVersion.split('/').at(-2) ?? '';
+
 const hasWorkloadOwner = ({ metadata: { ownerReferences = [] } }: KubeObject) =>
-  ownerReferences.some((owner) => workloadKinds.some(({ kind }) => kind === owner.kind));
+  ownerReferences.some((owner) =>
+    workloadKinds.some(({ group, kind }) => kind === owner.kind && group === groupOf(owner.apiVersion)),
+  );
 
 /** The workloads whose template matches, also those without a pod now, and the matching pods of no workload. */
 export function workloads(matches: (pod: Pod) => unknown): Finder {

@@ -59,7 +59,7 @@ export const changedDefaults = {
     release: '1.0.0',
     change: '/dev/shm is noexec, and writable volumes keep the ro, noexec, nosuid and nodev of their file system',
     fix: 'mount the disk without these flags; to run programs from /dev/shm, mount an emptyDir with medium: Memory there',
-    affected: find.withVolumesOnDisk,
+    affected: find.allWorkloads,
   },
   'host-cgroups': {
     release: '1.0.0',
@@ -85,6 +85,12 @@ export const changedDefaults = {
     fix: 'allow for their size, or set backup.skipImages: true',
     affected: find.backupTargets,
   },
+  'kernel-settings': {
+    release: '1.0.0',
+    change: 'hosts overcommit memory without a limit, and reboot after a kernel oops or panic',
+    fix: "look for an oops in each host's kernel log, and repair its cause first",
+    affected: find.allNodes,
+  },
   'firewall-rules': {
     release: '1.0.0',
     change: "a host's firewall closes ClusterIPs and pod IPs to other hosts, and its deny rules apply to NodePorts",
@@ -94,7 +100,7 @@ export const changedDefaults = {
   },
   'privileged-inputs': {
     release: '1.0.0',
-    change: 'rights in a namespace do not suffice to change the inputs of Helm, GitOps and CNI plugins',
+    change: 'rights in a namespace do not suffice to change the inputs of Helm, GitOps and CNI plugins, or to delete a HelmChart',
     fix: 'grant their writers the verb escalate on helmcharts, clustersettings or network-attachment-definitions',
     affected: find.privilegedInputs,
     isEnforced: true,
@@ -120,6 +126,20 @@ export const changedDefaults = {
     affected: find.choosingSecretNamespace,
     isEnforced: true,
   },
+  'retained-snapshots': {
+    release: '1.0.0',
+    change: 'a retained snapshot whose VolumeSnapshot was deleted is not the data source for that name',
+    fix: 'to make a PVC from it, run kontiki volume import with its file',
+    affected: find.retainedSnapshots,
+    isEnforced: true,
+  },
+  'backup-verification': {
+    release: '1.0.0',
+    change: 'nodes download the backups of their volumes once a week, to verify them',
+    fix: 'if downloads are limited or costly, raise backup.verifyEvery once all nodes are upgraded',
+    affected: find.backedUpVolumes,
+    isEnforced: true,
+  },
 } satisfies Record<string, ChangedDefault>;
 
 export type DefaultName = keyof typeof changedDefaults;
@@ -134,5 +154,9 @@ export const pendingBeside = (adopted: readonly string[]): DefaultName[] =>
 /** The defaults that a new cluster of this version has. */
 export const defaultsOf = (version: string): DefaultName[] =>
   defaultNames.filter((name) => isAtLeast(version, changedDefaults[name].release));
+
+/** The changes that one of these versions lacks. */
+export const changesSince = (versions: readonly string[]): DefaultName[] =>
+  defaultNames.filter((name) => versions.some((one) => !defaultsOf(one).includes(name)));
 
 export const isEnforced = (name: DefaultName): boolean => 'isEnforced' in changedDefaults[name];

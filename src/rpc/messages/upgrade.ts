@@ -39,4 +39,6 @@ export interface UpgradeSpec {
   changed: string[];
   /** With each new value, upgraded nodes report whether they could roll back. */
   rollbackCheck?: string;
+  /** Nodes go to an earlier version even if it refuses the cluster's settings. */
+  force?: true;
 }

@@ -24,7 +24,7 @@ interface Target {
 }
 
 /** Each resolves with whether the new behavior applies. */
-const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | 'needs a CSI driver'> = {
+const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | `needs ${string}`> = {
   'service-firewall': ({ lab }) => isClosed(lab, nodePorts.unlisted),
 
   'firewall-rules': ({ lab }) => isClosed(lab, nodePorts.denied),
@@ -87,6 +87,9 @@ const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | 'needs
   },
 
   'csi-secret-namespace': 'needs a CSI driver',
+  'kernel-settings': 'needs a node with its own kernel',
+  'retained-snapshots': 'needs a volume with a snapshot',
+  'backup-verification': 'needs a volume with backups',
 };
 
 /** Waits until exactly the defaults `applied` show their new behavior. */

@@ -40,6 +40,18 @@ test('a signed release verifies until a package or the checksums change', () => 
   }
 });
 
+test('a binary outside its directory is verified too, whatever lies beside it', () => {
+  assert.ok(succeeds('cd packages; mkdir amd64; mv kontiki amd64; echo other >a.deb; sha256sum amd64/kontiki a.deb >SHA256SUMS'));
+  assert.ok(signs('../key'));
+  assert.not.ok(verifies());
+
+  assert.ok(succeeds('cd packages; mv amd64/kontiki .'));
+  assert.ok(verifies());
+
+  assert.ok(succeeds('echo tampered >packages/kontiki'));
+  assert.not.ok(verifies());
+});
+
 test('a missing key, an unlisted key, a key in the checkout and damaged packages get no signature', () => {
   assert.ok(signs('../key', '--check'));
   assert.ok(succeeds('cp ../key packages/key'));

@@ -21,6 +21,7 @@ import { digestOf } from '../../../lib/files/file-digest.ts';
 import { sync } from '../../../lib/files/sync.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { ProgramFacts } from '../../../records/cluster-records.ts';
+import { configRefusal } from './config-check.ts';
 import { ensureRootOwns, installFile, installProgram } from './installed-file.ts';
 
 /** The files that an upgrade leaves next to the binary. */
@@ -93,12 +94,14 @@ export class InstalledBinary {
   }
 
   /** Running a binary also unpacks it, which keeps the restart short. */
-  async versionOf(suffix: '.next' | '.old'): Promise<string> {
+  async versionOf(suffix: '.next' | '.old', signal?: AbortSignal): Promise<string> {
     const program = `${this.#binaryPath()}${suffix}`;
-    const tried = promisify(execFile)(program, ['--version'], { timeout: unpackTimeoutMs });
+    const tried = promisify(execFile)(program, ['--version'], { timeout: unpackTimeoutMs, signal });
     // Pods take priority.
     if (tried.child.pid !== undefined) setPriority(tried.child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
-    const { stdout } = await tried.catch((error: Error & { stderr?: string }) => {
+    const { stdout } = await tried.catch((error: Error & { stderr?: string; killed?: boolean }) => {
+      if (error.killed)
+        throw new NodeError('UpgradeRefused', `${program} --version timed out after ${unpackTimeoutMs / 1_000} s`, {}, error);
       const why = error.stderr?.trim() || `the binary does not run on this node: ${errorMessage(error)}`;
       throw new NodeError('UpgradeRefused', why, {}, error);
     });
@@ -109,16 +112,17 @@ export class InstalledBinary {
   }
 
   /** Asks a binary about this node's configuration file and the cluster's `settings`. Throws NodeError 'UpgradeRefused'. */
-  async checkConfig(suffix: '.next' | '.old', settings?: object): Promise<void> {
+  async checkConfig(suffix: '.next' | '.old', settings: object | undefined, signal: AbortSignal): Promise<void> {
     const program = `${this.#binaryPath()}${suffix}`;
     const file = configFileOf(process.argv);
 
-    const refusals = [
-      file && (await configRefusal(program, file)),
+    const [ofFile, ofSettings] = await Promise.all([
+      file && configRefusal({ program, file }, signal),
       // The settings have the keys of that file. They contain secrets, so they are not written to disk.
-      settings &&
-        (await configRefusal(program, '/dev/stdin', JSON.stringify(settings)))?.replace('/dev/stdin', 'ClusterSettings'),
-    ].filter(Boolean);
+      settings && configRefusal({ program, file: '/dev/stdin', input: JSON.stringify(settings) }, signal),
+    ]);
+
+    const refusals = [ofFile, ofSettings?.replace('/dev/stdin', 'ClusterSettings')].filter(Boolean);
     if (refusals.length > 0) throw new NodeError('UpgradeRefused', refusals.join('\n'));
   }
 
@@ -212,20 +216,6 @@ export class InstalledBinary {
     await rename(`${this.#binaryPath()}${from}`, `${this.#binaryPath()}${to}`);
     await sync(dirname(this.#binaryPath()));
   }
-}
-
-/** Undefined if the program accepts the file. */
-function configRefusal(program: string, file: string, input = ''): Promise<string | undefined> {
-  // A child's standard input is a socket, which cannot be opened by name. A pipe can.
-  const args = ['-c', 'cat | "$0" config check "$1"', program, file];
-
-  return new Promise((resolve) => {
-    const child = execFile('sh', args, { timeout: unpackTimeoutMs }, (error, _stdout, stderr) => {
-      resolve(error ? stderr.trim() || errorMessage(error) : undefined);
-    });
-    // The exit code tells why a program did not read its input.
-    child.stdin?.on('error', () => undefined).end(input);
-  });
 }
 
 /**

@@ -50,4 +50,10 @@ test('a worker knows the addresses of services, and of the rest only that the cl
   assert.equal(workerReport(file).now.alerts, file.alerts, 'nobody has told it anything yet');
 });
 
+test('a receiver of an unknown type is reported, and the others stay', () => {
+  const known = { type: 'ntfy', url: 'https://a/c' };
+  const { now, problems } = effectiveSettings(file, { alerts: { receivers: [{ type: 'future', url: 'https://a/d' }, known] } });
+  assert.equal([now.alerts.receivers, problems.map(({ path }) => path)], [[known], ['alerts.receivers[0].type']]);
+});
+
 test.run();

@@ -200,7 +200,7 @@ test('the previous binary is asked about the settings, and does not return while
 
   process.env.KONTIKI_CONFIG = `${binaryPath}.yaml`;
   writeFileSync(process.env.KONTIKI_CONFIG, 'newKey: 1');
-  order.to = 'old';
+  Object.assign(order, { to: 'old', force: true });
   await part.reconcile(signal).finally(() => delete process.env.KONTIKI_CONFIG);
   assert.equal([seen.restarts, seen.facts?.failed], [0, { order: 'o', what: 'stuck', detail: 'newKey: 1' }]);
 });
@@ -229,6 +229,41 @@ test('another file is no program of Kontiki, and a damaged one is refused', asyn
   const values: Record<string, string> = { VERSION: '1', ARCHITECTURE: 'arm64', NAME: '1-abc' };
   const head = script.replace(/@([A-Z_]+)@/g, (_, key: string) => values[key] ?? '0');
   assert.equal(headOf(head), { version: '1', architecture: 'arm64', build: '1-abc' });
+});
+
+const refusingNewKeys = programOf('1', 'echo 1; [ "$1" != config ] || ! grep new "$3" >&2');
+const settings = () => ({ newSetting: 1 });
+
+test('an older binary that refuses the settings is installed only by force', async () => {
+  for (const force of [undefined, true] as const) {
+    const { binaryPath } = await node(programOf('2'));
+    const { part, seen, order } = await node(refusingNewKeys, undefined, { binaryPath, build: '2-b', settings });
+    order.force = force;
+    await part.reconcile(signal);
+
+    assert.equal([seen.restarts, seen.facts?.failed?.detail], force ? [1, undefined] : [0, '{"newSetting":1}']);
+  }
+});
+
+test('only a forced rollback returns to a binary that refuses the settings', async () => {
+  for (const force of [undefined, true] as const) {
+    const { part, seen, binaryPath, order } = await onTrial({ settings });
+    writeFileSync(`${binaryPath}.old`, refusingNewKeys);
+    Object.assign(order, { to: 'old', force });
+    await part.reconcile(signal);
+
+    assert.equal([seen.restarts, seen.facts?.failed?.what], force ? [1, undefined] : [0, 'stuck']);
+  }
+});
+
+test('a node that starts no pod returns anyway, and names the refused settings', async () => {
+  const { part, seen, binaryPath, factsOf } = await onTrial({ settings, tryPod: async () => 'no overlay' });
+  writeFileSync(`${binaryPath}.old`, refusingNewKeys);
+  await part.reconcile(signal);
+  await part.reconcile(signal);
+
+  assert.is(seen.restarts, 1);
+  assert.match(factsOf('1-b').failed?.detail ?? '', /no overlay.*newSetting/);
 });
 
 test.run();

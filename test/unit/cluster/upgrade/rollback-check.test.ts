@@ -35,12 +35,18 @@ async function cluster(answer: { version: string; problem?: string } | 'silent' 
   };
   const clock = { ...systemClock, monotonicMs: () => nowMs, setTimer };
   const isDead = () => answer === 'dead';
-  const handlers = upgradeHandlers({ ownId: 'a', store, files: {} as never, random: systemRandom, clock, isDead });
+  const binaries = {
+    finish: async (version: string) => ({ version, architecture: 'amd64', build: version }),
+    keepOnly: async () => {},
+  };
+  const handlers = upgradeHandlers({ ownId: 'a', store, files: binaries as never, random: systemRandom, clock, isDead });
 
   /** Resolves with the new direction, or the refusal. */
   const rollBack = (force = false) =>
     handlers['POST /upgrade/change']({ undo: true, force }, signal).then(({ upgrade }) => String(upgrade?.to), errorMessage);
-  return { store, put, report, rollBack };
+  const start = (version: string, force = false) =>
+    handlers['POST /upgrade']({ files: [version], force }, signal).then(() => 'started', errorMessage);
+  return { store, put, report, rollBack, start };
 }
 
 test('a node that objects or stays silent stops it, unless it is forced', async () => {
@@ -51,6 +57,7 @@ test('a node that objects or stays silent stops it, unless it is forced', async 
     assert.match(await rollBack(), answer === 'silent' ? 'node a' : answer.problem);
     assert.equal(upgradeRecord.get(store), before);
     assert.is(await rollBack(true), 'old');
+    assert.ok(upgradeRecord.get(store)?.force);
   }
 });
 
@@ -80,6 +87,17 @@ test('a node that could not roll back is reported, and gets another turn', async
 
   assert.is(await rollBack(true), 'old');
   assert.is.not(upgradeRecord.get(store)?.id, 'o');
+});
+
+test('stored formats also stop the start of an older binary, unless it is forced', async () => {
+  const { store, put, start, rollBack } = await cluster('dead');
+  await put(`${catalogPrefix}shop`, Buffer.from('{}'));
+
+  assert.match(await start('0.2.0'), 'shop');
+  assert.is(upgradeRecord.get(store)?.id, 'o');
+
+  assert.equal([await start('0.2.0', true), upgradeRecord.get(store)?.force], ['started', true]);
+  assert.equal([await rollBack(), upgradeRecord.get(store)?.force], ['old', undefined]);
 });
 
 test.run();

@@ -5,13 +5,14 @@ import * as assert from 'uvu/assert';
 import { version } from '../../../../src/lib/version.ts';
 import type { Survey } from '../../../../src/machinery/defaults/survey.ts';
 import { changedDefaults, type DefaultName, defaultNames, defaultsOf } from '../../../../src/machinery/defaults/table.ts';
+import { backupWanted } from '../../../../src/machinery/volumes/backups.ts';
 import { suite } from '../../../support/uvu.ts';
 
 const test = suite('changed defaults');
 const metadata = { name: 'x' };
 const compose = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compose-service': 'web' };
 
-/** Without arguments, no change affects it. */
+/** Without arguments, only `mount-flags` affects it. */
 function cronJob(container = {}, spec = {}, labels = {}) {
   const containers = [{ resources: { limits: { memory: '1Gi' } }, ...container }];
   const template = {
@@ -27,7 +28,10 @@ const volumes = [{ name: 'data', hostPath: { path: '/srv/shop', type: 'Directory
 const parameters = { 'csi.storage.k8s.io/provisioner-secret-namespace': '${pvc.name}' };
 
 type Example = { kind: string; [field: string]: unknown };
-const examples: Record<Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules'>, Example> = {
+const examples: Record<
+  Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules' | 'mount-flags' | 'kernel-settings'>,
+  Example
+> = {
   'service-firewall': { kind: 'Service', metadata, spec: { type: 'NodePort' } },
   'control-plane-label': cronJob(
     {},
@@ -36,7 +40,6 @@ const examples: Record<Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules
   'http-proxy': { kind: 'MutatingWebhookConfiguration', metadata, webhooks: [{ clientConfig: { url: 'https://hook.test' } }] },
   'seccomp-profile': cronJob({}, { securityContext: {} }),
   'dropped-capabilities': cronJob({ securityContext: { capabilities: { add: ['CAP_CHOWN'], drop: ['chown'] } } }),
-  'mount-flags': cronJob({}, { volumes }),
   'host-cgroups': cronJob({ securityContext: { privileged: true } }),
   'no-swap': cronJob({ resources: {} }),
   'rotated-logs': cronJob({ resources: { limits: { 'ephemeral-storage': '30Mi' } } }),
@@ -45,21 +48,58 @@ const examples: Record<Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules
   'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
   'compose-bind-mounts': cronJob({ volumeMounts: [{ name: 'data' }] }, { volumes }, compose),
   'csi-secret-namespace': { kind: 'StorageClass', metadata, parameters },
+  'retained-snapshots': { kind: 'PersistentVolume', metadata, spec: { claimRef: { kind: 'VolumeSnapshot', uid: 'deleted' } } },
+  'backup-verification': {
+    kind: 'PersistentVolume',
+    metadata: { ...metadata, annotations: { [backupWanted]: 'true' } },
+    status: { phase: 'Bound' },
+  },
 };
 
 const unaffected = [
   { ...cronJob(), metadata: { name: 'other' } },
-  { kind: 'Pod', metadata: { name: 'other', ownerReferences: [{ kind: 'Job' }] }, spec: { containers: [{}] } },
-  ...['Node', 'Node', 'Service', 'StorageClass', 'ClusterSettings'].map((kind) => ({ kind, metadata: { name: 'other' } })),
+  {
+    kind: 'Pod',
+    metadata: { name: 'other', ownerReferences: [{ apiVersion: 'batch/v1', kind: 'Job' }] },
+    spec: { containers: [{}] },
+  },
+  { kind: 'PersistentVolume', metadata: { name: 'other' }, spec: { claimRef: { kind: 'VolumeSnapshot', uid: 'kept' } } },
+  { kind: 'VolumeSnapshot', metadata: { name: 'other', uid: 'kept' } },
+  ...['Node', 'Node', 'Service', 'StorageClass', 'ClusterSettings'].map((kind) => ({
+    kind,
+    metadata: { name: 'other' },
+  })),
 ];
+
+function affected(name: DefaultName, objects: Example[]): Promise<string[]> {
+  const list: Survey['list'] = async ({ kind }) => objects.filter((one) => one.kind === kind) as never;
+  return changedDefaults[name].affected({ list });
+}
 
 for (const [name, example] of Object.entries(examples)) {
   test(name, async () => {
-    const list: Survey['list'] = async ({ kind }) => [example, ...unaffected].filter((one) => one.kind === kind) as never;
-    const found = await changedDefaults[name as DefaultName].affected({ list });
-    assert.equal(found, [`${example.kind} x`]);
+    assert.equal(await affected(name as DefaultName, [example, ...unaffected]), [`${example.kind} x`]);
   });
 }
+
+test('some affect every object of a kind', async () => {
+  assert.equal(await affected('mount-flags', [cronJob()]), ['CronJob x']);
+  assert.equal(await affected('kernel-settings', [{ kind: 'Node', metadata }]), ['Node x']);
+  assert.equal(await affected('privileged-inputs', [{ kind: 'HelmChart', metadata, spec: {} }]), ['HelmChart x']);
+});
+
+test('a pod is listed itself if its owner belongs to another API group', async () => {
+  const pod = (name: string, apiVersion: string, kind: string) => ({
+    kind: 'Pod',
+    metadata: { name, ownerReferences: [{ apiVersion, kind }] },
+  });
+  const pods = [
+    pod('a', 'apps.kruise.io/v1beta1', 'StatefulSet'),
+    pod('b', 'apps/v1', 'StatefulSet'),
+    pod('c', 'v1', 'ReplicationController'),
+  ];
+  assert.equal(await affected('mount-flags', pods), ['Pod a']);
+});
 
 test('each is documented, and belongs to this release or an earlier one', () => {
   const page = readFileSync('docs/user/changed-defaults.md', 'utf8');

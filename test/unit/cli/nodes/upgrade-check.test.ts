@@ -1,0 +1,46 @@
+/** The check as a command, against a mock API. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import * as assert from 'uvu/assert';
+import { version } from '../../../../src/lib/version.ts';
+import { test } from '../../../support/uvu.ts';
+import { kubeconfigOf, type World, withMockApi } from '../client/kubeconfig/mock-api.ts';
+
+function clusterOf(release: string, charts: object[] = []) {
+  const node = { metadata: { name: 'a' }, status: { nodeInfo: { kubeletVersion: `v1+kontiki${release}` } } };
+  return (request: string) => {
+    if (request.includes('/nodes')) return { metadata: {}, items: [node] };
+    return { metadata: {}, items: request.includes('/helmcharts') ? charts : [] };
+  };
+}
+
+async function upgrade({ cluster, write }: World, ...words: string[]) {
+  const access = ['--kubeconfig', write('config', kubeconfigOf('shop', cluster, { token: 'abc' }))];
+  const child = spawn(process.execPath, ['src/cli/main.ts', 'upgrade', ...words, ...access], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  const [stdout, [code]] = await Promise.all([text(child.stdout), once(child, 'close')]);
+  return { code, stdout };
+}
+
+test('it fails for a cluster of a later release, and names that', () =>
+  withMockApi(clusterOf('99.0.0'), async (world) => {
+    const { code, stdout } = await upgrade(world, 'check');
+    assert.equal([code, stdout.includes('99.0.0')], [1, true]);
+  }));
+
+test('a refused start prints all objects, also more than a pipe holds', async () => {
+  const charts = Array.from({ length: 10_000 }, (_, index) => ({
+    metadata: { name: `chart-${index}`.padEnd(250, 'x') },
+    spec: {},
+  }));
+
+  await withMockApi(clusterOf('0.2.0', charts), async (world) => {
+    const binary = world.write('kontiki', `#!/bin/sh\n# Kontiki ${version} for amd64:\n KONTIKI_BUILD=b exec \n`);
+    const { code, stdout } = await upgrade(world, 'start', binary);
+    assert.equal([code, stdout.match(/chart-\d/g)?.length], [1, charts.length]);
+  });
+});
+
+test.run();
