@@ -71,6 +71,12 @@ export class Database {
     return readFileSync(join(this.#notes, 'acknowledged'), 'utf8').split('\n').slice(0, -1);
   }
 
+  /** Call only while the pod cannot write. */
+  forgetLastRecord(): void {
+    const lines = this.acknowledged.slice(0, -1).map((record) => `${record}\n`);
+    writeFileSync(join(this.#notes, 'acknowledged'), lines.join(''));
+  }
+
   /** Resolves when `count` more records were acknowledged, on the node `on` if given. Returns the node of the last one. */
   writes(count = 3, on?: Node): Promise<string> {
     const before = this.acknowledged.length;

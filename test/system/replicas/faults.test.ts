@@ -98,6 +98,8 @@ test('a file system that turns read-only is reported, and works again after a re
   for (const object of [`pvc/${local.claim}`, `pod/${local.pod}`]) assert.match(await cluster.kontiki('why', object), fix);
   await cluster.alert('VolumeReadOnly', local.claim);
 
+  // ext4 can report success for the fsync that is in flight when `abort` stops its journal, and still lose that record.
+  local.forgetLastRecord();
   await lab.ok(['delete', 'pod', local.pod]);
   await local.assertIntact();
   await lab.eventually('the end of the fault', async () => (ioFaultOf(await local.volume()) ? undefined : true));
