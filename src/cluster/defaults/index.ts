@@ -26,7 +26,9 @@ export async function defaultsPart(node: Node & { encryption: { store: ClusterSt
   const { store } = node.encryption;
   const failure = (error: unknown) => logger.debug({ error }, 'failed to record the adopted defaults; retrying');
 
-  let inherited = inheritedDefaults(store, config.nodeName);
+  // The store itself refuses reads while the state is repaired, and the repair calls the listener below.
+  const { local } = store;
+  let inherited = inheritedDefaults(local, config.nodeName);
   async function recordInherited(signal: AbortSignal): Promise<void> {
     if (isRecorded(store, inherited)) return;
 
@@ -37,13 +39,13 @@ export async function defaultsPart(node: Node & { encryption: { store: ClusterSt
   }
 
   await recordInherited(timeoutSignal(clock, quorumWaitMs, node.signal)).catch(failure);
-  if (!isRecorded(store, inherited))
+  if (!isRecorded(local, inherited))
     node.run(new Reconciler({ clock, logger, intervalMs: retryMs, reconcile: recordInherited, failure }));
 
-  const adopted = () => [...new Set([...(adoptedRecord.get(store) ?? []), ...inherited])];
+  const adopted = () => [...new Set([...(adoptedRecord.get(local) ?? []), ...inherited])];
   const apply = () => defaults.setAdopted(adopted());
   apply();
-  node.defer(records(store.local, adoptedRecord.key)(apply));
+  node.defer(records(local, adoptedRecord.key)(apply));
 
   const handlers: Handlers<'GET /defaults' | 'POST /defaults/adopt'> = {
     'GET /defaults': async (_request, signal) => {
