@@ -135,7 +135,11 @@ Annotations that Kontiki sets on other objects:
   awaits-owner: [restored object, "its former UID, until it has its owner references again"]
   awaits-status: [imported Job, "it has finished, and is suspended until it has its status again"]
   backup-of-files: [ClusterSettings, "a digest of the `backup` section that was imported from a node's file"]
-  confirmed-upgrade: [ClusterSettings, "the version whose [check](../user/upgrade.md#before-you-upgrade) was confirmed, and the state of that confirmation"]
+  confirmed-upgrade:
+    [
+      ClusterSettings,
+      "the version whose [check](../user/upgrade.md#before-you-upgrade) was confirmed, and the state of that confirmation",
+    ]
   finding: [Event, "its cause as JSON, for `kontiki why`"]
   imported-from: [imported object, "the ID of its [export](../user/migration.md)"]
   mirrored-class-made: ["Namespace `kube-system`", "the StorageClass `mirrored` was created once, and is not recreated"]
