@@ -8,7 +8,7 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { Lab } from '../../support/lab.ts';
 import { test } from '../../support/uvu.ts';
 import { until } from '../agent/support/agent-lab.ts';
-import { run } from './test-disk.ts';
+import { format, run } from './test-disk.ts';
 
 const lab = new Lab();
 const outside = mkdtempSync(join(tmpdir(), 'kontiki-btrfs-'));
@@ -31,8 +31,7 @@ spec:
 test.before(async () => {
   const image = join(outside, 'image');
   run('truncate', '--size', '768M', image);
-  // mkfs.btrfs reads the backing file of every mounted loop device, and fails while another test has broken one.
-  await until('the disk is formatted', () => run('mkfs.btrfs', '-q', image) !== undefined);
+  format('btrfs', image);
   run('mount', '-o', 'loop', image, lab.dir);
   await lab.up(1);
   writeImageArchive(join(outside, 'image.tar'), busyboxImage('busybox:test'));

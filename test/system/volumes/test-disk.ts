@@ -16,6 +16,11 @@ export const mebibyte = 1 << 20;
 export const run = (command: string, ...args: string[]): string =>
   execFileSync(command, args, { encoding: 'utf8', stdio: 'pipe' });
 
+/** mkfs.btrfs fails if it cannot read the backing file of any mounted loop device. So it must not see those of other tests. */
+export function format(type: string, image: string): void {
+  run('unshare', '--mount', 'sh', '-ec', 'mount -t tmpfs tmpfs /dev; exec "$0" -q "$1"', `mkfs.${type}`, image);
+}
+
 export class TestDisk {
   /** The mount point of the disk, which is also the agent's directory. */
   readonly root: string;
@@ -49,8 +54,7 @@ export class TestDisk {
       mkdirSync(made.root);
       const image = join(outside, 'image');
       run('truncate', '--size', '512M', image);
-      // mkfs.btrfs reads the backing file of every mounted loop device, and fails while another test has broken one.
-      await until('the disk is formatted', () => run(`mkfs.${type}`, '-q', image) !== undefined);
+      format(type, image);
       run('mount', '-o', `loop,${options}`, image, made.root);
       await test(made);
     } finally {
