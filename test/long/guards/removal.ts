@@ -163,6 +163,14 @@ export const removalGuards: GuardedFile[] = [
     ],
   ),
   guarded(
+    'agent/pods/teardown.ts',
+    ['unit/agent/pods/teardown'],
+    [
+      ['a lost pod record deletes emptyDirs', '&& path !== paths.volumes', ''],
+      ['a lost pod record deletes logs', '!holdsLogs &&', ''],
+    ],
+  ),
+  guarded(
     'agent/layout/pod-logs.ts',
     ['unit/agent/layout/logs'],
     [["another pod's logs are deleted", 'podUidIn(each) === podUid', 'podUidIn(each) !== podUid']],

@@ -1,11 +1,11 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import { podFilesExist } from '../../../../src/agent/pods/linux/pod-files.ts';
 import { lastFile } from '../../../../src/agent/pods/pod-files.ts';
-import { type TeardownParts, tearDownPod } from '../../../../src/agent/pods/teardown.ts';
+import { type TeardownParts, tearDownPod, teardownSteps } from '../../../../src/agent/pods/teardown.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import { test } from '../../../support/uvu.ts';
@@ -54,6 +54,22 @@ test('a sandbox no longer counts as complete once its network may be gone', asyn
   } finally {
     rmSync(dataDir, { recursive: true });
   }
+});
+
+test('a pod that has lost its record keeps its emptyDirs and logs', async () => {
+  const paths = podPaths('/nowhere', 'u');
+  const names = [basename(paths.volumes), basename(paths.shm), 'main'];
+  const deleted: string[] = [];
+  const parts = partsWith({
+    runtime: { deleteBelow: async () => [] },
+    images: { removeRootsOf: nothing },
+    localDisk: { space: { release: nothing }, devices: { release: nothing } },
+    readDirectory: async () => names.map((name) => ({ name, isDirectory: () => true })),
+    deleteAll: async (path: string) => deleted.push(path),
+  });
+
+  await teardownSteps(parts, '/nowhere').releaseLeftover('u');
+  assert.equal(deleted, [paths.shm]);
 });
 
 test.run();
