@@ -7,6 +7,11 @@ import { bridgeAddress } from '../../../src/cli/lab/network.ts';
 import { onPeer } from '../../../src/cli/lab/peers.ts';
 import type { Lab } from '../../support/lab.ts';
 
+export interface Target {
+  lab: Lab;
+  nodeName: string;
+}
+
 const subnet = bridgeAddress.replace(/\d+$/, '');
 /** Further addresses of peer-2. Only the second is missing in NO_PROXY. Nothing listens on it. */
 const mirrorIp = `${subnet}201`;

@@ -1,30 +1,26 @@
 /** Observes in a running cluster, with new pods, which of the changed defaults apply. */
-import { existsSync, mkdtempSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { pathsOf } from '../../../src/config/paths.ts';
 import { succeeds } from '../../../src/lib/async/promises.ts';
-import { type DefaultName, defaultNames } from '../../../src/machinery/defaults/table.ts';
+import type { DefaultName } from '../../../src/machinery/defaults/table.ts';
 import { controlPlaneLabel } from '../../../src/machinery/node-role.ts';
 import { bindRecordName } from '../../../src/machinery/pods/bind-mounts.ts';
 import { pods } from '../../../src/machinery/resources.ts';
 import type { Container, Pod } from '../../../src/machinery/types.ts';
 import type { Lab } from '../../support/lab.ts';
-import { apply, nodePorts, outerIp, privateRegistry } from './behavior-setup.ts';
+import { apply, nodePorts, outerIp, privateRegistry, type Target } from './behavior-setup.ts';
+import { refusesRetainedSnapshot, refusesSecretNamespace, setBackupTarget, verifiesBackups } from './storage-behaviors.ts';
 
 const inNamespace = { namespace: 'default' };
 const asEditor = ['--as=editor', '--dry-run=server'];
 const composeLabels = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compose-service': 'web' };
 let podCount = 0;
 
-interface Target {
-  lab: Lab;
-  nodeName: string;
-}
-
-/** Each resolves with whether the new behavior applies. */
-const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | `needs ${string}`> = {
+/** Each resolves with whether the new behavior applies. kernel-settings.ts has its own cluster. */
+const cases: Record<Exclude<DefaultName, 'kernel-settings'>, (target: Target) => Promise<boolean>> = {
   'service-firewall': ({ lab }) => isClosed(lab, nodePorts.unlisted),
 
   'firewall-rules': ({ lab }) => isClosed(lab, nodePorts.denied),
@@ -58,10 +54,8 @@ const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | `needs
   },
 
   'image-backups': async ({ lab }) => {
-    const to = mkdtempSync(join(lab.dir, 'backups-'));
+    const to = await setBackupTarget(lab);
     const socket = pathsOf(lab.state.peers[(await lab.leader()) - 1]!.dataDir).controlSocket;
-    const patch = JSON.stringify({ spec: { backup: { to, onRootDisk: true } } });
-    await lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', patch]);
     await lab.eventually('a backup', () => callDaemon(socket, 'POST /backup', undefined, 0));
     return existsSync(join(to, 'images'));
   },
@@ -86,19 +80,15 @@ const cases: Record<DefaultName, ((target: Target) => Promise<boolean>) | `needs
     return (await apply(lab, pod, '--dry-run=server', '-o', 'jsonpath={.spec.affinity}')).includes(nodeName);
   },
 
-  'csi-secret-namespace': 'needs a CSI driver',
-  'kernel-settings': 'needs a node with its own kernel',
-  'retained-snapshots': 'needs a volume with a snapshot',
-  'backup-verification': 'needs a volume with backups',
+  'csi-secret-namespace': refusesSecretNamespace,
+  'retained-snapshots': refusesRetainedSnapshot,
+  'backup-verification': verifiesBackups,
 };
 
 /** Waits until exactly the defaults `applied` show their new behavior. */
 export async function expectBehaviors(target: Target, applied: readonly DefaultName[]): Promise<void> {
-  for (const name of defaultNames) {
-    const isNew = cases[name];
-    if (typeof isNew === 'string') continue;
-
-    const wanted = applied.includes(name);
+  for (const [name, isNew] of Object.entries(cases)) {
+    const wanted = applied.includes(name as DefaultName);
     const what = `the ${wanted ? 'new' : 'old'} behavior of ${name}`;
     await target.lab.eventually(what, async () => (await isNew(target)) === wanted || undefined, 90_000);
   }

@@ -5,6 +5,7 @@
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { releases } from '../../support/programs.ts';
+import { upgradeKernelSettings } from './kernel-settings.ts';
 import { replicaReleases, rollOverReplicas, upgradeDifferingReplicas } from './replicas.ts';
 import { rollOver } from './rolling.ts';
 
@@ -15,6 +16,7 @@ const scenarios = new Map([
 ]);
 
 async function withClients(release: string): Promise<string> {
+  await upgradeKernelSettings(release);
   const { writes, postponed } = await rollOver(release);
   const reasons = [...new Set(postponed)].map((reason) => `${postponed.filter((one) => one === reason).length} "${reason}"`);
   return `${writes} writes, postponed: ${reasons.join(', ') || 'none'}`;
