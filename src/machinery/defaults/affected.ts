@@ -69,6 +69,11 @@ export const allNodes = objects(r.nodes, () => true);
 
 export const privileged = containers(({ securityContext }, pod) => securityContext?.privileged && !isComposePod(pod));
 
+export const mountingConsole = containers(({ securityContext, volumeMounts = [] }, { spec }) => {
+  const withConsole = spec?.volumes?.filter(({ hostPath }) => hostPath && /^\/dev(\/console)?\/?$/.test(hostPath.path)) ?? [];
+  return !securityContext?.privileged && withConsole.some(({ name }) => volumeMounts.some((mount) => mount.name === name));
+});
+
 export const withoutMemoryLimit = containers(({ resources }) => !resources?.limits?.memory);
 
 export const withStorageLimit = containers(({ resources }) => resources?.limits?.['ephemeral-storage']);

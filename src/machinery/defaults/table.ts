@@ -98,6 +98,13 @@ export const changedDefaults = {
     affected: find.firewalledNodes,
     isEnforced: true,
   },
+  'host-console': {
+    release: '1.0.0',
+    change: "unprivileged containers cannot open the host's console",
+    fix: 'set privileged: true on containers that need it',
+    affected: find.mountingConsole,
+    isEnforced: true,
+  },
   'privileged-inputs': {
     release: '1.0.0',
     change: 'rights in a namespace do not suffice to change the inputs of Helm, GitOps and CNI plugins, or to delete a HelmChart',

@@ -60,6 +60,8 @@ const cases: Record<Exclude<DefaultName, 'kernel-settings'>, (target: Target) =>
     return existsSync(join(to, 'images'));
   },
 
+  'host-console': (target) => fails(target, 'busybox mknod /dev/host c 5 1 && true </dev/host'),
+
   'privileged-inputs': async ({ lab }) => !(await succeeds(lab.ok(['create', 'secret', 'generic', 'values', ...asEditor]))),
 
   'compose-permissions': async ({ lab }) => {

@@ -44,6 +44,7 @@ const examples: Record<
   'no-swap': cronJob({ resources: {} }),
   'rotated-logs': cronJob({ resources: { limits: { 'ephemeral-storage': '30Mi' } } }),
   'image-backups': { kind: 'ClusterSettings', metadata, spec: { backup: { to: '/mnt/nas' } } },
+  'host-console': cronJob({ volumeMounts: [{ name: 'dev' }] }, { volumes: [{ name: 'dev', hostPath: { path: '/dev' } }] }),
   'privileged-inputs': { kind: 'NetworkAttachmentDefinition', metadata },
   'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
   'compose-bind-mounts': cronJob({ volumeMounts: [{ name: 'data' }] }, { volumes }, compose),
