@@ -66,7 +66,7 @@ export class AddressWatch extends RepeatingTask {
     // The address was gone before the first poll.
     this.#device ??= fallback;
     const address = this.#device && successorOf(this.#address, this.#device, devices, fallback);
-    const sightings = address === this.#found?.address ? this.#found!.sightings + 1 : 1;
+    const sightings = this.#found && address === this.#found.address ? this.#found.sightings + 1 : 1;
     this.#found = { address, sightings };
     if (address === undefined || sightings < sightingsMin) return;
     this.#address = address;

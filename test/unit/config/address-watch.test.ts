@@ -19,11 +19,14 @@ function watch(at: Record<string, string[]>, more: { device?: string; former?: s
     defaultDevice: () => Object.keys(devices).find((name) => name !== 'docker0'),
   };
   const onMoved = (address: string) => void moved.push(address);
-  const watched = new AddressWatch({ address: '10.0.0.5', onMoved, clock, logger: silentLogger, network, ...more });
+  const warnings: unknown[] = [];
+  const logger = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) };
+  const watched = new AddressWatch({ address: '10.0.0.5', onMoved, clock, logger, network, ...more });
   watched.start();
   const become = async (next: Record<string, string[]>) => {
     devices = next;
     await clock.advance(10_000);
+    assert.equal(warnings, []);
     return moved.splice(0).join();
   };
   return { become, watched };
