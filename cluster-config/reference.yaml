@@ -160,7 +160,7 @@ agent:
   # use that resolver's upstream servers, taken from systemd-resolved, NetworkManager or Debian's dnsmasq.
   #resolvConf: /etc/resolv.conf
   # MTU of the network between nodes. The pod MTU is 50 bytes less, for the tunnel overhead. 0: the MTU of the interface with
-  # nodeIp when the agent starts. Set it only if large packets are dropped.
+  # nodeIp when the agent starts. Set it only if large packets are dropped. It then also limits the packets between daemons.
   #underlayMtu: 0
   # How pod traffic reaches other nodes. auto: direct routes within a subnet if the network forwards them; otherwise WireGuard
   # (UDP 8473) if the nodes are in several networks, else a VXLAN tunnel; between public IP addresses, only WireGuard. tunnel:

@@ -56,6 +56,8 @@ export interface Platform
   endContainers(config: NodeConfig): Promise<void>;
   /** Adapts the garbage collector to the size of the heap. */
   limitHeapGrowth(): void;
+  /** Applies `agent.underlayMtu` to new connections between nodes. A simulation has no MTU. */
+  clampMss?(config: NodeConfig): Promise<void>;
   /** Exempts CIDRs from the host's HTTP proxy. A simulation has none. */
   bypassProxy?(cidrs: readonly string[]): void;
 }

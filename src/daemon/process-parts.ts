@@ -11,6 +11,8 @@ import { rememberedBuiltIns } from './agent/disabled-built-ins.ts';
 import type { AgentHandle, Platform } from './platform.ts';
 
 const heapIntervalMs = 3_000;
+/** A firewall's reload can flush the rules. */
+const clampIntervalMs = 30_000;
 
 type Node<Needs = unknown> = PartContext & Platform & Needs;
 
@@ -46,6 +48,21 @@ export function agentPart({ agent, run }: Node<{ agent: AgentHandle }>): void {
 export function proxyBypassPart({ opened, bypassProxy }: Node<{ opened: { settings: SettingsRecord } }>): void {
   const { podCidr, serviceCidr } = opened.settings;
   bypassProxy?.([...podCidr.split(','), ...serviceCidr.split(',')]);
+}
+
+/** It precedes the first connection to another node. */
+export async function mssClampPart({ config, clampMss, host, logger, run }: Node): Promise<void> {
+  if (!clampMss) return;
+  if (config.agent.underlayMtu === 0) {
+    // An earlier start may have left rules. They only make packets smaller.
+    clampMss(config).catch((error: unknown) => logger.debug({ error }, 'failed to remove the MSS clamp'));
+    return;
+  }
+
+  const failure = (error: unknown) => logger.warn({ error }, 'failed to apply agent.underlayMtu to connections between nodes');
+  const reconcile = () => clampMss(config);
+  await reconcile().catch(failure);
+  run(new Reconciler({ clock: host.alignedClock, logger, intervalMs: clampIntervalMs, reconcile, failure }));
 }
 
 export function heapPart({ limitHeapGrowth, host, logger, run }: Node): void {

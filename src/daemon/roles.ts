@@ -35,7 +35,15 @@ import { statusCallsPart } from './control/status-calls.ts';
 import { leadershipPart } from './leader/leadership.ts';
 import { metricsPart } from './metrics-part.ts';
 import type { Platform } from './platform.ts';
-import { agentPart, heapPart, loadAgentPart, loadPeerPart, progressPart, proxyBypassPart } from './process-parts.ts';
+import {
+  agentPart,
+  heapPart,
+  loadAgentPart,
+  loadPeerPart,
+  mssClampPart,
+  progressPart,
+  proxyBypassPart,
+} from './process-parts.ts';
 import type { RoleContext } from './role.ts';
 import { remotePart, rpcPart, workerRpcPart } from './rpc-parts.ts';
 import { diskPressurePart, journalPart, replicaPart, stateCheckPart, storePart } from './state-parts.ts';
@@ -64,6 +72,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(loadPeerPart)
   .add(loadDefaultsPart)
   .add(loadAgentPart)
+  .add(mssClampPart)
   .add(storePart)
   .add(remotePart)
   .add(openHistoryPart)
@@ -111,6 +120,7 @@ export const worker = new Role<
   RoleContext & Platform & { join?: Joining; promote(): void },
   Partial<ReturnType<typeof apiProxyPart> & ReturnType<typeof leadershipPart>>
 >()
+  .add(mssClampPart)
   .add(workerPeerPart)
   .add(quorumPart)
   .add(agentApiPart)

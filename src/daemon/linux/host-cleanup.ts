@@ -12,6 +12,7 @@ import { systemClock } from '../../lib/time/clock.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
 import { AddressAnnouncer, createNodeNetwork, HostFirewall } from '../../network/index.ts';
 import { cniSettings } from '../agent/agent-options.ts';
+import { removeMssClamp } from './mss-clamp.ts';
 
 /**
  * No container may run, and the data must still exist. Must run in the daemon's network namespace. Returns what could not be
@@ -28,6 +29,7 @@ export async function cleanUpHost(config: NodeConfig, logger: Logger): Promise<u
     await attempt(new AddressAnnouncer({ executor, pool, nodeIp: config.nodeIp }).set([]));
     await attempt(new HostFirewall({ executor, dataDir, nodeIp: config.nodeIp, clock: systemClock, logger }).remove());
     await attempt(network.stop());
+    await attempt(removeMssClamp());
     await attempt(new AppArmor({ executor, logger }).removeProfile());
   } finally {
     await executor.close();

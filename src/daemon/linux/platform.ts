@@ -25,6 +25,7 @@ import type { Platform } from '../platform.ts';
 import { AgentProcess } from './agent-process.ts';
 import { openAudit } from './audit.ts';
 import { controllerThreadRunner } from './controller-runner.ts';
+import { clampMss } from './mss-clamp.ts';
 
 export function linuxPlatform(loadPeer = loadPeerThread): Platform {
   const host = linuxHost();
@@ -57,6 +58,7 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     openBinaries: (directory) => new BinaryStore(directory, host.clock),
     createVipAssigner: (logger) => new VipAssigner({ clock: host.alignedClock, logger }),
     limitHeapGrowth: heapGrowthTuner(),
+    clampMss,
     bypassProxy,
   };
 }
