@@ -5,6 +5,7 @@ import type { Joining } from '../cluster/membership/node.ts';
 import type { Lifecycle } from '../cluster/part.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { NodeError } from '../lib/node-error.ts';
+import type { PeerThread } from '../peer/peer-thread-handle.ts';
 import type { AgentHandle, Platform } from './platform.ts';
 import { createScope, type RoleContext } from './role.ts';
 import { controlPlane, worker } from './roles.ts';
@@ -16,7 +17,7 @@ export interface NodeOptions extends DaemonContext, Platform, Omit<Lifecycle, 'l
 }
 
 export interface RunningNode {
-  /** Ends the pods, and makes `stop` transfer the only vote. The daemon keeps running. */
+  /** Ends the pods, waits for other nodes that end theirs, and makes `stop` transfer the only vote. The daemon keeps running. */
   beginHostShutdown(): Promise<void>;
   /** With `announce` false, the caller has already notified the other nodes. */
   stop(announce?: boolean): Promise<void>;
@@ -87,7 +88,7 @@ function contextOf<Options extends NodeOptions>(options: Options, parent?: Abort
 }
 
 function running(
-  node: RoleContext & { agent: Pick<AgentHandle, 'endPods'>; announceShutdown(): Promise<void> },
+  node: RoleContext & { agent: Pick<AgentHandle, 'endPods'>; peer: PeerThread; announceShutdown(): Promise<void> },
   transferLeadership?: (isHostShutdown: boolean) => Promise<void>,
 ): RunningNode {
   const { config, logger } = node;
@@ -95,7 +96,11 @@ function running(
   return {
     async beginHostShutdown() {
       isHostShutdown = true;
-      if (config.agent.shutdownGracePeriodSeconds > 0) await node.agent.endPods();
+      const graceMs = config.agent.shutdownGracePeriodSeconds * 1_000;
+      if (graceMs === 0) return;
+
+      await Promise.all([node.peer.call('beginShutdown', null), node.agent.endPods()]);
+      await node.peer.call('waitForShutdowns', graceMs);
     },
     async stop(announce = true) {
       logger.info({}, 'stopping; containers keep running');

@@ -18,7 +18,7 @@ import { earlierWaitMs, fencedAfterMs, isLeaseEnding } from './lease.ts';
 import { LinkPaths } from './link-paths.ts';
 import { type Counted, endOf, SlowLinks } from './slow-links.ts';
 import { judgeState, type StateJudgement } from './state-hashes.ts';
-import type { Heartbeat, HeartbeatStateHash, Member, ObservedVoter, QuorumReport, VoterHealth } from './types.ts';
+import type { Heartbeat, HeartbeatStateHash, Member, MemberView, ObservedVoter, QuorumReport, VoterHealth } from './types.ts';
 
 /** What a heartbeat reports about this peer, besides the agent's summary. */
 export interface OwnState {
@@ -31,6 +31,7 @@ export interface OwnState {
   quorum: QuorumReport | undefined;
   /** Only on a witness. */
   version?: string;
+  shutdown?: Heartbeat['shutdown'];
 }
 
 const tickMs = 250;
@@ -204,6 +205,11 @@ export class GossipLoop {
       return Math.max(earlierWaitMs, Math.min(entry.heartbeat.fencedAfterMs, startedMs));
     });
     return Math.min(fencedAfterMs, ...waits);
+  }
+
+  /** The other members whose heartbeats this peer has received. */
+  others(): MemberView[] {
+    return this.#detector.members();
   }
 
   /** The nodes whose heartbeats report that they vote. */

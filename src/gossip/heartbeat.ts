@@ -6,7 +6,14 @@
 import { Packr, Unpackr } from 'msgpackr';
 import { badLinkCodec, withEncodedLinks } from './codecs.ts';
 import { GossipError } from './errors.ts';
-import type { BadLink, Heartbeat, HeartbeatStateHash, QuorumReport, Resources } from './types.ts';
+import {
+  type BadLink,
+  type Heartbeat,
+  type HeartbeatStateHash,
+  type QuorumReport,
+  type Resources,
+  shutdownPhases,
+} from './types.ts';
 
 /** Limits of one heartbeat. */
 export const heartbeatBytesMax = 64 * 1024;
@@ -36,6 +43,7 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat {
   if (bytes.length > heartbeatBytesMax) throw invalid('too many bytes');
   if (bytes[0] !== formatVersion) throw invalid(`unknown format version ${bytes[0]}`);
   const fields = asFields(unpacked(bytes.subarray(1)), 'the heartbeat');
+  const shutdown = shutdownPhases.find((phase) => phase === fields.shutdown);
   const usage = asFields(fields.usage, 'usage');
   return {
     peer: text(fields, 'peer'),
@@ -62,6 +70,7 @@ export function decodeHeartbeat(bytes: Uint8Array): Heartbeat {
     ...(fields.badLinks === undefined ? {} : { badLinks: badLinks(fields.badLinks) }),
     ...(fields.paths === undefined ? {} : { paths: byPeer(fields.paths, 'paths', relays) }),
     ...(fields.version === undefined ? {} : { version: text(fields, 'version') }),
+    ...(shutdown && { shutdown }),
   };
 }
 

@@ -32,6 +32,13 @@ export interface BadLink {
   amount: number;
 }
 
+/**
+ * How far a host's shutdown is. `stopping`: it stops its pods. `waiting`: it hears a node that does; in a large cluster, not every
+ * node hears that one.
+ */
+export const shutdownPhases = ['stopping', 'waiting', 'stopped'] as const;
+export type ShutdownPhase = (typeof shutdownPhases)[number];
+
 export interface Heartbeat {
   peer: string;
   nodeName: string;
@@ -78,6 +85,7 @@ export interface Heartbeat {
   paths?: Record<string, string[]>;
   /** A witness's version. Other nodes report theirs in the Node. */
   version?: string;
+  shutdown?: ShutdownPhase;
 }
 
 export interface QuorumReport {

@@ -15,6 +15,13 @@ export class LearnedAddresses {
   /** Each peer's last reported addresses, including unusable ones. Nearly every heartbeat repeats them. */
   readonly #reported = new Map<string, string>();
   #hint: string | undefined;
+  /** The member that has answered at `name`. */
+  nameOwner: string | undefined;
+
+  /** The hint, if it has a DNS name. */
+  get name(): string | undefined {
+    return this.#hint?.startsWith('/dns') ? this.#hint : undefined;
+  }
 
   /** Some member can be reached at this address. It is tried for every member until that has announced its own addresses. */
   hint(address: string): void {
@@ -37,10 +44,13 @@ export class LearnedAddresses {
     const present = new Set(members.map(({ id }) => id));
     for (const known of [this.#learned, this.#reported])
       for (const peer of known.keys()) if (!present.has(peer)) known.delete(peer);
+    if (this.nameOwner !== undefined && !present.has(this.nameOwner)) this.nameOwner = undefined;
+
     const hinted = this.#hint === undefined ? [] : [this.#hint];
+    const named = ({ id }: Member) => (id === this.nameOwner ? hinted : []);
     return members.map((member) => ({
       ...member,
-      addresses: [...new Set([...(this.#learned.get(member.id) ?? hinted), ...member.addresses])],
+      addresses: [...new Set([...(this.#learned.get(member.id) ?? hinted), ...member.addresses, ...named(member)])],
     }));
   }
 }

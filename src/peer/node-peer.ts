@@ -117,6 +117,8 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
       loggedBy: async (member) => gossip.loggedBy(member),
       refusedBy: async () => transport.refusedBy(),
       neighbors: peer.neighbors,
+      beginShutdown: async () => peer.shutdown.begin(),
+      waitForShutdowns: (graceMs) => peer.shutdown.waitForOthers(graceMs),
       stop() {
         system.onStopping?.();
         services.close();

@@ -100,6 +100,9 @@ export interface PeerCalls {
   /** Members that do not accept this peer as a member. */
   refusedBy(argument: null): Promise<string[]>;
   neighbors(argument: null): Promise<Neighbors>;
+  /** See HostShutdown. */
+  beginShutdown(argument: null): Promise<void>;
+  waitForShutdowns(graceMs: number): Promise<void>;
   stop(argument: null): Promise<void>;
 }
 

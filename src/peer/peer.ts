@@ -21,10 +21,12 @@ import type { Logger } from '../lib/logging/logger.ts';
 import { timeoutSignal } from '../lib/time/clock.ts';
 import type { FrameHandler, Transport } from '../transport/types.ts';
 import { type DowntimeFiles, downtimeEnder } from './downtime.ts';
+import { HostShutdown } from './host-shutdown.ts';
 import { yieldLeadership } from './leader-transfer/before-stop.ts';
 import { transferOnLostLink } from './leader-transfer/lost-link.ts';
 import { MeasuredLogStorage, transferOnSlowDisk } from './leader-transfer/slow-disk.ts';
 import { LearnedAddresses, transportMembers } from './learned-addresses.ts';
+import { nameOwnerSearch } from './name-owner.ts';
 import type { StartOptions } from './peer-protocol.ts';
 import { isAlone, markAlone, type SoleLeader } from './sole-leader.ts';
 import { holdsAnswer, holdsQuestion, StateHolders } from './state-holders.ts';
@@ -97,6 +99,15 @@ export function createPeer(host: Host, options: PeerOptions) {
     clock,
   });
 
+  const nameSearch = nameOwnerSearch({ learned, transport, onFound: updateTransport, clock, logger });
+  const shutdown: HostShutdown = new HostShutdown({
+    id,
+    clock,
+    others: () => gossip.others(),
+    voters: () => consensus?.status().membership.voters ?? [],
+    isWitness: (peer) => holders.isWitness(peer),
+  });
+
   const endDowntime = node && downtimeEnder(host, node, logger);
   function leaseToReport(): number {
     const leaseMs = Math.round(lease.remainingMs());
@@ -115,6 +126,7 @@ export function createPeer(host: Host, options: PeerOptions) {
       syncMs: node ? Math.round(diskMedianMs()) : 0,
       quorum: consensus && quorumReport(consensus),
       ...(version !== undefined && { version }),
+      ...(shutdown.phase && { shutdown: shutdown.phase }),
       ...cloneReport(transport),
     }),
     askAgent: node?.askAgent,
@@ -274,6 +286,7 @@ export function createPeer(host: Host, options: PeerOptions) {
     lease,
     holders,
     relay,
+    shutdown,
     /** Throws KontikiError 'NoLeader' before the start, and on a worker. */
     consensus: started,
     members: () => members,
@@ -293,6 +306,7 @@ export function createPeer(host: Host, options: PeerOptions) {
       if (raft) await startRaft(raft, start);
       setMembers(initial);
       gossip.start();
+      if (learned.name) nameSearch.start();
       if (node) lease.start();
     },
     async yieldLeadership(): Promise<void> {
@@ -303,7 +317,7 @@ export function createPeer(host: Host, options: PeerOptions) {
     },
     async stop(): Promise<void> {
       await lease.stop();
-      await Promise.all([slowDisk.stop(), lostLink.stop()]);
+      await Promise.all([slowDisk.stop(), lostLink.stop(), nameSearch.stop()]);
       await gossip.stop();
       node?.sole.end();
       await consensus?.stop();

@@ -1,5 +1,6 @@
 /** The service files that start Kontiki at boot, for each supported service manager. Pure. */
 
+import { stopOrderPrefix } from '../../host/linux/shutdown.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { type Environment, parseProxy, proxyVariables } from '../../lib/net/proxy.ts';
 import { usageError } from '../terminal/errors.ts';
@@ -132,7 +133,10 @@ export function serviceCommands(init: Init, dir = '/var/service'): ServiceComman
         ['systemctl', 'daemon-reload'],
         ['systemctl', 'enable', '--now', 'kontiki'],
       ],
-      stop: [['systemctl', 'disable', '--now', 'kontiki']],
+      stop: [
+        ['systemctl', 'disable', '--now', 'kontiki'],
+        ['systemctl', 'stop', `${stopOrderPrefix}*`],
+      ],
       interrupt: [['systemctl', 'stop', 'kontiki']],
     };
   if (init === 'openrc')

@@ -8,6 +8,7 @@ import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { configHelp, isContainer, loadConfig, loadDaemonConfig } from '../../config/linux/load.ts';
 import { readIdentity, removedMessage } from '../../data-dir/cli.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
+import { isHostShuttingDown, keepStopOrder } from '../../host/linux/shutdown.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { bypassProxy, serviceDomains } from '../../lib/http/bypass.ts';
 import { formatVariable } from '../../lib/logging/log-format.ts';
@@ -29,7 +30,7 @@ import { recordingFailure, untilDaemonAnswers } from './daemon-start.ts';
 import { type GivenToken, joiningOf } from './joining.ts';
 import { replaceAllKeys } from './key-rotation.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from './node-options.ts';
-import { isHostShuttingDown, takeNotifySocket } from './service-manager.ts';
+import { takeNotifySocket } from './service-manager.ts';
 import { type NodeStatus, statusText } from './status-text.ts';
 
 /** The daemon's stop timeout, excluding the pods. */
@@ -169,8 +170,10 @@ async function up(options: UpOptions): Promise<void> {
     },
   });
   const daemon = await starting;
+  const graceMs = config.agent.shutdownGracePeriodSeconds * 1_000;
+  const stopOrder = graceMs > 0 ? keepStopOrder(logger) : undefined;
   const end = async () => {
-    const graceMs = config.agent.shutdownGracePeriodSeconds * 1_000;
+    await stopOrder?.stop();
     if (await isHostShuttingDown()) {
       await manager.extendStopTimeout(graceMs + stopMs).catch((error: unknown) => {
         logger.warn({ error }, "failed to extend systemd's stop timeout; it may not wait for all pods");

@@ -2,7 +2,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { NodePaths } from '../../config/config.ts';
-import { errorCode } from '../../lib/errors.ts';
 import { startedAgent } from '../client/agent-start.ts';
 
 const run = promisify(execFile);
@@ -40,15 +39,4 @@ export function takeNotifySocket(): ServiceManager {
       await run('systemctl', ['restart', '--no-block', 'kontiki'], { timeout: answerMs });
     },
   };
-}
-
-/** Whether the host is shutting down or rebooting, not just the daemon. A Kontiki container ends with the daemon. */
-export async function isHostShuttingDown(systemctl = 'systemctl'): Promise<boolean> {
-  if (process.env.KONTIKI_CONTAINER) return true;
-  // It exits non-zero unless the system is healthy, but always prints the state.
-  const { stdout } = await run(systemctl, ['is-system-running'], { timeout: answerMs }).catch((error) => {
-    if (errorCode(error) === 'ENOENT') return { stdout: '' };
-    return error as { stdout: string };
-  });
-  return stdout.trim() === 'stopping';
 }

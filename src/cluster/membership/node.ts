@@ -97,8 +97,9 @@ export class OwnMembership {
    */
   async enter(self: MemberRecord, join: Joining | undefined): Promise<'entered' | 'replaced'> {
     const { identity, state, host, logger, paths } = this.#options;
-    const hint = join && identity.member ? multiaddrOf(join.address) : undefined;
-    if (hint && !self.addresses.includes(hint)) state.peer.hintAddress(hint);
+    const hint = join && multiaddrOf(join.address);
+    // A new node gets the members' addresses when it joins. Only a DNS name is of use later.
+    if (hint && (identity.member || hint.startsWith('/dns')) && !self.addresses.includes(hint)) state.peer.hintAddress(hint);
     const members = await this.#becomeMember(self, join);
     this.#earlier = members;
     const damage = identity.replacement?.reason ?? (await this.#startConsensus(self, members));

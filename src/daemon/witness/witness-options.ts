@@ -15,6 +15,8 @@ export interface WitnessOptions {
   logLevel: LogLevel;
   /** The `kontiki` command, for restarts. */
   program: string[];
+  /** How long other nodes may take to stop their pods at a shutdown. */
+  shutdownGraceMs?: number;
   /** Some member can be reached at this multiaddr. */
   hint?: string;
 }

@@ -131,12 +131,15 @@ await countChecks(30, async (dir, signal, say) => {
         'kontiki image\nkontiki image import\nkontiki up --join\nkontiki config check /etc/kontiki/config.yaml\n',
       );
     });
-    await check('a node that is switched off ends its pods in order, and others run them', async () => {
+    await check('a node that is switched off ends its pods before its other services, and others run them', async () => {
       const second = hostPool.hosts[1] as NamespaceHost;
       await first.run(`kubectl create -f - <<< '${JSON.stringify(reportingPod('machine-2'))}'
         kubectl wait --for=condition=Ready pod/telling --timeout=120s`);
+      await second.run(`systemd-run --unit vpn --remain-after-exit --property 'ExecStop=/bin/sh -c "echo vpn >>/root/told"' true
+        systemctl restart kontiki
+        until systemctl show -P Before vpn | grep kontiki; do sleep 0.2; done`);
       await second.switchOff();
-      assert.is(second.read('root/told'), 'warned\nended\n');
+      assert.is(second.read('root/told'), 'warned\nended\nvpn\n');
       await first.run(`while kubectl get pods -l app=web -o wide | grep machine-2; do sleep 0.5; done
         kubectl rollout status deployment web --timeout=120s`);
     });

@@ -53,6 +53,7 @@ export async function startWitness(config: NodeConfig, join: Joining | undefined
     nodeInterface: config.nodeInterface,
     peerPort: config.peer.port,
     logLevel: config.log.level,
+    shutdownGraceMs: config.agent.shutdownGracePeriodSeconds * 1_000,
     program: [process.execPath, ...process.execArgv, process.argv[1]!],
     ...(join && { hint: multiaddrOf(join.address) }),
   };

@@ -8,8 +8,10 @@ import { cloneRefusalHandler } from '../../../data-dir/clone-file.ts';
 import { readIdentity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { linuxHost } from '../../../host/linux/index.ts';
+import { isHostShuttingDown, keepStopOrder } from '../../../host/linux/shutdown.ts';
 import { createLogger } from '../../../lib/logging/logger.ts';
 import { peerAddress } from '../../../lib/net/addresses.ts';
+import type { Peer } from '../../../peer/peer.ts';
 import { createTransport } from '../../../transport/index.ts';
 import { createScope } from '../../role.ts';
 import { witness } from '../role.ts';
@@ -18,6 +20,8 @@ import { returnPages } from './return-pages.ts';
 import { snapshotFiles } from './snapshot-files.ts';
 
 const exitCodes = { stopped: 0, removed: 0, replaced: replacedCode, failed: 70 };
+/** The stop timeout, beyond the grace period. */
+const stopMs = 60_000;
 
 const options = JSON.parse(process.argv.at(-1) ?? '') as WitnessOptions;
 const paths = pathsOf(options.dataDir);
@@ -29,11 +33,28 @@ const scope = createScope();
 takeLock(paths);
 scope.defer(() => releaseLock(paths));
 let closing: Promise<void> | undefined;
+let peer: Peer | undefined;
+const stopOrder = keepStopOrder(logger);
 
 async function exit(cause: keyof typeof exitCodes): Promise<void> {
   closing ??= scope.close();
   await closing.catch((error: unknown) => logger.error({ error }, 'failed to stop cleanly'));
   process.exit(exitCodes[cause]);
+}
+
+async function stop(): Promise<void> {
+  const { shutdownGraceMs } = options;
+  await stopOrder.stop();
+  if (shutdownGraceMs && (await isHostShuttingDown())) {
+    notify(`EXTEND_TIMEOUT_USEC=${(shutdownGraceMs + stopMs) * 1_000}`);
+    await peer?.shutdown.waitForOthers(shutdownGraceMs);
+  }
+  await exit('stopped');
+}
+
+function notify(message: string): void {
+  if (!process.env.NOTIFY_SOCKET) return;
+  execFile('systemd-notify', [message], (error) => error && logger.warn({ error }, 'failed to notify systemd'));
 }
 
 async function restart(reason: string): Promise<void> {
@@ -58,9 +79,9 @@ const transport = await createTransport({
   logger: logger.child({ part: 'transport' }),
   clock: host.alignedClock,
 });
-for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => void exit('stopped'));
+for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => void stop());
 try {
-  await witness.start({
+  const started = await witness.start({
     ...scope,
     options,
     paths,
@@ -76,8 +97,9 @@ try {
     openLog: () => FileLogStorage.open(paths.raft),
     releaseMemory: returnPages,
   });
+  peer = started.peer;
   logger.info({ peer: identity.id }, 'the witness is ready');
-  if (process.env.NOTIFY_SOCKET) execFile('systemd-notify', ['--ready'], () => undefined);
+  notify('--ready');
 } catch (error) {
   // A start fails when the witness is closed meanwhile. The closing code exits the process.
   if (!closing) throw error;

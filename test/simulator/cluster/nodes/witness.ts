@@ -34,7 +34,7 @@ export async function startWitness(process: SimProcess, network: Network, { conf
   const audit = new DurabilityAudit(process, paths);
   const scope = createScope();
   const end = (cause: string) => scope.close().finally(() => exit(cause));
-  await witness.start({
+  const started = await witness.start({
     ...scope,
     options: { dataDir, noteFile, nodeIp, isNodeIpGiven: true, peerPort: peer.port, logLevel: 'debug', program: [] },
     paths,
@@ -51,5 +51,6 @@ export async function startWitness(process: SimProcess, network: Network, { conf
     logEntriesMax: smallLimits.get(process.world)?.logEntriesMax,
     releaseMemory: passes,
   });
-  return { stop: scope.close };
+  const beginHostShutdown = () => started.peer.shutdown.waitForOthers(config.agent.shutdownGracePeriodSeconds * 1_000);
+  return { stop: scope.close, beginHostShutdown };
 }

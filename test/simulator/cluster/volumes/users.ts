@@ -17,6 +17,7 @@ import {
   replicaRecordOf,
   replicaRecordText,
 } from '../../../../src/machinery/volumes/replica-record.ts';
+import type { Behavior } from '../agent/behavior.ts';
 import { containerSpec, runningContainers } from '../agent/index.ts';
 import { attempt } from '../aspects/aspect.ts';
 import { pick, type SimCluster } from '../nodes/cluster.ts';
@@ -52,7 +53,7 @@ export class VolumeUsers {
   }
 
   /** A Deployment starts a second pod while the first one may still run on a lost node. */
-  async create(random: Random, storageClass?: string, claimCount: 1 | 2 = 1): Promise<void> {
+  async create(random: Random, storageClass?: string, claimCount: 1 | 2 = 1, behavior?: Behavior): Promise<void> {
     const name = `db-${++this.created}`;
     const storageClassName = storageClass ?? (random.int(5) === 0 ? 'local' : 'mirrored');
     const kind = random.int(3) === 0 ? r.deployments : r.statefulSets;
@@ -63,7 +64,7 @@ export class VolumeUsers {
     const template = {
       metadata: { labels: { app: name } },
       spec: {
-        containers: [{ ...containerSpec(), volumeMounts: claims.map((name) => ({ name, mountPath: `/${name}` })) }],
+        containers: [{ ...containerSpec(behavior), volumeMounts: claims.map((name) => ({ name, mountPath: `/${name}` })) }],
         volumes: claims.map((name) => ({ name, persistentVolumeClaim: { claimName: name } })),
       },
     };

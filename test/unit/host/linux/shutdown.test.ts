@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { isHostShuttingDown } from '../../../../src/cli/nodes/service-manager.ts';
+import { isHostShuttingDown } from '../../../../src/host/linux/shutdown.ts';
 import { test } from '../../../support/uvu.ts';
 
 test('pods stop on host shutdown, and keep running when only the daemon stops or the cause is unknown', async () => {
