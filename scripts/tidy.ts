@@ -7,6 +7,7 @@ import { linesWithOldKeys } from './old-keys.ts';
 import { perlProblem } from './perl-rule.ts';
 import { destroysData, linesRemovingTrees, removalModule, removalPage } from './removals.ts';
 import { linesParsingMessages, messageParsers } from './sentences.ts';
+import { directFileCalls } from './user-files-rule.ts';
 
 /** What the agent process runs besides pods. Other modules import only their index.ts. */
 const nodeSubsystems = ['network', 'storage', 'images'];
@@ -209,6 +210,8 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
     problems.push(`${file}: use src/lib/http for requests; if they never leave the cluster, list it in scripts/http-rule.ts`);
   for (const use of isAboveHost(file) ? systemUses(file, text, (path) => readFileSync(path, 'utf8')) : [])
     problems.push(`${file}: uses ${use}; take it from the Host, or move the code to a directory named linux`);
+  for (const name of directFileCalls(file, text))
+    problems.push(`${file}: ${name} could hang on a user's file system; use userFiles, or see scripts/user-files-rule.ts`);
   for (const line of linesWithOldKeys(file, text))
     problems.push(
       `${file}:${line}: write node, fix or failure; only a codecs.ts has the released keys machine, cure and trouble`,

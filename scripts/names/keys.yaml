@@ -63,6 +63,7 @@ Annotations that Kontiki sets on nodes:
   served-ports: [Node, the ports on which it serves Ingresses and Gateways]
   taken-ports: [Node, "the ports of host processes, such as `22,53/udp`"]
   token-key: [Node, the key that signed the tokens of all its pods]
+  unresponsive-mounts: [Node, "the mounts that hang, one per line"]
   wireguard-key: [Node, "its public key, with `agent.podRoutes: wireguard`"]
   wireguard-mesh: [Node, its WireGuard public key and port for paths between sites]
 

@@ -10,6 +10,7 @@ import { createExecutor, type ExecutorClient } from '../host/linux/executor/exec
 import { raiseInotifyInstances } from '../host/linux/file-systems/inotify.ts';
 import { succeedAgent, succeedExecutor } from '../host/linux/processes/orphans.ts';
 import { createLogger } from '../lib/logging/logger.ts';
+import { threadPoolAnswers } from '../lib/process/thread-pool.ts';
 import { systemRandom } from '../lib/random.ts';
 import { daemonClock } from '../lib/time/aligned-clock.ts';
 import { delay, systemClock } from '../lib/time/clock.ts';
@@ -73,7 +74,9 @@ async function main(): Promise<void> {
       isSwitchedOff = true;
       return void (started && endPods());
     }
-    sendToDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined });
+    void threadPoolAnswers().then(() =>
+      sendToDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined }),
+    );
   });
   const flushEvents = () => Promise.race([events?.flush(), delay(clock, eventFlushMsMax)]);
   const stopping = new AbortController();

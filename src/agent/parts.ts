@@ -22,6 +22,7 @@ import { type DeviceParts, devicesPart, deviceUsersPart } from './composition/de
 import { fencingPart, leasePart } from './composition/fencing.ts';
 import { kubeletFilesPart } from './composition/kubelet-files.ts';
 import { layoutPart } from './composition/layout.ts';
+import { mountWatchPart } from './composition/mount-watch.ts';
 import { containerCheckPart, exitWatchPart, kernelDefaultsPart, nodePart } from './composition/node.ts';
 import { nodeStatusPart } from './composition/node-status.ts';
 import { cpuManagerPart, evictionPart, type PodParts, podNamespacesPart, podsPart } from './composition/pods.ts';
@@ -63,6 +64,7 @@ export const agentParts = new Role<AgentContext, Later>()
   .add(podsPart)
   .add(podNamespacesPart)
   .add(volumeUsersPart)
+  .add(mountWatchPart)
   // After the pods: a new term would hide that one still has the mount of a dead replication process.
   .add(replicationPart)
   .add(cpuManagerPart)

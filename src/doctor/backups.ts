@@ -1,10 +1,12 @@
 /** Checks that the configured backup target works and that backups are being made. */
 
-import { openTarget, TargetError } from '../backup/targets/index.ts';
+import { isBucket, openTarget, TargetError } from '../backup/targets/index.ts';
 import { isKeyMissing } from '../cluster/backup/plan.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
 import { knownBackup } from '../cluster/settings/backup-target-file.ts';
 import type { NodeConfig } from '../config/config.ts';
+import { isUnresponsive } from '../host/linux/file-systems/file-calls.ts';
+import { userFiles } from '../host/linux/file-systems/user-files.ts';
 import { linuxFiles } from '../host/linux/index.ts';
 import { systemClock } from '../lib/time/clock.ts';
 import type { BackupStatus } from '../rpc/messages/backup.ts';
@@ -19,11 +21,12 @@ export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]
   if (!settings) return [];
   const { to } = settings.place;
   try {
+    if (!isBucket(to)) await userFiles.probe(to);
     const target = await openTarget(settings.place, systemClock);
     await target.checkWritable();
     return [good(about, `backup target ${to} is writable`)];
   } catch (error) {
-    if (!(error instanceof TargetError)) throw error;
+    if (!(error instanceof TargetError || isUnresponsive(error))) throw error;
     const fix = 'fix this, then test it: kontiki backup create';
     // The cluster's backup target need not be available on all nodes.
     return [backup === config.backup ? problem(about, error.message, fix) : warning(about, error.message, fix)];

@@ -1,6 +1,6 @@
 /** Applies a pod's `fsGroup` to the files of a volume. */
-import { stat } from 'node:fs/promises';
 import type { Executor } from '../host/executor.ts';
+import { userFiles } from '../host/linux/file-systems/user-files.ts';
 import { perlProgram } from '../host/linux/perl/programs.ts';
 import { callNumbers } from '../host/linux/perl/system-call-table.ts';
 
@@ -17,7 +17,7 @@ const timeoutMs = 30 * 60_000;
 
 /** Changes only files that need it, and stays within the file system. */
 export async function applyFsGroup(executor: Executor, dir: string, { id, onlyIfRootDiffers }: GroupOptions): Promise<void> {
-  const { gid, mode } = await stat(dir);
+  const { gid, mode } = await userFiles.stat(dir);
   if (onlyIfRootDiffers && gid === id && (mode & dirMode) === dirMode) return;
   await executor.check('perl', [perlProgram('fs-group.pl'), ...callNumbers('fchownat'), dir, String(id)], { timeoutMs });
 }

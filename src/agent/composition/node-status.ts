@@ -1,5 +1,6 @@
 /** Registers the Node, reports its status, and starts the pod network once it has a pod CIDR. */
 
+import { fileCalls } from '../../host/linux/file-systems/user-files.ts';
 import type { NetworkProbe } from '../../network/index.ts';
 import type { KubeletPort } from '../kubelet-port/kubelet-port.ts';
 import type { NodeFacts } from '../node-status/node-status-updater.ts';
@@ -23,6 +24,7 @@ export function nodeStatusPart(context: Needs): void {
     kubeletPort: () => later.kubeletPort?.port ?? 0,
     devices: () => devices.amounts(),
     deviceStates: () => devices.states(),
+    unresponsiveMounts: () => fileCalls.unresponsive(),
     tokenKey: () => (manager.all().every((worker) => worker.hasCurrentTokens()) ? signing.key : undefined),
   };
   onStart(() => statusUpdater.start(facts));

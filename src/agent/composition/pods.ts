@@ -1,5 +1,6 @@
 /** Composes the node's pod management: limits, stats, eviction and termination. */
 
+import { withoutNestedMounts } from '../../host/linux/file-systems/mounts.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import type { ClusterDns, PortOwners, ServiceParts } from '../../network/index.ts';
 import type { CsiParts, LocalVolumeParts } from '../../storage/index.ts';
@@ -59,7 +60,7 @@ export async function podsPart(context: Needs, system = linuxPods) {
     await images.prune({ all: true });
   }
 
-  const diskMeter = new DiskMeter({ executor, logger });
+  const diskMeter = new DiskMeter({ executor, logger, isolate: withoutNestedMounts });
   const meter = new PodMeter({ cgroups, images, disk: diskMeter });
   const pressure = new PressureRelief({
     settings: context.eviction,

@@ -1,6 +1,6 @@
 /** Converts a device plugin's Allocate response to container edits. */
-import { mkdir, stat } from 'node:fs/promises';
 import { AgentError } from '../../host/errors.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
 import type { ContainerEdits } from '../runtime/container-edits.ts';
@@ -18,7 +18,7 @@ export async function allocateResponseEdits(answer: DeviceAnswer, onNode: (path:
       throw new AgentError('Device', `invalid mount from "${hostPath}" to "${containerPath}": both paths must be absolute`);
     const source = onNode(hostPath);
     // A missing source is created as a directory, as container engines do.
-    if (!(await stat(source).catch(ignoring('ENOENT')))) await mkdir(source, { recursive: true });
+    if (!(await userFiles.stat(source).catch(ignoring('ENOENT')))) await userFiles.mkdir(source, 0o755);
     return bindMount(source, containerPath, { readOnly });
   });
   return {

@@ -11,6 +11,8 @@ const countTimeoutMs = 30_000;
 export interface DiskMeterOptions {
   executor: Executor;
   logger: Logger;
+  /** Wraps the scan so that a hung mount in one of the directories cannot block it. */
+  isolate?(dirs: readonly string[], command: string[]): string[];
 }
 
 export class DiskMeter {
@@ -38,9 +40,10 @@ export class DiskMeter {
     if (dirs.length === 0) return new Map<string, number>();
     const unit = what === 'bytes' ? '--block-size=1' : '--inodes';
     try {
-      const args = ['--summarize', unit, '--one-file-system', '--', ...dirs];
+      const scan = ['du', '--summarize', unit, '--one-file-system', '--', ...dirs];
+      const [command, ...args] = this.#options.isolate?.(dirs, scan) ?? scan;
       // Files that disappear during the count change the exit code, but do not matter.
-      const { stdout } = await this.#options.executor.run('du', args, { timeoutMs: countTimeoutMs, signal });
+      const { stdout } = await this.#options.executor.run(command!, args, { timeoutMs: countTimeoutMs, signal });
       return parseCounts(stdout);
     } catch (error) {
       signal.throwIfAborted();

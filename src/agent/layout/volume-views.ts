@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { bindDescriptor } from '../../host/linux/executor/system-calls.ts';
 import { linkAt } from '../../host/linux/file-systems/links.ts';
-import { mountsBelow, removeMountPoint, unmountBelow } from '../../host/linux/file-systems/mounts.ts';
+import { hasEntry, mountsBelow, removeMountPoint, unmountBelow } from '../../host/linux/file-systems/mounts.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -150,7 +150,7 @@ export class VolumeViews {
     if (mounted.includes(target)) return true;
 
     const isOnDisk = volume.configMap || (volume.emptyDir && !volume.emptyDir.medium);
-    const isSetUp = isOnDisk ? existsSync(source) : mounted.includes(source) || (await linkAt(source)) !== undefined;
+    const isSetUp = isOnDisk ? hasEntry(source) : mounted.includes(source) || (await linkAt(source)) !== undefined;
     if (!isSetUp) return false;
 
     const isDevice = isWithin(devicesDir, path);

@@ -25,6 +25,7 @@ import { nodes } from '../../machinery/resources.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import { unless } from '../../machinery/status.ts';
 import type { Node } from '../../machinery/types.ts';
+import { unresponsiveMountsAnnotation } from '../../machinery/volumes/unresponsive-mounts.ts';
 import type { PodNetwork, ProbeState } from '../../network/index.ts';
 import { peersOf, rangesOf } from '../../network/index.ts';
 import { type AgentOptions, nodeIpsOf } from '../agent-options.ts';
@@ -75,6 +76,8 @@ export interface NodeFacts {
   deviceStates: () => readonly DeviceState[];
   /** The ID of the key that signed the service account tokens of all pods; undefined while several are in use. */
   tokenKey: () => string | undefined;
+  /** The names of the mounts that hang. */
+  unresponsiveMounts: () => readonly string[];
 }
 
 /** How often images are checked. Nothing is written if nothing changed. */
@@ -252,6 +255,7 @@ export class NodeStatusUpdater {
       [tokenKeyAnnotation]: facts.tokenKey() ?? node.metadata.annotations?.[tokenKeyAnnotation],
       [policiesAnnotation]: leavesPolicies ? byPlugins : undefined,
       [probeAnnotation]: report && JSON.stringify(report),
+      [unresponsiveMountsAnnotation]: facts.unresponsiveMounts().join('\n') || undefined,
       // Known once the pod network has started.
       ...(this.#networkUp
         ? { [wireguardKeyAnnotation]: this.#options.network.publicKey, ...this.#options.network.annotations }

@@ -3,7 +3,7 @@
  * sets nothing, and programs that need a home directory, such as MinIO, then exit.
  */
 import { basename, dirname } from 'node:path';
-import { readInRoot } from './root-path.ts';
+import { readInVolumeRoot } from './root-path.ts';
 import type { OciMount } from './spec.ts';
 
 const usersFile = '/etc/passwd';
@@ -18,6 +18,6 @@ export function withHome(env: ReadonlyMap<string, string>, uid: number, passwd: 
 export async function usersSeen(ofImage: string, mounts: readonly OciMount[]): Promise<string> {
   const cover = mounts.findLast(({ destination }) => destination === usersFile || destination === dirname(usersFile));
   if (!cover) return ofImage;
-  if (cover.destination !== usersFile) return readInRoot(cover.source, basename(usersFile));
-  return readInRoot(dirname(cover.source), basename(cover.source));
+  if (cover.destination !== usersFile) return readInVolumeRoot(cover.source, basename(usersFile));
+  return readInVolumeRoot(dirname(cover.source), basename(cover.source));
 }

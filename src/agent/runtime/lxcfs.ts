@@ -2,9 +2,9 @@
  * Mounts lxcfs files over /proc, which show a container its own cgroup limits instead of the host's. Programs that size
  * themselves by /proc/meminfo or /proc/cpuinfo then get it right.
  */
-import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../host/errors.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { bindMount, type OciMount } from './spec.ts';
 
@@ -32,5 +32,5 @@ export async function lxcfsMounts({ path, required }: LxcfsSettings, taken: Read
 
 async function isThere(file: string): Promise<boolean> {
   // The last two: the process behind the mount is gone.
-  return (await stat(file).catch(ignoring('ENOENT', 'ENOTDIR', 'ENOTCONN', 'ECONNABORTED'))) !== undefined;
+  return (await userFiles.stat(file).catch(ignoring('ENOENT', 'ENOTDIR', 'ENOTCONN', 'ECONNABORTED'))) !== undefined;
 }

@@ -2,8 +2,10 @@
 import { join, relative, resolve } from 'node:path';
 import { readOptional } from '../../host/linux/durable-file.ts';
 import { readRegular } from '../../host/linux/file-systems/guest-files.ts';
+import { hasEntry } from '../../host/linux/file-systems/mounts.ts';
 import type { Image, ImageStore } from '../../images/index.ts';
 import { ignoring } from '../../lib/errors.ts';
+import { mountsAt } from '../../lib/files/mount-table.ts';
 import type { Evidence, EvidenceRequest } from '../../machinery/pods/evidence.ts';
 import { badRequest } from '../../machinery/status.ts';
 import type { Container } from '../../machinery/types.ts';
@@ -124,6 +126,8 @@ async function sourceOf(worker: PodWorker, { name, subPath = '', subPathExpr }: 
   if (!isOwn || subPathExpr || worker.record.ended) return undefined;
 
   const root = await worker.volumeFiles(name);
+  // A sidecar may have mounted one there.
+  if (hasEntry(root) && mountsAt(root).some(({ type }) => type !== 'tmpfs')) return undefined;
   return { root, path: relative(root, await resolveInRoot(root, subPath)) };
 }
 

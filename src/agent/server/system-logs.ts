@@ -1,9 +1,10 @@
 /** `GET /system-logs/PATH`: the node's log files, as a kubelet serves them at `/logs/`. A directory returns a page of links. */
-import { readdir, realpath } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { openFile, openInside, pathOf } from '../../host/linux/file-systems/guest-files.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { failure } from '../../machinery/status.ts';
 import { logDirNames, logRootOf } from '../layout/names.ts';
@@ -23,10 +24,12 @@ export async function serveSystemLogs(
 ): Promise<void> {
   const path = names.filter((name) => name !== '').join('/');
   const missing = () => failure(404, 'NotFound', `file ${JSON.stringify(path)} not found in ${dir}`);
-  const [root, file] = await Promise.all([realpath(dir), realpath(join(dir, path))]).catch((error: unknown) => {
-    if (['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ERR_INVALID_ARG_VALUE'].includes(errorCode(error) ?? '')) throw missing();
-    throw error;
-  });
+  const [root, file] = await Promise.all([userFiles.realpath(dir), userFiles.realpath(join(dir, path))]).catch(
+    (error: unknown) => {
+      if (['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'EINVAL'].includes(errorCode(error) ?? '')) throw missing();
+      throw error;
+    },
+  );
   if (file !== root && !file.startsWith(`${root}/`)) throw missing();
   // Pods that write logs there could swap the file meanwhile.
   await using pathHandle = await openInside(root, relative(root, file));

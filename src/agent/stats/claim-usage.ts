@@ -1,15 +1,16 @@
 /** Usage of PVC volumes. Linux reports it at once, whatever they contain. */
 
 import { readFileSync } from 'node:fs';
-import { stat, statfs } from 'node:fs/promises';
 import { linkAt } from '../../host/linux/file-systems/links.ts';
 import { networkMounts } from '../../host/linux/file-systems/mounts.ts';
 import type { ClaimFsStats } from '../../host/linux/file-systems/usage-types.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { kubeletMetrics, type Metric } from '../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../machinery/metrics/text.ts';
 import { claimNameOf } from '../../machinery/volumes/pod-claims.ts';
 import { type StatsPod, volumeDir } from './sample.ts';
+import { unlessHung } from './unless-hung.ts';
 
 export interface ClaimUsage {
   namespace: string;
@@ -52,7 +53,7 @@ export async function claimUsages(
   const near = found.filter(({ dir }) => !far.has(dir));
   const measure = async (dir: string) => {
     const target = await linkAt(dir);
-    return target !== undefined && drivers.owns(target) ? drivers.usageAt(target) : usageOf(dir, held);
+    return target !== undefined && drivers.owns(target) ? drivers.usageAt(target) : unlessHung(usageOf(dir, held));
   };
   const usages = await Promise.all(near.map(async (each) => ({ ...each, fs: await measure(each.dir) })));
   return usages.filter((usage): usage is ClaimUsage => usage.fs !== undefined);
@@ -63,8 +64,8 @@ export async function usageOf(
   dir: string,
   heldBack: Awaited<ReturnType<WithheldSpace['heldBack']>> = new Map(),
 ): Promise<ClaimFsStats | undefined> {
-  const found = await stat(dir).catch(ignoring('ENOENT'));
-  const withheld = found?.isDirectory() ? await statfs(dir).catch(ignoring('ENOENT')) : undefined;
+  const found = await userFiles.stat(dir).catch(ignoring('ENOENT'));
+  const withheld = found?.isDirectory() ? await userFiles.statfs(dir).catch(ignoring('ENOENT')) : undefined;
   if (!found || !withheld) return undefined;
   const { held, more } = heldBack.get(found.dev) ?? { held: 0, more: 0 };
   const { bavail, bfree, blocks, bsize, ffree, files } = withheld;

@@ -1,5 +1,6 @@
 /** Formats the pod metrics of `/metrics`, other than volume and agent metrics. */
-import { existsSync } from 'node:fs';
+
+import { hasEntry } from '../../host/linux/file-systems/mounts.ts';
 import { kubeletMetrics as metrics } from '../../machinery/metrics/declarations.ts';
 import { family, labelsText } from '../../machinery/metrics/text.ts';
 import { pluginOf } from '../pod-facts/plugin-name.ts';
@@ -25,7 +26,7 @@ export function kubeletMetrics({ nodeName, version, pods }: KubeletFacts): strin
     for (const volume of statsPod.pod().spec?.volumes ?? []) {
       const plugin_name = pluginOf(volume);
       add(volumes, labelsText({ plugin_name, state: 'desired_state_of_world' }));
-      if (existsSync(volumeDir(statsPod, volume.name))) add(volumes, labelsText({ plugin_name, state: 'actual_state_of_world' }));
+      if (hasEntry(volumeDir(statsPod, volume.name))) add(volumes, labelsText({ plugin_name, state: 'actual_state_of_world' }));
     }
   }
   const containers = [...states].map(([container_state, count]) => [labelsText({ container_state }), count] as const);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Summary } from '../../host/linux/file-systems/usage-types.ts';
 import type { ImageStore } from '../../images/index.ts';
 import { TimeSlicer } from '../../lib/async/time-slicer.ts';
+import { mountEntries } from '../../lib/files/mount-table.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import { agentMetrics } from '../../machinery/metrics/agent-metrics.ts';
@@ -204,8 +205,10 @@ export class UsageStats {
     const pods = sample.pods.map(({ statsPod }) => statsPod);
     const { all, inMemory } = this.#dirs(sample);
     const volumes = new Map<string, FileSystem>();
+    // A sidecar may have covered a volume with a file system that hangs.
+    const covered = new Set(mountEntries().flatMap(({ type, point }) => (type === 'tmpfs' ? [] : point)));
     const measure = async (dir: string) => {
-      const fs = await fileSystemOf(dir);
+      const fs = covered.has(dir) ? undefined : await fileSystemOf(dir);
       if (fs) volumes.set(dir, fs);
     };
     const [nodeFs, imageFs, counts, claims] = await Promise.all([

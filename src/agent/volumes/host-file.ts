@@ -4,10 +4,9 @@
  */
 
 import { createHash } from 'node:crypto';
-import { lstat, mkdir, open, readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../lib/errors.ts';
-import { replaceAtomically } from '../../lib/files/sync.ts';
 import { composeOptionsOf, contentKey, type HostFile } from '../../machinery/pods/compose-options.ts';
 import type { VolumeContext } from './volume-type.ts';
 
@@ -23,36 +22,25 @@ export async function provideHostFile({ pod, volume, dir }: Omit<VolumeContext, 
     const isWritable = volumeMounts.some((mount) => mount.name === volume.name && !mount.readOnly && !mount.subPath);
     const source = pod.spec?.volumes?.find((one) => one.name === wanted?.from);
     if (wanted && isWritable && source?.secret)
-      return provide(path, await readFile(join(dirname(dir), source.name, contentKey)), wanted);
+      return provide(path, await userFiles.readFile(join(dirname(dir), source.name, contentKey), bytesMax), wanted);
   }
 }
 
 async function provide(path: string, content: Buffer, { uid, gid, mode }: HostFile): Promise<void> {
   // Lists the hashes of the contents that the node itself has written there.
   const record = join(dirname(path), `.${basename(path)}.kontiki`);
-  const found = await lstat(path).catch(ignoring('ENOENT'));
+  const found = await userFiles.lstat(path).catch(ignoring('ENOENT'));
   const hashes = [hashOf(content)];
   if (found) {
-    const written = await readFile(record, 'utf8').catch(ignoring('ENOENT'));
+    const written = await userFiles.readFile(record, bytesMax).catch(ignoring('ENOENT'));
     if (written === undefined || !found.isFile() || found.size > bytesMax) return;
-    const present = hashOf(await readFile(path));
-    if (present === hashes[0] || !written.split('\n').includes(present)) return;
+    const present = hashOf(await userFiles.readFile(path, bytesMax));
+    if (present === hashes[0] || !String(written).split('\n').includes(present)) return;
     // After a crash, either content may be there.
     hashes.push(present);
   }
-  await mkdir(dirname(path), { recursive: true, mode: 0o755 });
-  await replace(record, hashes.join('\n'), { uid, gid, mode: 0o600 });
-  await replace(path, content, { uid, gid, mode: mode & 0o777 });
-  if (found) await replace(record, hashes[0]!, { uid, gid, mode: 0o600 });
-}
-
-function replace(path: string, content: Buffer | string, { uid, gid, mode }: Omit<HostFile, 'volume' | 'from'>) {
-  const create = async (unfinished: string) => {
-    await using file = await open(unfinished, 'wx', 0o600);
-    await file.writeFile(content);
-    await file.chown(uid, gid);
-    await file.chmod(mode);
-    await file.sync();
-  };
-  return replaceAtomically(path, create, `${path}.${crypto.randomUUID()}`);
+  await userFiles.mkdir(dirname(path), 0o755);
+  await userFiles.replaceFile(record, hashes.join('\n'), { uid, gid, mode: 0o600 });
+  await userFiles.replaceFile(path, content, { uid, gid, mode: mode & 0o777 });
+  if (found) await userFiles.replaceFile(record, hashes[0]!, { uid, gid, mode: 0o600 });
 }

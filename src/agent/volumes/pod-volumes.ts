@@ -3,10 +3,12 @@
  * the pod's directory and is removed through mounts.ts.
  */
 
-import { mkdir, stat, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, isExecutorUnavailable } from '../../host/errors.ts';
+import { isUnresponsive } from '../../host/linux/file-systems/file-calls.ts';
 import { mountsBelow, unmountBelow } from '../../host/linux/file-systems/mounts.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { type IdMapping, mountMapped } from '../../host/linux/file-systems/user-namespaces.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { observeDuration } from '../../machinery/metrics/agent-metrics.ts';
@@ -23,6 +25,7 @@ import { bindSubPath, checkSubPath, readInVolume } from './sub-path.ts';
 import { type VolumeTypesOptions, volumeTypes } from './types/index.ts';
 import { unavailableVolumes } from './unavailable-volumes.ts';
 import type { VolumeContext, VolumeType } from './volume-type.ts';
+import { mayHang } from './volume-type.ts';
 
 export interface PodVolumesOptions extends VolumeTypesOptions {
   paths: PodPaths;
@@ -92,14 +95,16 @@ export class PodVolumes {
       if (!type) throw new AgentError('ContainerConfig', `volume "${mount.name}" of container "${container.name}" not found`);
       const volumeContext = this.#contextOf(volume, pod);
       const files = await this.#files(volumeContext);
+      // The runtime would block on it, and then fail without naming it.
+      if (mayHang(volume)) await userFiles.probe(files);
       let source = this.#options.mapping() && !type.isImage ? this.#mapped(volume) : files;
       const subPath = mount.subPathExpr ? expandKnownVariables(mount.subPathExpr, env) : mount.subPath;
       if (subPath) {
         checkSubPath(subPath);
         const target = join(subPaths, String(index));
         const origin = type.isImage ? undefined : files;
-        await bindSubPath({ volume: source, subPath, target, executor: this.#options.executor, origin }).catch((error) => {
-          if (isExecutorUnavailable(error)) throw error;
+        await bindSubPath({ volume: source, subPath, target, origin }).catch((error) => {
+          if (isUnresponsive(error)) throw error;
           const message = `failed to prepare subPath for volumeMount "${mount.name}" of container "${container.name}"`;
           throw new AgentError('ContainerConfig', message, {}, error);
         });
@@ -143,7 +148,7 @@ export class PodVolumes {
         const volume = pod.spec?.volumes?.find((each) => each.name === name);
         const type = volume && this.#typeOf(volume);
         const node = volume && (await type?.device?.(this.#contextOf(volume, pod)));
-        const found = node ? await stat(node) : undefined;
+        const found = node ? await userFiles.stat(node) : undefined;
         if (!volume || !found?.isBlockDevice()) throw new AgentError('ContainerConfig', `volume "${name}" is not a block device`);
         return { path: devicePath, ...deviceNumbers(found.rdev), readOnly: type?.isReadOnly?.(volume) ?? false };
       }),
@@ -183,7 +188,7 @@ export class PodVolumes {
       throw new AgentError('Volume', 'a pod in a user namespace (hostUsers: false) cannot use raw block volumes');
     const source = await this.#files(volumeContext);
     await mkdir(dirname(target), { recursive: true, mode: 0o700 });
-    if ((await stat(source)).isDirectory()) await mkdir(target, { recursive: true });
+    if ((await userFiles.stat(source)).isDirectory()) await mkdir(target, { recursive: true });
     else await writeFile(target, '');
     await mountMapped(this.#options.executor, mapping, [{ source, target }], { recursive: type?.hasMounts === true });
   }

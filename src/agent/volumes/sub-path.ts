@@ -4,13 +4,11 @@
  * inserted in between causes an error, and a later one has no effect. Missing directories are created relative to an opened one
  * too.
  */
-import { constants } from 'node:fs';
-import { mkdir, open, realpath, stat, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join, normalize, relative } from 'node:path';
 import { AgentError } from '../../host/errors.ts';
-import type { Executor } from '../../host/executor.ts';
-import { bindDescriptor } from '../../host/linux/executor/system-calls.ts';
-import { openInside, pathOf, readInside } from '../../host/linux/file-systems/guest-files.ts';
+import { readInUserDir } from '../../host/linux/file-systems/guest-files.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { errorCode, ignoring } from '../../lib/errors.ts';
 import { rawText } from '../runtime/raw-text.ts';
 
@@ -23,7 +21,6 @@ export interface SubPathBind {
   subPath: string;
   /** Created here. */
   target: string;
-  executor: Executor;
   /** The path of the same directory through which missing directories are created. If unset, none are. */
   origin: string | undefined;
 }
@@ -39,20 +36,19 @@ export function checkSubPath(subPath: string): void {
 }
 
 /**
- * Mounts part of a volume. Missing directories get the volume's owner and mode. AgentError 'ContainerConfig', 'CommandFailed', or
+ * Mounts part of a volume. Missing directories get the volume's owner and mode. AgentError 'ContainerConfig', 'MountUnresponsive', or
  * a file system error; these may reveal more about the host's files than the pod's users may know.
  */
-export async function bindSubPath({ volume, subPath, target, executor, origin }: SubPathBind): Promise<void> {
+export async function bindSubPath({ volume, subPath, target, origin }: SubPathBind): Promise<void> {
   const clean = normalize(`/${subPath}`).slice(1);
-  const root = await realpath(volume);
+  const root = await userFiles.realpath(volume);
   const inside = await resolved(root, clean, origin);
-  await using opened = await openInside(root, inside);
-  if ((await opened.stat()).isDirectory()) await mkdir(target, { recursive: true });
+  if ((await userFiles.lstat(join(root, inside))).isDirectory()) await mkdir(target, { recursive: true });
   else {
     await mkdir(dirname(target), { recursive: true });
     await writeFile(target, '', { flag: 'a' });
   }
-  await bindDescriptor(executor, pathOf(opened), target);
+  await userFiles.bindInside(root, inside, target).catch(refuseLink(inside));
 }
 
 /**
@@ -61,12 +57,16 @@ export async function bindSubPath({ volume, subPath, target, executor, origin }:
  */
 export async function readInVolume(volume: string, path: string): Promise<string | undefined> {
   checkSubPath(path);
-  const root = await realpath(volume);
-  const found = await realpath(join(root, path)).catch(ignoring('ENOENT', 'ENOTDIR'));
+  const root = await userFiles.realpath(volume);
+  const found = await userFiles.realpath(join(root, path)).catch(ignoring('ENOENT', 'ENOTDIR'));
   if (!found?.startsWith(`${root}/`)) return undefined;
-  const bytes = await readInside(root, relative(root, found), { name: path, bytesMax: readMax });
+  const bytes = await readInUserDir(root, relative(root, found), { name: path, bytesMax: readMax }).catch(refuseLink(path));
   return bytes && rawText(bytes);
 }
+
+const refuseLink = (path: string) => (error: unknown) => {
+  throw errorCode(error) === 'ELOOP' ? new AgentError('ContainerConfig', `"${path}" changed into a symbolic link`) : error;
+};
 
 /** The resolved path relative to `root`. Creates missing directories in `origin`. */
 async function resolved(root: string, path: string, origin: string | undefined): Promise<string> {
@@ -74,7 +74,7 @@ async function resolved(root: string, path: string, origin: string | undefined):
   for (const part of path.split('/').filter(Boolean)) {
     const next = join(real, part);
     try {
-      real = await realpath(next);
+      real = await userFiles.realpath(next);
     } catch (error) {
       if (errorCode(error) !== 'ENOENT') throw error;
       if (origin === undefined) throw new AgentError('ContainerConfig', `failed to find subPath "${path}" in its volume`);
@@ -90,10 +90,6 @@ async function resolved(root: string, path: string, origin: string | undefined):
 
 /** Creates a subdirectory that is writable by the same users as the volume. */
 async function makeLike(root: string, parent: string, name: string): Promise<void> {
-  const { mode } = await stat(root);
-  await using opened = await openInside(root, parent);
-  const dir = `${pathOf(opened)}/${name}`;
-  await mkdir(dir, { mode: 0o700 });
-  const handle = await open(dir, constants.O_DIRECTORY | constants.O_NOFOLLOW);
-  await handle.chmod(mode & 0o7777).finally(() => handle.close());
+  const { mode } = await userFiles.stat(root);
+  await userFiles.mkdirInside(root, parent, name, mode & 0o7777).catch(refuseLink(parent));
 }

@@ -31,3 +31,7 @@ export interface VolumeType {
   /** Nested mounts are part of the volume. */
   hasMounts?: true;
 }
+
+/** Whether the volume may be on another file system than the node's own. */
+export const mayHang = ({ hostPath, nfs, csi, persistentVolumeClaim, ephemeral }: Volume): boolean =>
+  Boolean(hostPath ?? nfs ?? csi ?? persistentVolumeClaim ?? ephemeral);

@@ -14,6 +14,7 @@ import type { NodeHealth } from '../../machinery/node-health.ts';
 import { daemonSets, deployments, ingresses, persistentVolumes, secrets, statefulSets } from '../../machinery/resources.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { unresponsiveMountsAnnotation } from '../../machinery/volumes/unresponsive-mounts.ts';
 import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -21,7 +22,7 @@ import { backupReport } from '../backup/index.ts';
 import { failedHelmCharts } from '../gitops/index.ts';
 import { clonedNodes } from './clone-rules.ts';
 import { fillingUp } from './filling-up.ts';
-import { ioFaults } from './io-fault-rules.ts';
+import { ioFaults, unresponsiveMounts } from './io-fault-rules.ts';
 import { failingHelmCharts, failingManifests } from './manifest-rules.ts';
 import type { Findings } from './plan.ts';
 import { brokenPodNetworks, mayBeUnencrypted, nodePrefix, unencryptedPodTraffic } from './pod-network-rules.ts';
@@ -117,6 +118,7 @@ export class Facts {
         ...overwrittenDifferences(mirrored),
       ],
       'volume-io': ioFaults(volumes),
+      mounts: unresponsiveMounts(this.#nodesWithHungMounts()),
       workloads: failingWorkloads(await this.#workloads(), await this.#crashing()),
       ...failingManifests(manifests()),
       'helm-charts': failingHelmCharts(failedHelmCharts(store)),
@@ -130,6 +132,12 @@ export class Facts {
       const bytes = asBuffer(record.value);
       return bytes.includes('"NetworkUnavailable"') && !bytes.includes('"PodNetworkReady"') ? (objectOf(record) as Node) : [];
     });
+  }
+
+  #nodesWithHungMounts(): Node[] {
+    const { records } = this.#options.store.list(nodePrefix);
+    const annotated = records.filter(({ value }) => asBuffer(value).includes(unresponsiveMountsAnnotation));
+    return annotated.map((record) => objectOf(record) as Node);
   }
 
   #unencryptedNodes(): Node[] {

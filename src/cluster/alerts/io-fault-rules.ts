@@ -1,6 +1,8 @@
-/** Alerts about volumes that are read-only or stalled under running pods. Pure. */
+/** Alerts about volumes that are read-only or stalled under running pods, and about mounts that hang. Pure. */
 import type { PersistentVolume } from '../../machinery/kind-types.ts';
+import type { Node } from '../../machinery/types.ts';
 import { ioFaultFix, ioFaultOf, ioFaultReason, ioFaultText } from '../../machinery/volumes/io-fault.ts';
+import { unresponsiveMountsAnnotation } from '../../machinery/volumes/unresponsive-mounts.ts';
 import type { Problem } from '../../rpc/messages/alerts.ts';
 
 export function ioFaults(volumes: readonly PersistentVolume[]): Problem[] {
@@ -16,6 +18,22 @@ export function ioFaults(volumes: readonly PersistentVolume[]): Problem[] {
       cause: `the volume ${claim} ${ioFaultText(fault)}`,
       fix: ioFaultFix(fault),
       // The agent has already waited before it reports a stall.
+      afterMs: 0,
+    };
+  });
+}
+
+export function unresponsiveMounts(nodes: readonly Node[]): Problem[] {
+  return nodes.flatMap(({ metadata: { name, annotations } }) => {
+    const mounts = annotations?.[unresponsiveMountsAnnotation]?.split('\n').join(', ');
+    if (!mounts) return [];
+    return {
+      id: `mounts/${name}`,
+      name: 'MountUnresponsive',
+      about: `mounts of ${name}`,
+      cause: `on node ${name}, pods wait for a file system that is not responding: ${mounts}`,
+      fix: 'bring its server or disk back; the pods then continue',
+      // The agent has already waited.
       afterMs: 0,
     };
   });

@@ -14,8 +14,8 @@ const depthMax = 5;
 export interface DirectoryFs {
   stat(path: string): Promise<Pick<Stats, 'ino' | 'mode' | 'size' | 'mtimeMs' | 'birthtimeMs' | 'isFile' | 'isDirectory'>>;
   readdir(path: string): Promise<string[]>;
-  readFile(path: string): Promise<Buffer>;
-  readFileSync(path: string): Buffer;
+  /** EFBIG for a larger file. */
+  readFile(path: string, bytesMax: number): Promise<Buffer>;
 }
 
 export interface FoundFile {

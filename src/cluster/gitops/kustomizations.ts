@@ -1,9 +1,13 @@
 /** Makes each kustomization in a node's manifests directory one source, together with the files that it uses. */
 import { basename, join } from 'node:path';
 import { tryParse } from '../../lib/collections/json.ts';
+import { KontikiError } from '../../lib/errors.ts';
 import type { DirectoryFs, DirectoryScan, FoundFile } from './directory.ts';
 import type { Files } from './manifests/files.ts';
 import { inputsOf, kustomizationNames } from './manifests/kustomization.ts';
+
+/** Of the files of all kustomizations together. With more, the directory counts as unreadable. */
+const inputBytesMax = 256 << 20;
 
 export const isKustomization = (name: string): boolean => kustomizationNames.includes(basename(name));
 export const directoryOf = (name: string): string => name.slice(0, Math.max(0, name.lastIndexOf('/')));
@@ -14,16 +18,33 @@ export const hasLeftFiles = (name: string, { files }: DirectoryScan): boolean =>
   isKustomization(name) && files.keys().some((other) => isIn(other, name));
 
 /** Returns the inputs of each kustomization that is built by itself: it is neither below another one nor the base of one. */
-export function findKustomizations(fs: DirectoryFs, root: string, dirScan: DirectoryScan, bytesMax: number) {
+export async function findKustomizations(fs: DirectoryFs, root: string, dirScan: DirectoryScan, bytesMax: number) {
   const foundAt = (path: string) => dirScan.files.get(path) ?? dirScan.ignored.get(path);
+  const contents = new Map<string, Buffer>();
+  const unread = new Set<string>();
   const files: Files = {
     list: (path) => dirScan.dirs.get(path)?.entries.values().toArray(),
     read(path) {
       const found = foundAt(path);
-      return found?.stamp && found.bytes <= bytesMax ? fs.readFileSync(join(root, path)) : undefined;
+      if (found?.stamp && found.bytes <= bytesMax && !contents.has(path)) unread.add(path);
+      return contents.get(path);
     },
     gap: (path) => foundAt(path) && { why: 'is not read', mayBeDirectory: false },
   };
+
+  // The search is synchronous, so it is repeated until it has had all the files that it asks for.
+  for (;;) {
+    const inputs = inputsByKustomization(files, dirScan);
+    if (unread.size === 0) return inputs;
+
+    const bytes = [...contents.keys(), ...unread].reduce((sum, path) => sum + foundAt(path)!.bytes, 0);
+    if (bytes > inputBytesMax) throw new KontikiError('EFBIG', `its kustomizations use more than ${inputBytesMax >> 20} MiB`);
+    for (const path of unread) contents.set(path, await fs.readFile(join(root, path), bytesMax));
+    unread.clear();
+  }
+}
+
+function inputsByKustomization(files: Files, dirScan: DirectoryScan): Map<string, string[]> {
   const all = [...dirScan.files.keys()].filter(isKustomization);
   const outer = all.filter((name) => !all.some((other) => isIn(name, other) && (!isIn(other, name) || other < name)));
   const inputs = new Map(outer.map((name) => [name, [...inputsOf(files, directoryOf(name)).files.keys()]]));

@@ -1,6 +1,7 @@
 /** Copies this node's manifests directory into the store, once each change has settled. */
 
 import { join } from 'node:path';
+import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -94,7 +95,9 @@ export class DirectorySync {
       if (batches.length > 1) batches.unshift([savingDirectory({ ...before, isChanging: true })]);
       for (const batch of batches) await store.write({ conditions: [], operations: batch }, signal);
     };
-    const { operations, published, ...state } = await this.#changes(before.renamed).catch(async (error: unknown) => {
+    const changes = abortable(this.#changes(before.renamed), signal);
+    const { operations, published, ...state } = await changes.catch(async (error: unknown) => {
+      signal.throwIfAborted();
       await save([], { ...before, problems: [`cannot read the directory: ${errorMessage(error)}`] });
       throw error;
     });
@@ -106,7 +109,7 @@ export class DirectorySync {
   async #changes(renamedBefore: readonly string[]) {
     const { dir, store, nodeName, logger } = this.#options;
     const dirScan = await scanDirectory(this.#options.fs, dir);
-    if (dirScan?.files.keys().some(isKustomization)) this.#join(dirScan);
+    if (dirScan?.files.keys().some(isKustomization)) await this.#join(dirScan);
     const known = new Map(savedFiles(store.local, nodeName).map((file) => [file.name, file]));
     const before = this.#before;
     this.#before = new Map();
@@ -157,10 +160,13 @@ export class DirectorySync {
     return { operations, published, isChanging, problems: [...(dirScan?.problems ?? [])].slice(0, problemsMax), renamed };
   }
 
-  #join(dirScan: DirectoryScan): void {
+  async #join(dirScan: DirectoryScan): Promise<void> {
     const stamps = JSON.stringify([...dirScan.files, ...dirScan.ignored]);
     if (stamps !== this.#kustomizations.stamps)
-      this.#kustomizations = { stamps, inputs: findKustomizations(this.#options.fs, this.#options.dir, dirScan, fileBytesMax) };
+      this.#kustomizations = {
+        stamps,
+        inputs: await findKustomizations(this.#options.fs, this.#options.dir, dirScan, fileBytesMax),
+      };
     joinKustomizations(dirScan, this.#kustomizations.inputs);
   }
 
@@ -196,10 +202,10 @@ export class DirectorySync {
     }
     const path = join(this.#options.dir, name);
     try {
-      const source = await this.#options.fs.readFile(path);
+      const source = await this.#options.fs.readFile(path, fileBytesMax);
       return stampOf(await this.#options.fs.stat(path)) === stamp ? source : 'changed';
     } catch (error) {
-      if (errorCode(error) === 'ENOENT') return 'changed';
+      if (errorCode(error) === 'ENOENT' || errorCode(error) === 'EFBIG') return 'changed';
       if (errorCode(error) === 'EACCES' || errorCode(error) === 'EIO') return undefined;
       throw error;
     }

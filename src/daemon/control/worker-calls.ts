@@ -8,6 +8,8 @@ import type { QuorumMonitor } from '../../cluster/quorum/node.ts';
 import { workerReport } from '../../cluster/settings/index.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { Host } from '../../host/host.ts';
+import { waitAtMost } from '../../lib/async/promises.ts';
+import { ignoring } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { WatchedPart } from '../../lib/process/watchdog.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
@@ -80,7 +82,12 @@ export function workerRoutes({
         relayedReport('GET /cluster/backups'),
         relayedReport('GET /alerts'),
         relayedReport('GET /upgrade'),
-        scanDirectory(gitops.fs, config.manifestsPath),
+        // Only for a hint, which a hung directory must not turn into a failure.
+        waitAtMost(
+          host.clock,
+          relayTimeoutMs,
+          scanDirectory(gitops.fs, config.manifestsPath).catch(ignoring('MountUnresponsive')),
+        ),
       ]);
       const upgrade = ordered?.upgrade;
       const idleManifests = manifests?.files.size ?? 0;

@@ -21,6 +21,29 @@ export function mountsAt(...paths: string[]): Mount[] {
   });
 }
 
+export interface MountEntry extends Mount {
+  /** MAJOR:MINOR, the same for all mounts of one file system. */
+  device: string;
+  source: string;
+}
+
+/** All mounts, oldest first. */
+export function mountEntries(): MountEntry[] {
+  const lines = readTable().split('\n').filter(Boolean);
+  return lines.map((line) => {
+    const [front = '', back = ''] = line.split(' - ');
+    const [, , device = '', , point = ''] = front.split(' ');
+    const [type = '', source = ''] = back.split(' ');
+    return { device, type, point: unescaped(point), source: unescaped(source) };
+  });
+}
+
+/** The mount that a real path is on. Pure. */
+export function mountContaining(mounts: readonly MountEntry[], path: string): MountEntry | undefined {
+  const above = mounts.filter(({ point }) => point === '/' || `${path}/`.startsWith(`${point}/`));
+  return above.sort((a, b) => a.point.length - b.point.length).at(-1);
+}
+
 /** Synchronous, since procfs is in memory and a thread hop would take longer. The CLI also runs where there is no /proc. */
 function readTable(): string {
   try {

@@ -13,6 +13,7 @@ import { createLogger } from '../../lib/logging/logger.ts';
 import { peerAddress } from '../../lib/net/addresses.ts';
 import { activityOf, describeProcess } from '../../lib/process/process-state.ts';
 import { keepThreadRealTime } from '../../lib/process/real-time.ts';
+import { threadPoolAnswers } from '../../lib/process/thread-pool.ts';
 import { ThreadRpc } from '../../lib/process/thread-rpc.ts';
 import { mainThreadStack } from '../../lib/process/thread-stack.ts';
 import { createTransport } from '../../transport/index.ts';
@@ -63,7 +64,7 @@ const { peer, port } = await runNodePeer(host, options, {
 void cloned.promise.then(({ message, code }) => port.notify('fatal', { message, code }));
 
 const mainWatch = watchMainThread({
-  ask: () => port.call('alive', null),
+  ask: () => Promise.all([port.call('alive', null), threadPoolAnswers()]),
   activity: () => activityOf(process.pid),
   readStack: () => mainThreadStack(host.clock),
   state: () => describeProcess(process.pid),

@@ -4,12 +4,12 @@
  */
 
 import { existsSync } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, isAgentError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
 import { mountsBelow, removeTree } from '../../host/linux/file-systems/mounts.ts';
 import type { ClaimFsStats } from '../../host/linux/file-systems/usage-types.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { type Clock, wallTimeOf } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -182,7 +182,7 @@ export class DriverVolumes {
     let stagingTargetPath = '';
     if (mode === 'Persistent' && driver.abilities.has(nodeCapabilities.stage)) {
       const staging = join(dir.stagingOf(driver.name, handle), 'globalmount');
-      await mkdir(staging, { recursive: true, mode: 0o750 });
+      await userFiles.mkdir(staging, 0o750);
       stagingTargetPath = dir.inDriver(staging);
       const staged = {
         ...common,

@@ -1,8 +1,12 @@
 /** Volumes on a real NFS server, which runs beside the pods. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
+import { podPaths } from '../../../src/agent/pod-facts/record.ts';
+import { unresponsiveMounts } from '../../../src/cluster/alerts/io-fault-rules.ts';
+import { nodes } from '../../../src/machinery/resources.ts';
 import { suite } from '../../support/uvu.ts';
+import { getText } from '../../system/agent/support/agent-client.ts';
 import { AgentLab, image, until } from '../../system/agent/support/agent-lab.ts';
 
 const test = suite('nfs');
@@ -40,6 +44,55 @@ test('a pod writes to the server, another reads and cannot write', async () => {
 test('nothing stays mounted when the pods have gone', async () => {
   for (const name of ['writes', 'reads']) await lab.deletePod(name);
   await until('no NFS mount', () => !/^127\.0\.0\.1:/m.test(readFileSync('/proc/mounts', 'utf8')));
+});
+
+test('a server that hangs stops only the pods that use it, and they continue when it is back', async () => {
+  const nas = '/srv/nas';
+  mkdirSync(nas);
+  execFileSync('mount', ['-t', 'nfs', '-o', 'hard', `127.0.0.1:${dir}`, nas]);
+  const sleeper = (name: string, volume: object) =>
+    lab.createPod(name, {
+      volumes: [{ name: 'files', ...volume }],
+      containers: [
+        {
+          name: 'main',
+          image,
+          command: ['sleep', '9999'],
+          volumeMounts: [{ name: 'files', mountPath: '/files', subPath: name }],
+        },
+      ],
+    });
+  const alerts = async () => unresponsiveMounts((await lab.api.list(nodes)).items);
+
+  const nfs = { server: '127.0.0.1', path: dir };
+  await sleeper('kept', { nfs });
+  const deleted = podPaths(lab.dataDir, (await sleeper('deleted', { nfs })).metadata.uid!);
+  for (const name of ['kept', 'deleted']) await lab.running(name);
+
+  const waiting = [1, 2, 3, 4, 5].map((number) => `media-${number}`);
+  execFileSync('nft', ['table ip nas { chain input { type filter hook input priority 0; tcp dport 2049 drop; }; }']);
+  try {
+    for (const name of waiting) await sleeper(name, { hostPath: { path: nas } });
+    for (const name of [...waiting, 'kept'])
+      await until(`an Event of ${name}`, () => lab.events.some(({ pod, message }) => pod === name && message.includes(nas)));
+    assert.match((await until('the alert', async () => (await alerts())[0])).cause, nas);
+
+    await lab.stopAgent();
+    await lab.startAgent();
+    await sleeper('bystander', { hostPath: { path: '/opt' } });
+    await lab.running('bystander');
+    assert.is((await getText(lab.options.agentSocket, '/stats/summary')).code, 200);
+
+    await lab.deletePod('deleted');
+    await until('the deleted pod is removed', () => !existsSync(deleted.dir));
+  } finally {
+    execFileSync('nft', ['delete table ip nas']);
+  }
+
+  for (const name of waiting) await lab.running(name);
+  assert.is(await lab.shell('kept', 'echo back >/files/file; cat /files/file'), 'back\n');
+  assert.ok(existsSync(`${dir}/deleted`));
+  await until('the alert has ended', async () => (await alerts()).length === 0);
 });
 
 test.run();

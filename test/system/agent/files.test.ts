@@ -26,14 +26,13 @@ import { LineCutter, LogFormatter, parseLogLine } from '../../../src/agent/serve
 import { logEnd, readLog } from '../../../src/agent/server/log-file.ts';
 import { writeVolume } from '../../../src/agent/volumes/atomic-writer.ts';
 import { volumeFiles } from '../../../src/agent/volumes/payload.ts';
-import { bindSubPath } from '../../../src/agent/volumes/sub-path.ts';
-import type { Executor } from '../../../src/host/executor.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
 import { unmountBelow } from '../../../src/host/linux/file-systems/mounts.ts';
+import { userFiles } from '../../../src/host/linux/file-systems/user-files.ts';
+import { errorCode } from '../../../src/lib/errors.ts';
 import { mountsIn } from '../../../src/lib/files/mount-table.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import type { ConfigMap, Pod } from '../../../src/machinery/types.ts';
-import { withMethods } from '../../../src/network/with-methods.ts';
 import { applyFsGroup } from '../../../src/storage/ownership.ts';
 import { test } from '../../support/uvu.ts';
 
@@ -223,26 +222,18 @@ test('symlinks inside a root never escape it', async () => {
   assert.is(code, 'ELOOP');
 });
 
-test('the directory that was checked is mounted, whatever is at its path by then', async () => {
+test('a subPath that has become a symlink since its check is not mounted', async () => {
   const [volume, outside, target] = ['volume', 'outside', 'target'].map((name) => join(dir, name)) as [string, string, string];
   const part = join(volume, 'part');
-  mkdirSync(part, { recursive: true });
-  mkdirSync(outside);
+  for (const path of [volume, outside, target]) mkdirSync(path, { recursive: true });
   writeFileSync(join(outside, 'foreign'), '');
+  symlinkSync(outside, part);
   const real = await createExecutor({ logger: silentLogger });
-  const executor = withMethods(real, {
-    check(...call: Parameters<Executor['check']>) {
-      // The path that the kernel reports for the descriptor is now a symlink.
-      rmSync(part, { recursive: true });
-      symlinkSync(outside, `${part} (deleted)`);
-      return real.check(...call);
-    },
-  });
-  await bindSubPath({ volume, subPath: 'part', target, executor, origin: undefined }).catch(() => undefined);
+  const code = await userFiles.bindInside(volume, 'part', target).catch(errorCode);
   const seen = readdirSync(target);
   await unmountBelow(target, real);
   await real.close();
-  assert.equal(seen, []);
+  assert.equal([code, seen], ['ELOOP', []]);
 });
 
 test('the files of a volume get their group, and none outside, though a container exchanges them meanwhile', async () => {

@@ -136,6 +136,19 @@ test('many commands share the bound, one too many is refused', async () => {
   }
 });
 
+test('commands that block do not keep others from running', async () => {
+  const narrow = await createExecutor({ logger: silentLogger, concurrency: 1 });
+  const blocked = narrow.run('sleep', ['1000']).then(
+    () => 'ended',
+    () => 'ended',
+  );
+  try {
+    assert.is(await Promise.race([blocked, narrow.check('echo', ['ran'])]), 'ran\n');
+  } finally {
+    await narrow.close();
+  }
+});
+
 test('detach gives the first line of the sync pipe, and the process outlives the executor', async () => {
   const own = await createExecutor({ logger: silentLogger });
   const script = 'echo "{\\"data\\":$$}" >&$_OCI_SYNCPIPE; exec sleep 1000';

@@ -4,6 +4,7 @@
  */
 
 import type { Executor } from '../../../host/executor.ts';
+import { succeeds, waitAtMost } from '../../../lib/async/promises.ts';
 import { Semaphore } from '../../../lib/async/semaphore.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { delay } from '../../../lib/time/clock.ts';
@@ -56,6 +57,8 @@ interface Probed {
 
 /** The limit on concurrent exec probes per node, since each starts a process in a container. */
 const execAtOnceMax = 8;
+/** A longer probe continues without its slot, so that probes on a hung mount do not starve those of other pods. */
+const execSlotMs = 2_000;
 const execSlots = new Semaphore(execAtOnceMax);
 
 export class PodProbes {
@@ -234,7 +237,12 @@ export class PodProbes {
     // Uses only literal values from the spec, as the kubelet does.
     const known = new Map((container.env ?? []).map(({ name, value = '' }) => [name, value]));
     const command = (probe.exec.command ?? []).map((word) => expandVariables(word, known));
-    const outcome = await execSlots.run(signal, () => parts.runtime.exec(target, command, { timeoutMs, signal }));
+    const { running } = await execSlots.run(signal, async () => {
+      const running = parts.runtime.exec(target, command, { timeoutMs, signal });
+      await waitAtMost(parts.clock, execSlotMs, succeeds(running));
+      return { running };
+    });
+    const outcome = await running;
     const ok = outcome.exitCode === 0;
     return { ok, message: ok ? '' : outcome.output.trim(), ...(outcome.ran ? {} : { unknown: true }) };
   }

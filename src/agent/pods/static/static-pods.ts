@@ -4,8 +4,10 @@
  * new pod, which starts when the old one has terminated.
  */
 
+import { abortable } from '../../../lib/async/deferred.ts';
 import { succeeds } from '../../../lib/async/promises.ts';
 import { RepeatingTask } from '../../../lib/async/repeating-task.ts';
+import { errorMessage } from '../../../lib/errors.ts';
 import { Backoff } from '../../../lib/time/backoff.ts';
 import type { Timer } from '../../../lib/time/clock.ts';
 import type { Client } from '../../../machinery/client/client.ts';
@@ -64,7 +66,7 @@ export class StaticPods {
     this.#parts = parts;
     this.#host = host;
     this.#refusedMirrors = new NodeProblemReporter(parts, 'FailedMirrorPod');
-    const { options, clock, logger } = parts;
+    const { options, clock } = parts;
     const { staticPodPath: path } = options;
     if (!path) {
       this.#wanted = new Map();
@@ -75,11 +77,11 @@ export class StaticPods {
     this.#reading = new RepeatingTask({
       clock,
       intervalMs: dirMs,
-      run: async () => {
-        this.#want(await dir.read());
+      run: async (signal) => {
+        this.#want(await abortable(dir.read(), signal));
         problems.report(dir.problems);
       },
-      onError: (error) => logger.warn({ error, path }, 'failed to read the static pod directory'),
+      onError: (error) => problems.report([`failed to read ${path}: ${errorMessage(error)}`]),
     });
   }
 

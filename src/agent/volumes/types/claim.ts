@@ -4,11 +4,12 @@
  * the API.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { AgentError, isAgentError } from '../../../host/errors.ts';
 import type { Executor } from '../../../host/executor.ts';
 import { linkAt } from '../../../host/linux/file-systems/links.ts';
+import { userFiles } from '../../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../../lib/errors.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kind-types.ts';
 import { isReason } from '../../../machinery/status.ts';
@@ -174,7 +175,7 @@ function wrongUse({ pod, volume: { name } }: VolumeContext, volume: PersistentVo
 
 /** Unlike a hostPath, the directory is never created: an empty one must not stand in for an unmounted disk. */
 async function checkLocalPath(path: string, isDevice: boolean): Promise<void> {
-  const found = await stat(path).catch(ignoring('ENOENT'));
+  const found = await userFiles.stat(path).catch(ignoring('ENOENT'));
   if (!found) throw new AgentError('Volume', `path "${path}" does not exist`);
   if (isDevice && !found.isBlockDevice()) throw new AgentError('Volume', `path "${path}" is not a block device`);
   if (!isDevice && !found.isDirectory()) throw new AgentError('Volume', `path "${path}" is not a directory`);

@@ -1,8 +1,8 @@
 /** emptyDir: temporary storage of a pod, on disk, in memory or in huge pages. */
-import { chmod, chown, mkdir, rename, stat } from 'node:fs/promises';
+import { chmod, chown, mkdir, rename } from 'node:fs/promises';
 import { AgentError } from '../../../host/errors.ts';
 import type { Executor } from '../../../host/executor.ts';
-import { ignoring } from '../../../lib/errors.ts';
+import { hasEntry } from '../../../host/linux/file-systems/mounts.ts';
 import { podAmounts } from '../../../machinery/pods/pod-resources.ts';
 import { quantityValue } from '../../../machinery/quantity.ts';
 import type { PodSpec } from '../../../machinery/types.ts';
@@ -17,7 +17,7 @@ export function emptyDirVolumes({ executor }: { executor: Executor }): VolumeTyp
       const group = pod.spec?.securityContext?.fsGroup;
       const { medium, sizeLimit } = volume.emptyDir!;
       if (!medium) {
-        if (!(await stat(dir).catch(ignoring('ENOENT')))) await makeDir(dir, group);
+        if (!hasEntry(dir)) await makeDir(dir, group);
         return;
       }
       if (isMounted) return;

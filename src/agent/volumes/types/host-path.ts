@@ -1,7 +1,7 @@
 /** hostPath volumes. */
 
-import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { AgentError } from '../../../host/errors.ts';
+import { userFiles } from '../../../host/linux/file-systems/user-files.ts';
 import { ownProperty } from '../../../lib/collections/own-property.ts';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
 import type { KubeletDir } from '../../../storage/index.ts';
@@ -43,11 +43,11 @@ const typeChecks = {
 
 /** The path must have the requested type; `…OrCreate` creates it. Without a type, a missing path becomes a directory. */
 export async function checkHostPath(path: string, type: string): Promise<void> {
-  const found = await stat(path).catch(ignoring('ENOENT'));
-  if (!found && (type === '' || type === 'DirectoryOrCreate')) await mkdir(path, { recursive: true, mode: 0o755 });
+  const found = await userFiles.stat(path).catch(ignoring('ENOENT'));
+  if (!found && (type === '' || type === 'DirectoryOrCreate')) await userFiles.mkdir(path, 0o755);
   else if (!found && type === 'FileOrCreate') {
     // The parent directory must already exist.
-    await writeFile(path, '', { mode: 0o644, flag: 'a' }).catch((error: unknown) => {
+    await userFiles.createFile(path, 0o644).catch((error: unknown) => {
       if (errorCode(error) !== 'ENOENT') throw error;
       throw new AgentError('Volume', `open ${path}: no such file or directory`);
     });

@@ -160,7 +160,8 @@ function unmountBelow({ path, foreign }: Directory): void {
   for (let round = 0; round < roundsMax; round++) {
     const mounts = mountsAt(path).filter(({ point }) => isOurs(point));
     if (mounts.length === 0) return;
-    for (const { point } of mounts) spawnSync('umount', ['--lazy', point], { stdio: 'ignore' });
+    for (const { point } of mounts)
+      spawnSync('umount', ['--lazy', '--no-canonicalize', '--internal-only', point], { stdio: 'ignore' });
   }
   throw new NodeError('InvalidConfig', `failed to unmount everything under ${path}; see: grep ${path} /proc/self/mountinfo`);
 }

@@ -60,7 +60,7 @@ export function encodeRequest(request: ExecutorRequest): Buffer {
 }
 
 /** One buffer for all strings, since messages consist of many short ones. */
-function listOf(parts: readonly (string | Uint8Array)[]): Buffer {
+export function listOf(parts: readonly (string | Uint8Array)[]): Buffer {
   const sizes = parts.map((part) => (typeof part === 'string' ? Buffer.byteLength(part) : part.length));
   const message = Buffer.allocUnsafe(sizes.reduce((sum, size) => sum + lengthBytes + size, lengthBytes));
   let at = message.writeUInt32BE(message.length - lengthBytes);
@@ -74,14 +74,18 @@ function listOf(parts: readonly (string | Uint8Array)[]): Buffer {
 }
 
 /** `message`: the content of a frame. */
-export function replyOf(message: Buffer): ExecutorReply {
+export function partsOf(message: Buffer): Buffer[] {
   const parts: Buffer[] = [];
   for (let at = 0; at < message.length; ) {
     const start = at + lengthBytes;
     at = start + message.readUInt32BE(at);
     parts.push(message.subarray(start, at));
   }
-  const [kind, idText, ...rest] = parts.map(String) as [ExecutorReply['kind'], string, ...string[]];
+  return parts;
+}
+
+export function replyOf(message: Buffer): ExecutorReply {
+  const [kind, idText, ...rest] = partsOf(message).map(String) as [ExecutorReply['kind'], string, ...string[]];
   const id = Number(idText);
   const [first = '', second = '', third = '', stdout = '', stderr = ''] = rest;
   switch (kind) {

@@ -10,7 +10,7 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { activityOf, describeProcess } from '../../../lib/process/process-state.ts';
 import { Watchdog } from '../../../lib/process/watchdog.ts';
 import { FrameReader } from '../../../lib/streams/frames.ts';
-import { type Clock, systemClock } from '../../../lib/time/clock.ts';
+import { type Clock, systemClock, type Timer } from '../../../lib/time/clock.ts';
 import { AgentError } from '../../errors.ts';
 import type { CommandOptions, CommandResult, DetachOptions, Executor } from '../../executor.ts';
 import { perlProgram } from '../perl/programs.ts';
@@ -45,6 +45,10 @@ const newJob = (request: Job['request']): Job => ({ request, answer: deferred(),
 
 /** A command that runs longer is killed with its process group. */
 const timeoutMsDefault = 60_000;
+/** When all slots are taken and no command ends for this long, the commands give up their slots: they may wait for a hung mount. */
+const slotMs = 2_000;
+/** Commands with or without a slot. Further ones stay queued. */
+const runningMax = 512;
 /** The shortest time between two starts of an executor that keeps dying. */
 const restartIntervalMs = 1_000;
 
@@ -64,6 +68,9 @@ export class ExecutorClient implements Executor {
   readonly #queue: BoundedQueue<Job>;
   readonly #prepare: ExecutorOptions['prepare'];
   readonly #jobs = new Map<number, Job>();
+  /** The jobs that count against the concurrency. */
+  readonly #slots = new Set<number>();
+  #slotTimer: Timer | undefined;
   readonly #clock: Clock;
   #watch: Watchdog | undefined;
   #pong: Deferred<void> = deferred();
@@ -223,14 +230,27 @@ export class ExecutorClient implements Executor {
 
   #pump(): void {
     const child = this.#child;
-    while (this.#ready && child && this.#jobs.size < this.#concurrency) {
+    while (this.#ready && child && this.#slots.size < this.#concurrency && this.#jobs.size < runningMax) {
       const job = this.#queue.shift();
       if (!job) return;
       if (job.state === 'done') continue;
       job.state = 'running';
       this.#jobs.set(job.request.id, job);
+      this.#slots.add(job.request.id);
       child.stdin?.write(encodeRequest(job.request));
     }
+
+    if (this.#queue.size === 0 || this.#slots.size === 0) return;
+    this.#slotTimer ??= this.#clock.setTimer(slotMs, () => {
+      this.#freeSlots(...this.#slots);
+      this.#pump();
+    });
+  }
+
+  #freeSlots(...ids: number[]): void {
+    for (const id of ids) this.#slots.delete(id);
+    this.#slotTimer?.cancel();
+    this.#slotTimer = undefined;
   }
 
   #abort(job: Job, reason: unknown): void {
@@ -250,6 +270,7 @@ export class ExecutorClient implements Executor {
       return;
     }
     this.#jobs.delete(message.id);
+    if (this.#slots.has(message.id)) this.#freeSlots(message.id);
     if (message.kind === 'failed') {
       const { command, args } = job.request;
       const why = message.message;
@@ -272,6 +293,7 @@ export class ExecutorClient implements Executor {
     this.#ready = false;
     const jobs = [...this.#jobs.values()];
     this.#jobs.clear();
+    this.#freeSlots(...this.#slots);
     for (const job of jobs) {
       if (job.pid !== undefined) killGroup(job.pid);
       this.#settle(job, new AgentError('ExecutorLost', `the executor process exited (${why})`, { command: job.request.command }));

@@ -7,6 +7,7 @@ import { constants, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, opendir, readlink } from 'node:fs/promises';
 import { errorCode, ignoring } from '../../../lib/errors.ts';
 import { AgentError } from '../../errors.ts';
+import { userFiles } from './user-files.ts';
 
 /** open(2)'s O_PATH: refers to a path without opening the file, so no FIFO blocks and no device is triggered. */
 const O_PATH = 0o10000000;
@@ -77,6 +78,15 @@ export async function readInside(root: string, path: string, reading: Reading): 
   return await readPathHandle(pathHandle, reading);
 }
 
+/** Like `readInside`, on a file system that may hang. */
+export async function readInUserDir(root: string, path: string, { name, bytesMax }: Pick<Reading, 'name' | 'bytesMax'>) {
+  const found = await userFiles.lstat(`${root}/${path}`).catch(ignoring('ENOENT', 'ENOTDIR'));
+  if (!found || found.isDirectory()) return undefined;
+  if (!found.isFile()) throw new AgentError('ContainerConfig', `file ${name} is ${kindOf(found)}, not a regular file`);
+  if (found.size > bytesMax) throw new AgentError('ContainerConfig', `file ${name} is larger than ${bytesMax} bytes`);
+  return userFiles.readInside(root, path, bytesMax);
+}
+
 /** Reads a file in a pod-writable host directory, such as a plugin's. Follows symlinks. Rejects like `open` or `readPathHandle`. */
 export async function readRegular(path: string, bytesMax: number): Promise<Buffer> {
   const pathHandle = await open(path, O_PATH);
@@ -105,7 +115,7 @@ export async function readPathHandle(pathHandle: FileHandle, { name, bytesMax, o
   }
 }
 
-function kindOf(found: Stats): string {
+function kindOf(found: Pick<Stats, 'isFIFO' | 'isSocket' | 'isDirectory'>): string {
   if (found.isFIFO()) return 'a named pipe';
   if (found.isSocket()) return 'a socket';
   return found.isDirectory() ? 'a directory' : 'a device';

@@ -3,20 +3,26 @@
  * mounted, since deleting through a bind mount would delete the user's files.
  */
 
-import { existsSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { lstat, rmdir, unlink } from 'node:fs/promises';
-import { dirname } from 'node:path';
-import { ignoring } from '../../../lib/errors.ts';
-import { mountsAt, unescaped } from '../../../lib/files/mount-table.ts';
+import { basename, dirname, resolve } from 'node:path';
+import { ignoring, tolerating } from '../../../lib/errors.ts';
+import { mountEntries, mountsAt, unescaped } from '../../../lib/files/mount-table.ts';
 import { AgentError, isAgentError } from '../../errors.ts';
 import type { Executor } from '../../executor.ts';
 import { callNumbers } from '../perl/system-call-table.ts';
 import { deleteAll } from './deletion.ts';
+import { fileCalls } from './user-files.ts';
+
+/** Asks the parent directory, since the path may be the mount point of a file system that hangs. */
+export function hasEntry(path: string): boolean {
+  return tolerating(['ENOENT', 'ENOTDIR'], () => readdirSync(dirname(path)))?.includes(basename(path)) ?? false;
+}
 
 /** The mount points at or below each directory, deepest and newest first. */
 export async function mountsBelow(...dirs: string[]): Promise<string[]> {
   // With many pods the table is long, and a new pod has no mounts.
-  const present = dirs.filter((dir) => existsSync(dir));
+  const present = dirs.filter(hasEntry);
   return present.length === 0 ? [] : mountsAt(...present).map(({ point }) => point);
 }
 
@@ -75,22 +81,29 @@ export function lockedFlagsAt(mountinfo: string, path: string): string[] {
 const plainTypes = new Set(['overlay', 'tmpfs', 'nsfs']);
 
 const umountMsMax = 20_000;
+const MNT_DETACH = 2;
 
 /** AgentError 'StillMounted' when something below `dir` cannot be unmounted. */
 export async function unmountBelow(dir: string, executor: Executor): Promise<void> {
-  const found = existsSync(dir) ? mountsAt(dir) : [];
+  const found = hasEntry(dir) ? mountsAt(dir) : [];
   if (found.length === 0) return;
-  const points = found.map(({ point }) => point);
-  const isPlain = found.every(({ type }) => plainTypes.has(type));
-  const [command, args] = isPlain ? ['+unmount', [...callNumbers('umount2'), ...points]] : ['umount', points];
-  // An unresponsive file server blocks the unmount.
-  await executor.run(command, args, { timeoutMs: umountMsMax }).catch((error) => {
-    if (!isAgentError(error, 'CommandFailed')) throw error;
-  });
+
+  const run = (command: string, args: string[]) =>
+    executor.run(command, args, { timeoutMs: umountMsMax }).catch((error) => {
+      // An unresponsive file server blocks the unmount. The mount table shows what is left.
+      if (!isAgentError(error, 'CommandFailed')) throw error;
+    });
+  const unmount = (flags: number, points: string[]) => run('+unmount', [...callNumbers('umount2'), String(flags), ...points]);
+
+  const responsive = found.filter(({ point }) => !fileCalls.isOverdue(point));
+  const points = responsive.map(({ point }) => point);
+  if (responsive.every(({ type }) => plainTypes.has(type))) await unmount(0, points);
+  else await run('umount', points);
+
   const busy = await mountsBelow(dir);
   if (busy.length === 0) return;
-  // A busy mount is detached: it disappears with its last user, and nothing below it can be reached through the path.
-  for (const point of busy) await executor.run('umount', ['--lazy', point]);
+  // A busy or hung mount is detached: it disappears with its last user, and nothing below it can be reached through the path.
+  await unmount(MNT_DETACH, busy);
   const left = await mountsBelow(dir);
   if (left.length) throw new AgentError('StillMounted', `still mounted: ${left.join(', ')}`, { mounts: left });
 }
@@ -104,6 +117,23 @@ export async function removeMountPoint(path: string): Promise<void> {
   if (found?.isDirectory()) await rmdir(path);
   else if (found?.isFile()) await unlink(path);
 }
+
+/** These cannot hang. */
+const inMemory = new Set(['tmpfs', 'hugetlbfs']);
+
+/** Wraps a command so that it does not see what pods have mounted in `dirs`. Even to skip a mount point, a scan would stat it. */
+export function withoutNestedMounts(dirs: readonly string[], command: string[]): string[] {
+  const roots = new Set(dirs.map((dir) => resolve(dir)));
+  const nested = mountEntries().filter(({ point, type }) => !inMemory.has(type) && isInAny(roots, point));
+  if (nested.length === 0) return command;
+
+  const script =
+    'while [ "$1" != -- ]; do umount --lazy --no-canonicalize --internal-only --no-mtab "$1"; shift; done; shift; exec "$@"';
+  return ['unshare', '--mount', 'sh', '-c', script, 'sh', ...nested.map(({ point }) => point).reverse(), '--', ...command];
+}
+
+const isInAny = (dirs: ReadonlySet<string>, path: string): boolean =>
+  dirs.has(path) || (path !== dirname(path) && isInAny(dirs, dirname(path)));
 
 /** Unmounts everything below `dir`, then deletes it. */
 export async function removeTree(dir: string, executor: Executor): Promise<void> {

@@ -316,12 +316,12 @@ sub enter_network {
   leave(1);
 }
 
-# +unmount UMOUNT2 PATH…: forks without exec, since the file system may have much to flush or free first.
+# +unmount UMOUNT2 FLAGS PATH…: forks without exec, since the file system may have much to flush or free first.
 sub unmount {
-  my (undef, $call, @points) = @_;
+  my (undef, $call, $flags, @points) = @_;
   my $failed = 0;
   for my $point (@points) {
-    next if syscall($call + 0, $point, $UMOUNT_NOFOLLOW) == 0;
+    next if syscall($call + 0, $point, $UMOUNT_NOFOLLOW | ($flags + 0)) == 0;
     $failed = 1;
     syswrite STDERR, "$point: $!\n";
   }

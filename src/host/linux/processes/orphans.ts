@@ -40,11 +40,13 @@ export async function succeedAgent(socket: string): Promise<void> {
  * monitors' cgroup: commands, and container monitors, which stay.
  */
 export async function succeedExecutor(cgroups: MonitorCgroup, pid: number): Promise<void> {
-  await endProcesses(async () => {
+  const orphans = async () => {
     const found = await cgroups.monitors();
     const spared = await Promise.all(found.map(async (one) => one === pid || (await outlivesAgent(one))));
     return found.filter((_, at) => !spared[at]);
-  });
+  };
+  // One that outlasts SIGKILL waits for a hung file system. It runs no more code, and must not keep the node from working.
+  await endProcesses(orphans).catch(ignoring('CommandFailed'));
   await cgroups.addMonitor(pid);
 
   // Those that an earlier release has started are unprotected.

@@ -10,6 +10,7 @@ import { type DeviceParts, devicesPart } from '../../../../src/agent/composition
 import { type LeaseSystem, leasePart } from '../../../../src/agent/composition/fencing.ts';
 import { kubeletFilesPart } from '../../../../src/agent/composition/kubelet-files.ts';
 import { layoutPart } from '../../../../src/agent/composition/layout.ts';
+import { mountWatchPart } from '../../../../src/agent/composition/mount-watch.ts';
 import { podsPart } from '../../../../src/agent/composition/pods.ts';
 import { type ServingContext, servingPart, volumeSourcesOf } from '../../../../src/agent/composition/serving.ts';
 import { volumeUsersPart } from '../../../../src/agent/composition/volumes.ts';
@@ -150,6 +151,7 @@ const simulatedParts = agentParts
   .replace(hostNetworkPart, noHostNetwork)
   .replace(ingressPart, noIngress)
   .replace(ioMonitorPart, () => undefined)
+  .replace(mountWatchPart, () => undefined)
   .replace(csiPart, noCsi)
   .replace(layoutPart, noLayout)
   .replace(kubeletFilesPart, () => undefined)

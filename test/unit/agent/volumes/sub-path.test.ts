@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { bindSubPath, readInVolume } from '../../../../src/agent/volumes/sub-path.ts';
-import type { Executor } from '../../../../src/host/executor.ts';
 import { test } from '../../../support/uvu.ts';
 
 test('only files of the volume itself are read', async () => {
@@ -37,7 +36,7 @@ test('missing directories are created only inside the volume, even if a symlink 
   const [volume, origin, outside] = ['looked-up', 'volume', 'outside'].map((name) => join(dir, name)) as [string, string, string];
   for (const path of [join(volume, 'data'), origin, outside]) mkdirSync(path, { recursive: true });
   symlinkSync(outside, join(origin, 'data'));
-  const bind = { volume, subPath: 'data/new', target: join(dir, 'target'), executor: {} as Executor, origin };
+  const bind = { volume, subPath: 'data/new', target: join(dir, 'target'), origin };
   const [outcome] = await Promise.allSettled([bindSubPath(bind)]);
   assert.match(String((outcome as PromiseRejectedResult).reason), '"data" changed into a symbolic link');
   assert.equal(readdirSync(outside), []);

@@ -1,7 +1,8 @@
 /** Applies the options of a Compose service's container (src/machinery/pods/compose-options.ts) when it starts. */
-import { chown, realpath } from 'node:fs/promises';
+import { chown } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { AgentError } from '../../../../host/errors.ts';
+import { userFiles } from '../../../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../../../lib/errors.ts';
 import { type ComposeOptions, contentKey } from '../../../../machinery/pods/compose-options.ts';
 import type { Pod } from '../../../../machinery/types.ts';
@@ -15,7 +16,7 @@ export async function deviceEdits({ spec }: Pod, { devices = [] }: ComposeOption
   if (!spec?.volumes?.some(({ hostPath }) => hostPath?.path === '/dev'))
     throw new AgentError('ContainerConfig', 'a pod with devices needs a hostPath volume of /dev');
   const edits = devices.map(async ({ source, target, permissions }) => {
-    const path = await realpath(source).catch(ignoring('ENOENT', 'ENOTDIR'));
+    const path = await userFiles.realpath(source).catch(ignoring('ENOENT', 'ENOTDIR'));
     const deviceNodes = path?.startsWith('/dev/') ? await readDeviceNodes(path, posix.resolve('/', target), permissions) : [];
     if (deviceNodes.length === 0) throw new AgentError('ContainerConfig', `this node has no device ${source}`);
     return { deviceNodes };

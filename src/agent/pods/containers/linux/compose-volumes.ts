@@ -3,10 +3,11 @@
  * For all other pods an image's `VOLUME` has no effect: as with containerd, what a container writes there is gone when it ends.
  */
 
-import { lstat, opendir } from 'node:fs/promises';
+import { lstat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { AgentError } from '../../../../host/errors.ts';
 import type { Executor } from '../../../../host/executor.ts';
+import { userFiles } from '../../../../host/linux/file-systems/user-files.ts';
 import { perlProgram } from '../../../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../../../host/linux/perl/system-call-table.ts';
 import type { Image } from '../../../../images/index.ts';
@@ -93,18 +94,17 @@ const ignored = [unfinished, 'lost+found'];
 
 /** A fast path that spares most starts the script, which checks again under its lock. */
 async function isInUse(volume: string): Promise<boolean> {
-  for await (const { name } of await opendir(volume)) {
-    // A copy that is being moved into place is not in use yet.
-    if (!ignored.includes(name)) return !(await lstat(join(volume, complete)).catch(ignoring('ENOENT')));
-  }
-  return false;
+  const names = await userFiles.firstNames(volume, ignored.length + 1);
+  if (names.every((name) => ignored.includes(name))) return false;
+  // A copy that is being moved into place is not in use yet.
+  return !(await userFiles.lstat(join(volume, complete)).catch(ignoring('ENOENT')));
 }
 
 /** Fills the subdirectory of an anonymous volume or, without `subPath`, a whole volume. */
 async function seed(context: AnonymousVolumesContext, { name, mountPath, subPath = '' }: VolumeMount): Promise<void> {
   const { rootfs, executor, signal } = context;
   const volume = await context.directoryOf(name);
-  if (subPath ? await lstat(join(volume, subPath)).catch(ignoring('ENOENT')) : await isInUse(volume)) return;
+  if (subPath ? await userFiles.lstat(join(volume, subPath)).catch(ignoring('ENOENT')) : await isInUse(volume)) return;
   if (rootfs === undefined) {
     return context.warn('VolumeNotPopulated', `${mountPath} starts empty: a CRI runtime gives no access to the image's files`);
   }

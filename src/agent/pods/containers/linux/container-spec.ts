@@ -163,7 +163,7 @@ export async function prepareSpec(
 
   // In a user namespace, the kernel forbids clearing the flags of any mount.
   const keeping = mapping ? spec.mounts : mountsKeepingFlags(pod, container, spec.mounts);
-  return { ...spec, mounts: await withSourceFlags(spec.mounts, keeping) };
+  return { ...spec, mounts: await withSourceFlags(spec.mounts, keeping, paths.dir) };
 }
 
 function limitsOf({ parts, pod, record }: LaunchContext, container: Container): CgroupLimits {

@@ -1,6 +1,8 @@
 /** crun remounts every bind mount, which clears the `ro`, `nosuid`, `nodev` and `noexec` of its source unless they are repeated. */
 import { readFile, realpath } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { lockedFlagsAt } from '../../../../host/linux/file-systems/mounts.ts';
+import { userFiles } from '../../../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../../../lib/errors.ts';
 import type { Container, Pod } from '../../../../machinery/types.ts';
 import type { OciMount } from '../../../runtime/spec.ts';
@@ -13,16 +15,22 @@ export function mountsKeepingFlags(pod: Pod, { volumeMounts = [] }: Container, m
 }
 
 /** Adds the flags of their sources to those of `mounts` that are in `keeping`. */
-export async function withSourceFlags(mounts: OciMount[], keeping: OciMount[]): Promise<OciMount[]> {
+export async function withSourceFlags(mounts: OciMount[], keeping: OciMount[], podDir: string): Promise<OciMount[]> {
   const table = await readFile('/proc/self/mountinfo', 'utf8');
   return Promise.all(
     mounts.map(async (mount) => {
       if (mount.type !== 'bind' || !keeping.includes(mount)) return mount;
 
       // The runtime reports a missing source.
-      const source = await realpath(mount.source).catch(ignoring('ENOENT'));
+      const source = await realSource(mount.source, podDir).catch(ignoring('ENOENT'));
       const flags = source ? lockedFlagsAt(table, source) : [];
       return { ...mount, options: [...new Set([...mount.options, ...flags])] };
     }),
   );
+}
+
+/** A source in the pod's directory is no symlink, but may be the mount point of a file system that hangs. */
+async function realSource(source: string, podDir: string): Promise<string> {
+  if (!source.startsWith(`${podDir}/`)) return userFiles.realpath(source);
+  return join(await realpath(dirname(source)), basename(source));
 }

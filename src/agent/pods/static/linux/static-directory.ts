@@ -2,9 +2,8 @@
  * Polls the static pod directory, and parses only changed files. While a manifest is broken or being written, the pod of its last
  * valid version keeps running; when the file is deleted, the pod terminates. Errors are in `problems`.
  */
-import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readRegular } from '../../../../host/linux/file-systems/guest-files.ts';
+import { userFiles } from '../../../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../../../lib/errors.ts';
 import type { Logger } from '../../../../lib/logging/logger.ts';
 import type { Clock } from '../../../../lib/time/clock.ts';
@@ -69,9 +68,14 @@ export class StaticDir {
   }
 
   async #files(): Promise<string[]> {
-    const entries = (await readdir(this.#options.path, { withFileTypes: true }).catch(ignoring('ENOENT'))) ?? [];
-    const files = entries.filter((entry) => !entry.isDirectory() && !entry.name.startsWith('.'));
-    return files.map(({ name }) => name).sort();
+    const { path } = this.#options;
+    const files: string[] = [];
+    for (const name of (await userFiles.readdir(path).catch(ignoring('ENOENT'))) ?? []) {
+      if (name.startsWith('.')) continue;
+      const found = await userFiles.lstat(join(path, name)).catch(ignoring('ENOENT'));
+      if (found && !found.isDirectory()) files.push(name);
+    }
+    return files;
   }
 
   /** ENOENT when the file was deleted meanwhile. */
@@ -79,14 +83,14 @@ export class StaticDir {
     const { path, nodeName, clock, logger } = this.#options;
     const file = join(path, name);
     const before = this.#known.get(name);
-    const found = await stat(file);
+    const found = await userFiles.stat(file);
     const { mtimeMs, size, ino } = found;
     const stamp = `${mtimeMs}/${size}/${ino}`;
     if (before?.stamp === stamp) return before;
     const problem = size > bytesMax ? `it is larger than ${bytesMax} bytes` : found.isFile() ? '' : 'it is not a regular file';
     const read = problem
       ? { problem }
-      : readManifest(await readRegular(file, bytesMax), { file, nodeName, nowMs: clock.wallMs() });
+      : readManifest(await userFiles.readFile(file, bytesMax), { file, nodeName, nowMs: clock.wallMs() });
     if ('problem' in read) return { ...before, stamp, problem: read.problem };
     const { pod, warnings } = read;
     if (warnings.length > 0) logger.warn({ file, warnings }, 'ignoring part of a static pod manifest');
