@@ -18,11 +18,11 @@ my $O_WRONLY = 1;
 my $PR_SET_PDEATHSIG = 1;
 my $SIGKILL = 9;
 my $STATX_ALL = 0xfff;
-my $S_IFLNK = 0xa000;
-my $S_IFMT = 0xf000;
-my $S_IRUSR = 0x100;
-my $S_IRWXU = 0x1c0;
-my $S_IWUSR = 0x80;
+my $S_IFLNK = oct('120000');
+my $S_IFMT = oct('170000');
+my $S_IRUSR = oct('400');
+my $S_IRWXU = oct('700');
+my $S_IWUSR = oct('200');
 
 my ($prctl, $statx, $statfs, $fsync, $mount, $O_NOFOLLOW) = map { $_ + 0 } @ARGV;
 

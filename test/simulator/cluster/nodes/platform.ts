@@ -1,4 +1,5 @@
 /** The daemon's Platform: the product's own, except for what needs threads, other programs or the kernel's network. */
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { systemUser } from '../../../../src/api/requests/user.ts';
 import { runTask } from '../../../../src/cluster/backup/linux/tasks.ts';
@@ -26,6 +27,8 @@ export function simulatedPlatform(cluster: SimCluster, daemon: SimProcess, progr
     ...real,
     host,
     pid: daemon.pid,
+    // The real one asks another process, which knows neither simulated files nor virtual time.
+    gitops: { ...real.gitops, fs: { stat, readdir, readFile: (path) => readFile(path) } },
     loadPeer: () => peerRunner(cluster, daemon, pathsOf(dataDir)),
     controllerRunner: controllerRunner(daemon),
     createAgent: (options) => createAgent(daemon, options, (agent, context) => claimVolumesOn(cluster.network, agent, context)),
