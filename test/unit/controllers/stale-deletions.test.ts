@@ -48,6 +48,14 @@ test('an owner whose kind is not served for a moment does not count as deleted',
     assert.ok(client.find(r.services, 'owned', namespace));
   }));
 
+test('an owner of an unknown kind does not count as deleted', () =>
+  withStorage(async ({ client, clock }) => {
+    const ownerReferences = [{ apiVersion: 'example.com/v1', kind: 'Database', name: 'owner', uid: 'owner' }];
+    await client.create(r.services, { metadata: { name: 'owned', ownerReferences } }, { namespace });
+    await clock.advance(10_000);
+    assert.ok(client.find(r.services, 'owned', namespace));
+  }));
+
 async function boundByDriver(storage: Storage): Promise<string> {
   await storage.addDriver('one');
   await storage.storageClass();
