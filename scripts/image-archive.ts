@@ -25,6 +25,10 @@ export interface ImageArchive {
   entrypoint?: string[];
   cmd?: string[];
   env?: string[];
+  /** Maps a directory in the image to its user and group ID. Default: 0. */
+  owners?: Record<string, number>;
+  /** More images with the same files: maps a name to the fields of the OCI configuration that differ. */
+  variants?: Record<string, object>;
   /** The OCI architecture name. Default: amd64. */
   architecture?: string;
   /** Podman builds only on an image that has an entry for its layer. */
@@ -53,33 +57,48 @@ export function writeImageArchive(file: string, image: ImageArchive): void {
       mkdirSync(dirname(join(root, path)), { recursive: true });
       symlinkSync(target, join(root, path));
     }
-    tar(join(staging, 'layer.tar'), root, ['.']);
-    const config = Buffer.from(
-      JSON.stringify({
-        architecture: image.architecture ?? 'amd64',
-        os: 'linux',
-        config: {
-          Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin', ...(image.env ?? [])],
-          Entrypoint: image.entrypoint ?? null,
-          Cmd: image.cmd ?? null,
-        },
-        history: image.history,
-        rootfs: { type: 'layers', diff_ids: [`sha256:${sha256(readFileSync(join(staging, 'layer.tar')))}`] },
-      }),
-    );
-    const configName = `${sha256(config)}.json`;
-    writeFileSync(join(staging, configName), config);
-    const manifest = [{ Config: configName, RepoTags: [image.reference, ...(image.aliases ?? [])], Layers: ['layer.tar'] }];
+
+    const layer = join(staging, 'layer.tar');
+    tar(layer, root, ['.']);
+    for (const [dir, id] of Object.entries(image.owners ?? {})) {
+      execFileSync('tar', [...repeatable(id), '--no-recursion', '-C', root, '-rf', layer, `./${dir}`]);
+    }
+
+    const diffId = `sha256:${sha256(readFileSync(layer))}`;
+    const describe = (names: string[], fields: object) => {
+      const config = configOf(image, diffId, fields);
+      const configName = `${sha256(config)}.json`;
+      writeFileSync(join(staging, configName), config);
+      return { Config: configName, RepoTags: names, Layers: ['layer.tar'] };
+    };
+    const manifest = [
+      describe([image.reference, ...(image.aliases ?? [])], {}),
+      ...Object.entries(image.variants ?? {}).map(([name, fields]) => describe([name], fields)),
+    ];
     writeFileSync(join(staging, 'manifest.json'), JSON.stringify(manifest));
-    tar(file, staging, ['manifest.json', configName, 'layer.tar']);
+    tar(file, staging, ['manifest.json', ...new Set(manifest.map(({ Config }) => Config)), 'layer.tar']);
   } finally {
     rmSync(staging, { recursive: true, force: true });
   }
 }
 
+function configOf(image: ImageArchive, diffId: string, fields: object): Buffer {
+  const config = {
+    Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin', ...(image.env ?? [])],
+    Entrypoint: image.entrypoint ?? null,
+    Cmd: image.cmd ?? null,
+    ...fields,
+  };
+  const { architecture = 'amd64', history } = image;
+  return Buffer.from(
+    JSON.stringify({ architecture, os: 'linux', config, history, rootfs: { type: 'layers', diff_ids: [diffId] } }),
+  );
+}
+
+const repeatable = (owner = 0) => ['--sort=name', '--mtime=@0', `--owner=${owner}`, `--group=${owner}`, '--numeric-owner'];
+
 function tar(file: string, dir: string, names: string[]): void {
-  const repeatable = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner'];
-  execFileSync('tar', [...repeatable, '-C', dir, '-cf', file, ...names]);
+  execFileSync('tar', [...repeatable(), '-C', dir, '-cf', file, ...names]);
 }
 
 /** scripts/debian-packages.sh unpacks busybox-static here on hosts with Debian's other busybox, which needs libraries. */

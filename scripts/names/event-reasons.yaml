@@ -38,6 +38,7 @@ own:
     ImageVolumeNotKept:
       [Warning, "a Compose container's `VOLUME` has [no PVC](../user/compose.md#anonymous-volumes), so its data will be lost"]
     LeaseLost: [Warning, "the container was [fenced](../user/high-availability.md#fencing)"]
+    MountNotShared: [Warning, "`mountPropagation` does not work, since the host's mount is not shared"]
     MountUnresponsive: [Warning, "the file system of a volume [hangs](../user/storage.md#a-mount-that-hangs)"]
     NoExclusiveCPUs: [Warning, "the pod, or every pod of the Node, runs without exclusive CPUs"]
     Rebalanced: [Normal, the pod was evicted to rebalance the nodes]

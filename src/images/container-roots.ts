@@ -118,6 +118,10 @@ export class ContainerRoots {
     return join(this.#containerDir(containerId), 'upper');
   }
 
+  volumesDir(containerId: string): string {
+    return join(this.#containerDir(containerId), 'volumes');
+  }
+
   async remove(containerId: string): Promise<void> {
     await this.#serializer.run(containerId, () => this.#removeNow(containerId));
   }

@@ -198,6 +198,10 @@ class Store implements OwnImageStore {
     this.#keeping.setUsers(users);
   }
 
+  volumesDir(containerId: string): string {
+    return this.#roots.volumesDir(containerId);
+  }
+
   writableLayer(containerId: string): string {
     return this.#roots.writableLayer(containerId);
   }

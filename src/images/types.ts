@@ -172,6 +172,8 @@ export interface ImageStore {
   mountedRoot(containerId: string): Promise<string | undefined>;
   /** The directory of the container's writable layer. Pure. */
   writableLayer(containerId: string): string;
+  /** The directory for the image's `VOLUME`s, which is removed with the root. Missing if the runtime creates them. */
+  volumesDir?(containerId: string): string;
   /** Unmounts the root and removes the writable layer. Idempotent. */
   removeRoot(containerId: string): Promise<void>;
   /** Calls `removeRoot` for every id with this prefix. */

@@ -19,7 +19,7 @@ export interface PodLocation {
 
 export interface PodMeterOptions {
   cgroups: Pick<Cgroups, 'podUsage' | 'podProcesses' | 'containerMemory'>;
-  images: Pick<ImageStore, 'writableLayer'>;
+  images: Pick<ImageStore, 'writableLayer' | 'volumesDir'>;
   disk: DiskMeter;
 }
 
@@ -47,10 +47,10 @@ export class PodMeter {
     return { ...none, [resource]: total, containers };
   }
 
-  /** Writable layers and logs by container, emptyDirs on disk by volume. */
+  /** Writable layers, `VOLUME`s and logs by container, emptyDirs on disk by volume. */
   async disk(location: PodLocation, what: 'bytes' | 'inodes', signal: AbortSignal): Promise<DiskUsage | undefined> {
     const { images, disk } = this.#options;
-    const dirs = diskDirs(location, (id) => images.writableLayer(id));
+    const dirs = diskDirs(location, images);
     const all = [...dirs.volumes.values(), ...[...dirs.containers.values()].flat()];
     const counts = await disk.measure(all, what, signal);
     if (!counts) return undefined;
@@ -78,15 +78,16 @@ export class PodMeter {
 /** The directories that hold a pod's data. Pure. */
 export function diskDirs(
   { pod, record, paths }: Pick<PodLocation, 'pod' | 'record' | 'paths'>,
-  writableLayer: (containerId: string) => string,
+  images: PodMeterOptions['images'],
 ): { volumes: Map<string, string>; containers: Map<string, string[]> } {
   const onDisk = (pod().spec?.volumes ?? []).filter(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory');
   const volumes = new Map(onDisk.map(({ name }) => [name, `${paths.volumes}/${name}`]));
+  const writableDirs = (id: string) => [images.writableLayer(id), ...(images.volumesDir ? [images.volumesDir(id)] : [])];
   const containers = new Map<string, string[]>();
   for (const { name } of containersOf(pod())) {
     const run = record.containers[name]?.current;
     // The slash follows the symlink to the logs.
-    if (run) containers.set(name, [`${paths.dir}/${name}/`, ...(run.state === 'running' ? [writableLayer(run.id)] : [])]);
+    if (run) containers.set(name, [`${paths.dir}/${name}/`, ...(run.state === 'running' ? writableDirs(run.id) : [])]);
   }
   return { volumes, containers };
 }

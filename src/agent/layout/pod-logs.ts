@@ -7,6 +7,7 @@ import { dirname, join, relative } from 'node:path';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { removeData, routinely } from '../../lib/removal.ts';
 import type { Pod } from '../../machinery/types.ts';
+import { correctLogModes } from '../pod-facts/linux/log-rotation.ts';
 import { type ContainerRun, podPaths } from '../pod-facts/record.ts';
 import { addLink, namesIn, removeOwnLink, targetOf } from './host-entries.ts';
 import { containerLogName, logDirNames, logRootOf, podLogName, podUidIn } from './names.ts';
@@ -46,6 +47,7 @@ export class PodLogs {
     if (lstatSync(link, { throwIfNoEntry: false })?.isDirectory()) renameSync(link, dir);
     addLink(relative(dirname(link), dir), link);
     this.#onHost((host) => addLink(dirname(dir), join(host, ofPod)));
+    correctLogModes(dir);
   }
 
   /** Links the log of a run into `containers`. Call once the file exists: some shippers do not retry a dangling link. */

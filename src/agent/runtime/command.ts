@@ -15,7 +15,9 @@ export function containerCommand(
 ): string[] {
   const { command, args } = container;
   const expand = (list: readonly string[]) => list.map((part) => expandVariables(part, env));
-  const line = command?.length ? expand(command) : [...image.entrypoint];
+  // An image clears the entrypoint of its base with `ENTRYPOINT [""]`.
+  const entrypoint = image.entrypoint.length === 1 && image.entrypoint[0] === '' ? [] : image.entrypoint;
+  const line = command?.length ? expand(command) : [...entrypoint];
   if (args?.length) line.push(...expand(args));
   else if (!command?.length) line.push(...image.cmd);
   if (line.length === 0) throw new AgentError('ContainerConfig', 'no command specified', about({ type: 'command-missing' }));

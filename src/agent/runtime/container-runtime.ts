@@ -17,12 +17,13 @@ import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { RuntimeName } from '../../machinery/pods/runtime-names.ts';
 import type { Cgroups } from '../cgroups/cgroups.ts';
 import type { CgroupLimits } from '../cgroups/types.ts';
-import { logBytesMax, logFilesMax, rotateLog } from '../pod-facts/linux/log-rotation.ts';
+import { createLog, logBytesMax, logFilesMax, rotateLog } from '../pod-facts/linux/log-rotation.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { cdiEdits } from './cdi/cdi-devices.ts';
 import { CompiledFilters } from './compiled-filters.ts';
 import type { ContainerEdits } from './container-edits.ts';
 import { type CheckpointOptions, writeContainer } from './criu.ts';
+import { crunVariables } from './crun.ts';
 import { execIn } from './exec.ts';
 import { denyHostConsole } from './host-console.ts';
 import { type Home, InstalledRuntimes, type InstalledRuntimesOptions, lineOf } from './installed-runtimes.ts';
@@ -91,6 +92,7 @@ export class ContainerRuntime implements PodRuntime {
     const { executor } = this.#options;
     await mkdir(bundle, { recursive: true, mode: 0o700 });
     await mkdir(dirname(logFile), { recursive: true, mode: 0o700 });
+    createLog(logFile);
     const { command, env, rootPath } = await this.installed.forRoot(handler, spec.root.path, 'uidMappings' in spec.linux);
     const home = this.installed.home(handler);
     const isCrun = home === this.installed.home('crun');
@@ -105,7 +107,8 @@ export class ContainerRuntime implements PodRuntime {
     };
     await writeFile(join(bundle, 'config.json'), JSON.stringify(described), { mode: 0o600 });
     const monitored = monitorArguments(options, { command, root: home.root, exitDir: this.exitDir });
-    const { line } = await executor.detach('conmon', monitored, { env, cwd: bundle, syncPipe: true });
+    const variables = { ...env, ...(isCrun && crunVariables(spec)) };
+    const { line } = await executor.detach('conmon', monitored, { env: variables, cwd: bundle, syncPipe: true });
     const answer = parseSyncLine(line);
     if (answer.pid <= 0) {
       await this.abandon(podUid, id);

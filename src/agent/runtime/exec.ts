@@ -3,16 +3,16 @@
  * capabilities, environment, working directory) and a pid file. The pid is needed to kill it on a timeout, since the runtime's
  * client may die without the process.
  */
-import type { ChildProcessByStdio } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { isAgentError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
+import { type PipedProcess, spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
 import { killProcessTree, type ProcessTree, processTreeOf } from '../../host/linux/processes/process-tree.ts';
-import { spawn } from '../../host/linux/processes/spawn.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
 import { withOomScore } from '../../lib/process/oom-score.ts';
@@ -172,11 +172,11 @@ const outputGraceMs = 1_000;
  */
 async function execLong(runtime: CommandLines, target: ExecTarget, argv: string[], signal: AbortSignal): Promise<ExecOutcome> {
   let exec: ExecCommand | undefined;
-  let child: Child | undefined;
+  let child: PipedProcess | undefined;
   try {
     exec = await prepareExec(runtime, target, argv, { tty: false });
     signal.throwIfAborted();
-    child = spawn(exec.command, exec.args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    child = await spawnWithPipes(exec.command, exec.args, { hasInput: false });
     const outcome = await abortable(outcomeOf(child), signal);
     return { ...outcome, ran: outcome.exitCode === 0 || exec.began() };
   } catch (error) {
@@ -184,34 +184,31 @@ async function execLong(runtime: CommandLines, target: ExecTarget, argv: string[
     return { exitCode: -1, output: errorMessage(error), ran: false };
   } finally {
     // The client would forward any other signal, which ends the command but not its children.
-    child?.kill('SIGKILL');
+    child?.kill();
     await exec?.cleanUp();
   }
 }
 
-type Child = ChildProcessByStdio<null, Readable, Readable>;
+async function outcomeOf({ stdout, stderr, exited }: PipedProcess): Promise<Omit<ExecOutcome, 'ran'>> {
+  const streams = [stdout, stderr];
+  let late: NodeJS.Timeout | undefined;
+  void exited.then(() => {
+    late = setTimeout(() => {
+      for (const stream of streams) stream.destroy();
+    }, outputGraceMs);
+  });
 
-function outcomeOf(child: Child): Promise<Omit<ExecOutcome, 'ran'>> {
-  const streams = [child.stdout, child.stderr];
-  const texts = streams.map((stream) => {
-    const text = { begin: '' };
-    stream.on('data', (chunk) => {
-      if (text.begin.length < outputBytesMax) text.begin += chunk;
-    });
-    return text;
+  const [exitCode, ...texts] = await Promise.all([exited, ...streams.map(beginningOf)]);
+  clearTimeout(late);
+  return { exitCode: exitCode ?? -1, output: texts.join('').slice(0, outputBytesMax) };
+}
+
+/** Reads a stream until it closes. */
+async function beginningOf(stream: Readable): Promise<string> {
+  let text = '';
+  stream.setEncoding('utf8').on('data', (chunk) => {
+    if (text.length < outputBytesMax) text += chunk;
   });
-  return new Promise((resolve, reject) => {
-    let late: NodeJS.Timeout | undefined;
-    child.once('error', reject);
-    child.once('exit', () => {
-      late = setTimeout(() => {
-        for (const stream of streams) stream.destroy();
-      }, outputGraceMs);
-    });
-    child.once('close', (exitCode) => {
-      clearTimeout(late);
-      const output = texts.map(({ begin }) => begin).join('');
-      resolve({ exitCode: exitCode ?? -1, output: output.slice(0, outputBytesMax) });
-    });
-  });
+  await once(stream, 'close');
+  return text;
 }

@@ -55,11 +55,20 @@ export interface LogSelection {
   limitBytes?: number;
 }
 
-/** Formats lines as requested, and reports when the limit is reached. */
+/** A longer line is passed on in parts, as by containerd. */
+const heldBytesMax = 16 * 1024;
+
+/**
+ * Formats lines as requested, and reports when the limit is reached. conmon writes what each read has returned, so the other
+ * stream's lines can lie between the parts of a line. The parts are joined here.
+ */
 export class LogFormatter {
   readonly #selection: LogSelection;
   #left: number;
-  /** The previous line of the stream was incomplete, so the next one continues it without a timestamp. */
+  readonly #held = new Map<LogLine['stream'], LogLine>();
+  /** The streams whose line was already held at the last call of `overdue`. */
+  #waiting = new Set<LogLine['stream']>();
+  /** The previous output of the stream was incomplete, so the next one continues it without a timestamp. */
   readonly #inPart = { stdout: false, stderr: false };
 
   constructor(selection: LogSelection) {
@@ -71,12 +80,37 @@ export class LogFormatter {
     return this.#left <= 0;
   }
 
-  format(line: LogLine): Buffer {
+  format(part: LogLine): Buffer {
+    const begin = this.#held.get(part.stream);
+    const line = begin ? { ...part, content: Buffer.concat([begin.content, part.content]) } : part;
+
+    if (!line.partial || line.content.length >= Math.min(heldBytesMax, this.#left)) return this.#render(line);
+    this.#held.set(line.stream, line);
+    return Buffer.alloc(0);
+  }
+
+  /** The lines that have stayed unfinished since the previous call, such as a prompt. */
+  overdue(): Buffer {
+    const out = [...this.#waiting].map((stream) => this.#render(this.#held.get(stream)!));
+    this.#waiting = new Set(this.#held.keys());
+    return Buffer.concat(out);
+  }
+
+  /** The unfinished lines. Call once, at the end of the log. */
+  end(): Buffer {
+    return Buffer.concat([...this.#held.values()].map((line) => this.#render(line)));
+  }
+
+  #render({ time, stream, content, partial }: LogLine): Buffer {
+    this.#held.delete(stream);
+    this.#waiting.delete(stream);
+
     const { sinceMs, timestamps } = this.#selection;
-    const goesOn = this.#inPart[line.stream];
-    this.#inPart[line.stream] = line.partial;
-    if (sinceMs !== undefined && Date.parse(line.time) < sinceMs) return Buffer.alloc(0);
-    const out = timestamps && !goesOn ? Buffer.concat([Buffer.from(`${line.time} `), line.content]) : line.content;
+    const goesOn = this.#inPart[stream];
+    this.#inPart[stream] = partial;
+    if (sinceMs !== undefined && Date.parse(time) < sinceMs) return Buffer.alloc(0);
+
+    const out = timestamps && !goesOn ? Buffer.concat([Buffer.from(`${time} `), content]) : content;
     const cut = out.length > this.#left ? out.subarray(0, this.#left) : out;
     this.#left -= cut.length;
     return cut;

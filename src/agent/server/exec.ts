@@ -5,10 +5,12 @@
  */
 
 import type { Readable, Writable } from 'node:stream';
+import { spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
 import { processStart, signalProcess } from '../../host/linux/processes/process-identity.ts';
-import { spawn, withOnlyStdio } from '../../host/linux/processes/spawn.ts';
+import { withOnlyStdio } from '../../host/linux/processes/spawn.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import type { Status } from '../../machinery/status.ts';
 import { channels, type Frame } from '../../protocols/streams/stream-frames.ts';
 import { type CommandLines, type ExecCommand, prepareExec } from '../runtime/exec.ts';
 import { exitStatus, type FrameSocket, failureStatus } from './frame-socket.ts';
@@ -17,6 +19,7 @@ import { commandSize, type Size, TerminalSize } from './terminal-size.ts';
 
 /** The delay after SIGTERM to the runtime's client, which forwards it. */
 const graceMs = 1_000;
+const killedCode = 137;
 /** The output that is discarded after the client has left. Then the pipe is closed, so that `tail -f` and `yes` end by SIGPIPE. */
 const discardedBytesMax = 1024 * 1024;
 
@@ -34,14 +37,7 @@ export async function serveExec(runtime: CommandLines, request: ExecRequest, soc
 }
 
 async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
-  const child = spawn(exec.command, exec.args, {
-    stdio: [request.stdin ? 'pipe' : 'ignore', request.stdout ? 'pipe' : 'ignore', request.stderr ? 'pipe' : 'ignore'],
-  });
-  const ended = new Promise<number>((resolve, reject) => {
-    child.once('error', reject);
-    child.once('exit', (code, signal) => resolve(code ?? (signal ? 137 : 255)));
-  });
-  const stdin = child.stdin;
+  const { stdin, stdout, stderr, exited } = await spawnWithPipes(exec.command, exec.args, { hasInput: request.stdin });
   stdin?.on('error', () => {}); // The program closed its input, so further input is dropped.
   socket.resumeWith(stdin);
   socket.listen(
@@ -49,16 +45,27 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
     (frame) => takeInput(frame, stdin),
     () => stdin?.end(),
   );
+
   let sent = false;
-  const outputs = [pump(child.stdout, channels.stdout, socket), pump(child.stderr, channels.stderr, socket)];
+  const outputs = [
+    request.stdout ? pump(stdout, channels.stdout, socket) : stdout.resume(),
+    request.stderr ? pump(stderr, channels.stderr, socket) : stderr.resume(),
+  ];
   const all = Promise.all(outputs).then(() => {
     sent = true;
   });
-  const exitCode = await ended;
+  const exitCode = (await exited) ?? killedCode;
+
   // A background process of the command may keep the pipes open forever. While the client is slow, the command's own output is still there.
   do await Promise.race([all, new Promise((resolve) => setTimeout(resolve, graceMs).unref())]);
   while (!sent && socket.isFull);
-  socket.finish(exitStatus(exitCode));
+  socket.finish(statusOf(exec, request, exitCode));
+}
+
+/** The runtime's own failure is no exit code of the command. A killed command's pid file may be gone with its pod. */
+function statusOf(exec: ExecCommand, { argv }: ExecRequest, exitCode: number): Status {
+  if (exitCode === 0 || exitCode === killedCode || exec.began()) return exitStatus(exitCode);
+  return failureStatus(`OCI runtime exec failed: unable to start container process ${JSON.stringify(argv[0])}`);
 }
 
 /** Passes a frame of input to a program. False: wait for `drain`. */
@@ -120,7 +127,7 @@ async function onTerminal(exec: ExecCommand, request: ExecRequest, socket: Frame
         for (const signal of ['SIGHUP', 'SIGCONT'] as const) void signalProcess(client, signal);
       }),
   );
-  socket.finish(exitStatus(await ended));
+  socket.finish(statusOf(exec, request, await ended));
 }
 
 /** The client has disconnected: signals the runtime's client, then kills what still runs in the container. */

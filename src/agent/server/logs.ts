@@ -84,6 +84,9 @@ async function logFileOf({ record, paths }: PodWorker, { pod, container }: Conta
   throw badRequest(`container "${container}" in pod "${pod}" is waiting to start: ${why}`);
 }
 
+/** A followed log shows an unfinished line after one to two of these intervals. */
+const unfinishedLineMs = 250;
+
 /** Streams until the end, the limit, or the client's disconnection. */
 export async function serveLogs(
   manager: PodManager,
@@ -102,6 +105,12 @@ export async function serveLogs(
   const formatter = new LogFormatter(query);
   const cutter = new LineCutter();
   const running = query.follow && !query.previous ? () => run.state === 'running' : undefined;
+  using _timer =
+    running &&
+    setInterval(() => {
+      if (!response.writableNeedDrain) response.write(formatter.overdue());
+    }, unfinishedLineMs);
+
   for await (const chunk of readLog({ file, tailLines: query.tailLines, running, signal, clock })) {
     const out: Buffer[] = [];
     for (const bytes of cutter.push(chunk)) {
@@ -111,5 +120,5 @@ export async function serveLogs(
     if (out.length && !response.write(Buffer.concat(out))) await once(response, 'drain', { signal });
     if (formatter.done) break;
   }
-  response.end();
+  response.end(formatter.end());
 }

@@ -45,5 +45,5 @@ async function readEnd(files: string[], formatter: LogFormatter, signal: AbortSi
     }
     offset -= sizes[index]!;
   }
-  return { text: Buffer.concat(parts).toString('utf8'), truncated };
+  return { text: Buffer.concat([...parts, formatter.end()]).toString('utf8'), truncated };
 }

@@ -25,6 +25,8 @@ export interface MountEntry extends Mount {
   /** MAJOR:MINOR, the same for all mounts of one file system. */
   device: string;
   source: string;
+  /** A slave only receives mounts. */
+  propagation: 'shared' | 'slave' | 'private';
 }
 
 /** All mounts, oldest first. */
@@ -34,8 +36,13 @@ export function mountEntries(): MountEntry[] {
     const [front = '', back = ''] = line.split(' - ');
     const [, , device = '', , point = ''] = front.split(' ');
     const [type = '', source = ''] = back.split(' ');
-    return { device, type, point: unescaped(point), source: unescaped(source) };
+    return { device, type, point: unescaped(point), source: unescaped(source), propagation: propagationIn(front) };
   });
+}
+
+function propagationIn(fields: string): MountEntry['propagation'] {
+  if (fields.includes(' shared:')) return 'shared';
+  return fields.includes(' master:') ? 'slave' : 'private';
 }
 
 /** The mount that a real path is on. Pure. */

@@ -91,6 +91,12 @@ export const changedDefaults = {
     fix: "look for an oops in each host's kernel log, and repair its cause first",
     affected: find.allNodes,
   },
+  'declared-volumes': {
+    release: '1.1.0',
+    change: "each VOLUME of an image is a mount, which starts as a copy of the image's files",
+    fix: 'do not remove such a directory, or rename or link files into it; allow for the copy in ephemeral-storage limits',
+    affected: find.allWorkloads,
+  },
   'firewall-rules': {
     release: '1.0.0',
     change: "a host's firewall closes ClusterIPs and pod IPs to other hosts, and its deny rules apply to NodePorts",

@@ -48,6 +48,8 @@ const cases: Record<Exclude<DefaultName, 'kernel-settings'>, (target: Target) =>
 
   'no-swap': (target) => fails(target, 'cd /sys/fs/cgroup; ! busybox grep -qsx 0 memory.swap.max memory/memory.swappiness'),
 
+  'declared-volumes': (target) => fails(target, `! busybox grep -q ' /tmp ' /proc/mounts`, { image: 'declaring:1' }),
+
   'rotated-logs': async ({ lab, nodeName }) => {
     const { kubeletconfig } = JSON.parse(await lab.ok(['get', '--raw', `/api/v1/nodes/${nodeName}/proxy/configz`]));
     return kubeletconfig.containerLogMaxFiles > 2;

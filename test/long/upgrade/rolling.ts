@@ -174,7 +174,7 @@ export async function run(command: string, ...words: string[]): Promise<string> 
 
 async function importImage(lab: Lab): Promise<void> {
   const archive = join(lab.dir, 'image.tar');
-  writeImageArchive(archive, busyboxImage('busybox:1'));
+  writeImageArchive(archive, busyboxImage('busybox:1', { variants: { 'declaring:1': { Volumes: { '/tmp': {} } } } }));
   await lab.kontiki('dev', 'image', 'import', archive);
 }
 

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,6 +18,19 @@ test("crun gets a null device that is not the host's, and other streams as they 
       assert.is.not(Number.parseInt(output, 10), statSync('/dev/null').dev, command);
     }
     assert.is(execFileSync(wrapper, ['-c', 'cat', 'exec'], { encoding: 'utf8', input: 'text' }), 'text');
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});
+
+test('a host that cannot create devices does not give crun its /dev/null either', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'kontiki-crun-'));
+  try {
+    const script = 'cat && stat -L -c %F /dev/stdin /dev/stdout';
+    const args = ['--bounding-set=-mknod', '--inh-caps=-mknod', await crunCommand('/bin/sh', dir), '-c', script, 'create'];
+
+    assert.is(spawnSync('setpriv', args, { encoding: 'utf8', stdio: ['ignore', 'ignore', 'pipe'] }).stderr, 'fifo\nsocket\n');
+    assert.is.not(spawnSync('setpriv', args, { stdio: 'ignore' }).status, 0);
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -54,7 +54,16 @@ test('log lines keep every byte, and parts of a line are joined', () => {
   const out = ['T1 stdout P he', 'T2 stdout F llo', 'T3 stdout F next']
     .map((text) => formatter.format(line(text)!).toString())
     .join('');
-  assert.is(out, 'T1 hello\nT3 next\n');
+  assert.is(out, 'T2 hello\nT3 next\n');
+});
+
+test('a line is not split by the other stream, and is held back only up to a limit', () => {
+  const formatter = new LogFormatter({ timestamps: false });
+  const format = (text: string) => formatter.format(line(`T ${text}`)!).toString();
+
+  assert.equal(['stdout P a\r', 'stderr F b', 'stdout F ', 'stderr P c'].map(format), ['', 'b\n', 'a\r\n', '']);
+  assert.is(format(`stdout P ${'x'.repeat(20_000)}`).length, 20_000);
+  assert.equal([formatter.overdue(), format('stdout P d'), formatter.overdue(), formatter.end()].map(String), ['', '', 'c', 'd']);
 });
 
 test('lines are cut whatever the chunks', () => {

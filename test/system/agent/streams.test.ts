@@ -1,6 +1,7 @@
 /** Logs, exec, attach and port-forward over the agent's socket, with real containers. */
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { rotatedNameOf, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
@@ -31,6 +32,25 @@ test('exec passes input on and sees its end', async () => {
   session.closeInput();
   assert.is((await session.ended).status, 'Success');
   assert.is(session.stdout, text);
+});
+
+test('a null device that a container mounts from the host keeps its owner', async () => {
+  const path = join(lab.dataDir, 'null');
+  execFileSync('mknod', ['--mode=666', path, 'c', '1', '3']);
+  const container = { image, command: ['sleep', '1000'], volumeMounts: [{ name: 'null', mountPath: '/dev/null' }] };
+  await lab.createPod('null', {
+    securityContext: { runAsUser: 101 },
+    volumes: [{ name: 'null', hostPath: { path } }],
+    containers: [
+      { ...container, name: 'main' },
+      { ...container, name: 'terminal', tty: true },
+    ],
+  });
+  await lab.running('null');
+
+  for (const name of ['main', 'terminal']) assert.is(await lab.shell('null', 'id -u', name), '101\n');
+  assert.is(statSync(path).uid, 0);
+  await lab.deletePod('null');
 });
 
 test('exec with a TTY gets one, of the size that the client sends', async () => {
@@ -155,6 +175,18 @@ test('a log can be read from its end, cut, and with times', async () => {
   assert.match(await log('tailLines=2&timestamps=true'), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(Z|[+-]\d\d:\d\d) line 5\n/);
   assert.is(await log('sinceTime=2100-01-01T00:00:00Z'), '');
   assert.is((await getText(socket(), '/logs/default/talker/main?tailLines=x')).code, 400);
+});
+
+test('a followed log shows a prompt before its line has ended', async () => {
+  await lab.createPod('asking', {
+    containers: [{ name: 'main', image, command: ['sh', '-c', 'echo -n name?; exec sleep 1000'] }],
+  });
+  await lab.running('asking');
+
+  const response = await openStream(socket(), '/logs/default/asking/main?follow=true');
+  assert.is(String(await once(response, 'data')), 'name?');
+  response.destroy();
+  await lab.deletePod('asking');
 });
 
 test('a followed log gives lines as they come and ends with the container', async () => {

@@ -96,6 +96,18 @@ test('root in such a pod is unprivileged on the host, and still owns its files a
   }
 });
 
+test('execs, hooks and probes can open their streams by name', async () => {
+  const script = 'cat /dev/stdin && echo opened >/dev/stdout && : >/dev/stderr';
+  const action = { exec: { command: ['sh', '-c', script] } };
+  const handlers = { lifecycle: { postStart: action }, readinessProbe: { ...action, periodSeconds: 1, timeoutSeconds: 60 } };
+  const containers = [{ name: 'main', image, command: ['sleep', '1000'], securityContext: { runAsUser: 101 }, ...handlers }];
+  await lab.createPod('streams', { hostUsers: false, containers });
+
+  await lab.podUntil('streams', 'to be ready', ({ containerStatuses }) => containerStatuses?.[0]?.ready);
+  assert.is(await run('streams', script), 'opened\n');
+  await lab.deletePod('streams');
+});
+
 test('two pods have no id in common; a pod keeps its ids when the agent comes back, and gives them back', async () => {
   const containers = [{ name: 'main', image, command: ['sleep', '1000'] }];
   await lab.createPod('first', { hostUsers: false, containers });

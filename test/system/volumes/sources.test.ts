@@ -311,6 +311,34 @@ test('mounts made later are seen on the other side only where that is asked for'
   }
 });
 
+test('propagation that the mount on the host does not allow is reported', async () => {
+  const script = `mkdir peer slave private; ln -s private link
+    mount -t tmpfs --make-shared tmpfs peer; mount --bind --make-slave peer slave; mount -t tmpfs --make-private tmpfs private`;
+  execFileSync('sh', ['-ec', script], { cwd: host });
+  const cases = [
+    ['peer', 'Bidirectional', false],
+    ['slave', 'HostToContainer', false],
+    ['slave', 'Bidirectional', true],
+    ['link', 'HostToContainer', true],
+    ['private', 'None', false],
+  ] as const;
+
+  for (const [dir, mountPropagation, isReported] of cases) {
+    const name = `${dir}-${mountPropagation.toLowerCase()}`;
+    const volumeMounts = [{ name: 'data', mountPath: '/data', mountPropagation }];
+    await lab.createPod(name, {
+      volumes: [{ name: 'data', hostPath: { path: join(host, dir) } }],
+      containers: [main({ securityContext: { privileged: true }, volumeMounts })],
+    });
+    await lab.running(name);
+    assert.is(
+      lab.events.some(({ pod, reason }) => pod === name && reason === 'MountNotShared'),
+      isReported,
+      name,
+    );
+  }
+});
+
 test('an empty volume whose making broke off is made whole: all may write, and files get the group', async () => {
   const { setUp } = emptyDirVolumes({ executor: lab.executor });
   for (const medium of ['', 'Memory']) {

@@ -32,6 +32,7 @@ test('command and args meet entrypoint and cmd in four ways', () => {
   assert.equal(line({ args: ['$(A)'] }), ['entry', 'x']);
   assert.equal(line({ command: ['c'], args: ['a'] }), ['c', 'a']);
   assert.throws(() => containerCommand({}, { ...image, entrypoint: [], cmd: [] }, new Map()), /no command specified/);
+  assert.equal(containerCommand({}, { ...image, entrypoint: [''], cmd: ['run'] }, new Map()), ['run']);
 });
 
 test('variables are expanded, escaped and left alone as documented', () => {

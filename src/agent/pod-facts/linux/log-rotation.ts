@@ -3,8 +3,19 @@
  * one without losing a line. Older files are compressed. `kubectl logs` reads only the current file.
  */
 
-import { constants, createReadStream, createWriteStream, existsSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
-import { open, readdir, rename, rm, stat } from 'node:fs/promises';
+import {
+  appendFileSync,
+  chmodSync,
+  constants,
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+} from 'node:fs';
+import { chmod, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -16,6 +27,26 @@ import type { PodPaths } from '../record.ts';
 export const logBytesMax = 10 * 1024 * 1024;
 /** For each run, with the current file. The oldest is deleted. */
 export const logFilesMax = (pendingDefaults?: PendingDefaults): number => (pendingDefaults?.includes('rotated-logs') ? 2 : 5);
+
+/** Log shippers that are not root read logs with group 0. */
+const logMode = 0o640;
+/** The mode with which conmon before 2.1.13 creates a log. */
+const monitorMode = 0o600;
+
+/** Creates a file that conmon is about to open, and perhaps to rename. On a full disk, that is left to conmon. */
+export function createLog(file: string): void {
+  tolerating(['ENOSPC', 'EDQUOT', 'ENOENT'], () => {
+    appendFileSync(file, '', { mode: logMode });
+    chmodSync(file, logMode);
+  });
+}
+
+/** Corrects the modes of a container's directory and logs, which an earlier release may have created. */
+export function correctLogModes(dir: string): void {
+  chmodSync(dir, 0o755);
+  const logs = readdirSync(dir).filter((name) => name.endsWith('.log') || rotatedPattern.test(name));
+  for (const name of logs) tolerating(['ENOENT'], () => chmodSync(join(dir, name), logMode));
+}
 
 /** Earlier releases used the suffix `.1`, which sorts first. */
 const rotatedPattern = /\.log\.(1|\d{8}-\d{6})(\.gz)?$/;
@@ -64,7 +95,8 @@ async function compress(file: string): Promise<void> {
   const packed = `${file}.gz`;
   await rm(packed, { force: true });
   try {
-    await pipeline(createReadStream(file), createGzip({ level: 1 }), createWriteStream(packed, { flags: 'wx', mode: 0o600 }));
+    await pipeline(createReadStream(file), createGzip({ level: 1 }), createWriteStream(packed, { flags: 'wx', mode: logMode }));
+    await chmod(packed, logMode);
   } catch (error) {
     await rm(packed, { force: true });
     ignoring('ENOSPC', 'EDQUOT', 'ENOENT')(error);
@@ -83,8 +115,10 @@ export async function rotateLog(
   filesMax = logFilesMax(),
 ): Promise<boolean> {
   const file = paths.log(container, attempt);
-  const size = await sizeOf(file);
-  if (size !== undefined && size <= bytesMax) return false;
+  const found = await stat(file).catch(ignoring('ENOENT'));
+  // conmon has replaced the file at its own size limit.
+  if (found && (found.mode & 0o777) === monitorMode) await chmod(file, logMode).catch(ignoring('ENOENT', 'EROFS', 'ENOSPC'));
+  if (found && found.size <= bytesMax) return false;
   // Someone has deleted the directory. conmon would exit if it failed to open the file.
   if (!existsSync(dirname(file))) return false;
 
@@ -94,6 +128,8 @@ export async function rotateLog(
   if (!control) return false;
   // An agent that died before the next line has left the monitor with the renamed file.
   await renameFullLog(file, bytesMax, filesMax);
+  // conmon opens the new file under this name, and renames it.
+  createLog(`${file}.tmp`);
   await control.write('2 0 0\n');
   return true;
 }

@@ -41,13 +41,26 @@ sub create_null {
   return $path;
 }
 
-# A node in a user namespace cannot create devices, but neither can its crun change the owner of the host's.
-my $starts_process = grep { /\A(?:create|run|exec)\z/ } @arguments;
-my @null_streams = grep { is_null($_) } \*STDIN, \*STDOUT, \*STDERR;
-if (my $null = $starts_process && @null_streams && create_null()) {
-  for my $stream (@null_streams) {
-    open($stream, '+<', $null) or die "$null: $!\n";
+sub replace_null_streams {
+  my @streams = grep { is_null($_) } \*STDIN, \*STDOUT, \*STDERR or return;
+  if (my $null = !$ENV{KONTIKI_NO_NULL} && create_null()) {
+    open($_, '+<', $null) or die "$null: $!\n" for @streams;
+    return;
   }
+
+  if (is_null(\*STDIN)) {
+    pipe(my $empty, my $writer) or die "pipe: $!\n";
+    open(STDIN, '<&', $empty) or die "dup: $!\n";
+  }
+  # Only a container with a terminal has a null output, until crun replaces it. Its standard error is a pipe to conmon.
+  die "standard error is the host's /dev/null\n" if is_null(\*STDERR);
+  open(STDOUT, '>&', \*STDERR) or die "dup: $!\n" if is_null(\*STDOUT);
+}
+
+if (grep { /\A(?:create|run|exec)\z/ } @arguments) {
+  replace_null_streams();
+  # In a user namespace, crun cannot give the pipes to the container's user. Only their holders can reach them, through /proc.
+  chmod 0666, grep { -p } \*STDIN, \*STDOUT, \*STDERR;
 }
 
 if ($is_hybrid) {

@@ -198,9 +198,12 @@ test('a pod’s data lies in its emptyDirs, its logs and the layers of what runs
     ],
   } as Partial<PodSpec>);
   const record = { containers: { app: { current: { id: 'id', state: 'running' } } } } as never;
-  const found = diskDirs({ pod: () => pod, record, paths: { dir: '/p', volumes: '/p/_v' } }, (id) => `/layers/${id}`);
+  const found = diskDirs(
+    { pod: () => pod, record, paths: { dir: '/p', volumes: '/p/_v' } },
+    { writableLayer: (id) => `/layers/${id}`, volumesDir: (id) => `/volumes/${id}` },
+  );
   assert.equal([...found.volumes], [['disk', '/p/_v/disk']]);
-  assert.equal([...found.containers], [['app', ['/p/app/', '/layers/id']]]);
+  assert.equal([...found.containers], [['app', ['/p/app/', '/layers/id', '/volumes/id']]]);
 });
 
 test('under node pressure new pods are rejected: BestEffort ones for memory, all but critical ones otherwise', () => {

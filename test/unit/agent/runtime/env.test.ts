@@ -71,7 +71,10 @@ test('a NUL is refused with the name of its key, wherever the value comes from',
   refused({ env: [{ name: 'K', valueFrom: { secretKeyRef: { name: 's', key: 'k' } } }] }, 'key k of Secret home/s');
   refused({ envFrom: [{ configMapRef: { name: 'm' } }] }, 'key text of ConfigMap home/m');
   refused({ env: [{ name: 'K', value: 'a\0b' }] }, 'variable K');
-  assert.throws(() => containerCommand({ command: ['a\0b'] }, {} as never, new Map()), /the command contains a NUL byte/);
+  assert.throws(
+    () => containerCommand({ command: ['a\0b'] }, { entrypoint: [] } as never, new Map()),
+    /the command contains a NUL byte/,
+  );
 });
 
 test("a ConfigMap's binaryData are no variables", () => {

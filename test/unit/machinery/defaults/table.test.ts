@@ -29,7 +29,7 @@ const parameters = { 'csi.storage.k8s.io/provisioner-secret-namespace': '${pvc.n
 
 type Example = { kind: string; [field: string]: unknown };
 const examples: Record<
-  Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules' | 'mount-flags' | 'kernel-settings'>,
+  Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules' | 'mount-flags' | 'declared-volumes' | 'kernel-settings'>,
   Example
 > = {
   'service-firewall': { kind: 'Service', metadata, spec: { type: 'NodePort' } },
@@ -85,6 +85,7 @@ for (const [name, example] of Object.entries(examples)) {
 
 test('some affect every object of a kind', async () => {
   assert.equal(await affected('mount-flags', [cronJob()]), ['CronJob x']);
+  assert.equal(await affected('declared-volumes', [cronJob()]), ['CronJob x']);
   assert.equal(await affected('kernel-settings', [{ kind: 'Node', metadata }]), ['Node x']);
   assert.equal(await affected('privileged-inputs', [{ kind: 'HelmChart', metadata, spec: {} }]), ['HelmChart x']);
 });

@@ -1,6 +1,6 @@
 /**
  * The agent's part of Compose's volumes: it mounts anonymous ones (src/machinery/pods/anonymous-volumes.ts), and fills new ones from the image.
- * For all other pods an image's `VOLUME` has no effect: as with containerd, what a container writes there is gone when it ends.
+ * In all other pods an image's `VOLUME` ends with its container: declared-volumes.ts.
  */
 
 import { lstat } from 'node:fs/promises';
@@ -42,7 +42,7 @@ export interface AnonymousVolumesContext {
 
 const seedProgram = perlProgram('volume-seed.pl');
 /** A longer copy fails, and starts again with the next attempt to start the container. */
-const seedTimeoutMs = 30 * 60_000;
+export const seedTimeoutMs = 30 * 60_000;
 
 /**
  * Returns the container with a mount for each `VOLUME` that its spec lacks: the tag may point to a newer image than `compose up` saw. Fills

@@ -31,7 +31,9 @@ import { fieldPathOf, type LaunchContext, podLabel } from '../container-launch.t
 import { ContainerWaiting } from '../container-waiting.ts';
 import { chownFiles, deviceEdits } from './compose-options.ts';
 import { type AnonymousVolumesContext, populateNamedVolumes, withAnonymousVolumes } from './compose-volumes.ts';
+import { declaredVolumeMounts } from './declared-volumes.ts';
 import { mountsKeepingFlags, withSourceFlags } from './mount-flags.ts';
+import { propagationWarnings } from './mount-propagation.ts';
 
 const targetRetryMs = 1_000;
 const defaultTerminationPath = '/dev/termination-log';
@@ -117,6 +119,7 @@ export async function prepareSpec(
   await populateNamedVolumes(seeding, container);
   await chownFiles(pod, compose, (volume) => context.volumes.dirOf(volume));
   const own = await context.volumes.containerMounts(pod, mounting, variables, paths.subPathsOf(container.name, attempt));
+  for (const message of await propagationWarnings(container, own, paths.dir)) seeding.warn('MountNotShared', message);
   const taken = new Set(own.map(({ destination }) => destination));
   const terminationPath = container.terminationMessagePath ?? defaultTerminationPath;
   const mounts = [
@@ -132,6 +135,8 @@ export async function prepareSpec(
   const wanted = security.seccompProfile ?? podSecurity.seccompProfile;
   const seccomp = privileged ? undefined : await parts.seccomp.filter(wanted, capabilities, pendingDefaults);
   const defaultAppArmorProfile = await parts.appArmor.defaultProfile();
+  const volumesDir = pendingDefaults?.includes('declared-volumes') ? undefined : parts.images.volumesDir?.(id);
+  const declared = volumesDir ? await declaredVolumeMounts(seeding, volumesDir, mounts) : [];
   const described = buildSpec({
     pod,
     container,
@@ -142,7 +147,7 @@ export async function prepareSpec(
     user,
     namespaces: { ...namespacesOf(pod, paths), ...targetNamespace(context, container) },
     ...(mapping ? { firstUserId: mapping.firstId } : {}),
-    mounts,
+    mounts: [...declared, ...mounts],
     limits: limitsOf(context, container),
     cgroupsPath: `${context.cgroupParent}/${id}`,
     cgroupVersion: parts.cgroups.version,

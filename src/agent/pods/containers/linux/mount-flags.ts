@@ -30,7 +30,7 @@ export async function withSourceFlags(mounts: OciMount[], keeping: OciMount[], p
 }
 
 /** A source in the pod's directory is no symlink, but may be the mount point of a file system that hangs. */
-async function realSource(source: string, podDir: string): Promise<string> {
+export async function realSource(source: string, podDir: string): Promise<string> {
   if (!source.startsWith(`${podDir}/`)) return userFiles.realpath(source);
   return join(await realpath(dirname(source)), basename(source));
 }

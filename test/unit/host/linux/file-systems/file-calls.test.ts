@@ -8,8 +8,8 @@ import { test } from '../../../../support/uvu.ts';
 function world() {
   const clock = new ManualClock();
   const server = Promise.withResolvers<void>();
-  const nas = { device: '0:50', type: 'nfs4', source: 'nas:/media' };
-  const root = { device: '8:1', type: 'ext4', source: '/dev/sda1', point: '/' };
+  const nas = { device: '0:50', type: 'nfs4', propagation: 'private' as const, source: 'nas:/media' };
+  const root = { device: '8:1', type: 'ext4', propagation: 'private' as const, source: '/dev/sda1', point: '/' };
   const mounts = [root, { ...nas, point: '/nas' }, { ...nas, point: '/pod/bound' }];
   const processes: { hasEnded: boolean }[] = [];
 
