@@ -18,16 +18,20 @@ const hasEnded = ({ exitCode, signalCode }: ChildProcess) => exitCode !== null |
 export class SoloNode {
   readonly dir = mkdtempSync(join(tmpdir(), 'ktk-solo-'));
   readonly dataDir = join(this.dir, 'data');
-  readonly #command: string;
+  /** The arguments of nsenter that run Kontiki, without the network. */
+  readonly #command: string[];
   readonly configFile = join(this.dir, 'kontiki.yaml');
   readonly #kubeconfig = join(this.dir, 'kubeconfig');
   readonly #log = join(this.dir, 'log');
   readonly namespace: string;
   #daemon: ChildProcess | undefined;
 
-  /** `command` is the launcher of a checkout or of an installed package. `agent` adds to that section of the configuration. */
-  constructor(command: string, agent: object = {}) {
-    this.#command = resolve(command);
+  /**
+   * `command` is the launcher of a checkout or of an installed package. `agent` adds to that section of the configuration.
+   * `namespaces` are further arguments of nsenter.
+   */
+  constructor(command: string, agent: object = {}, namespaces: string[] = []) {
+    this.#command = [...namespaces, resolve(command)];
     const name = this.dir.slice(-6);
     this.namespace = `ktk-solo-${name}`;
     writeFileSync(
@@ -54,12 +58,12 @@ export class SoloNode {
 
   /** `kontiki WORDS`, with the node's configuration. */
   kontiki(...words: string[]): Promise<Outcome> {
-    return this.#run(this.#command, ...words, '--config', this.configFile);
+    return this.#run(...this.#command, ...words, '--config', this.configFile);
   }
 
   /** Runs kubectl as administrator. Throws its error output. */
   async kubectl(...words: string[]): Promise<string> {
-    const { code, stdout, stderr } = await this.#run('kubectl', '--kubeconfig', this.#kubeconfig, ...words);
+    const { code, stdout, stderr } = await execute('nsenter', [...this.kubectlArgs, ...words]);
     if (code !== 0) throw new Error(stderr);
     return stdout;
   }
@@ -68,7 +72,7 @@ export class SoloNode {
   async start(variables: Record<string, string> = {}): Promise<void> {
     mkdirSync(this.dataDir, { recursive: true, mode: 0o700 });
     const log = openSync(this.#log, 'w');
-    const words = [this.network, this.#command, 'up', '--config', this.configFile];
+    const words = [this.network, ...this.#command, 'up', '--config', this.configFile];
     const daemon = spawn('nsenter', words, { stdio: ['ignore', log, log], env: { ...process.env, ...variables } });
     this.#daemon = daemon;
     const timeout = AbortSignal.timeout(startMs);
@@ -98,6 +102,11 @@ export class SoloNode {
   /** The argument of nsenter for the node's network. */
   get network(): string {
     return `--net=/run/netns/${this.namespace}`;
+  }
+
+  /** The arguments of nsenter that run kubectl as administrator. */
+  get kubectlArgs(): string[] {
+    return [this.network, 'kubectl', '--kubeconfig', this.#kubeconfig];
   }
 
   log(): string {

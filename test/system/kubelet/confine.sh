@@ -3,12 +3,7 @@
 [ $$ = 1 ]
 dir=$PWD
 
-# Copies of other tests' mounts would keep their devices busy.
-for target in $(cut -d ' ' -f 5 /proc/self/mountinfo | sort -r); do
-  case $target in / | /proc* | /sys* | /dev* | /usr* | /etc* | /var) continue ;; esac
-  # Its test may have removed it by now.
-  [[ " $dir $(realpath "$1") $1" == *" $target/"* ]] || umount --lazy --no-mtab "$target" || true
-done
+. "$(dirname "${BASH_SOURCE[0]}")/drop-mounts.sh"
 
 # The programs have these paths built in. All else of the root file system is read-only.
 mkdir lib log tmp

@@ -1,10 +1,18 @@
-/** The same pods run on Kontiki and on a kubelet with containerd, and see the same. KUBELET_SEED and KUBELET_ROUNDS choose others. */
+/** The same pods run on Kontiki and on a kubelet with containerd, and see and do the same. KUBELET_SEED and KUBELET_ROUNDS choose others. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { test } from '../../support/uvu.ts';
+import { type Behavior, outcomesOf } from './behaviors/behavior.ts';
+import { listedOutcomes } from './behaviors/exceptions.ts';
+import { handlers } from './behaviors/handlers.ts';
+import { images } from './behaviors/images.ts';
+import { generatedOutput, logs } from './behaviors/logs.ts';
+import { storage } from './behaviors/storage.ts';
+import { streams } from './behaviors/streams.ts';
 import { absent, type Difference, isExplained } from './exceptions.ts';
 import { factsOf } from './facts.ts';
 import { fixedSubjects, generateSubject, type Subject, sources } from './generator.ts';
@@ -15,12 +23,23 @@ import { create, type Observed, observe, observers } from './run.ts';
 const firstSeed = Number(process.env.KUBELET_SEED ?? 1);
 const rounds = Number(process.env.KUBELET_ROUNDS ?? 1);
 const podsPerRound = 8;
+/** The behaviors that need many pods are left out of CI. */
+const isLong = process.env.KUBELET_SEED !== undefined;
+
+const generated = Array.from({ length: rounds }, (_, round) => {
+  const seed = firstSeed + round;
+  const random = seededRandom(seed);
+  const subjects = Array.from({ length: podsPerRound }, (_, index) => generateSubject(`pod-${seed}-${index}`, random));
+  return { seed, subjects, output: generatedOutput(random) };
+});
+const behaviors = [streams, handlers, logs, ...(isLong ? [images, storage] : [])];
 
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-observer-'));
 const nodes: TestNode[] = [];
 
 test.before(async () => {
-  const files = { imageArchive: buildImage(dir), resolvConf: join(dir, 'resolv.conf') };
+  const subjects = [...fixedSubjects, ...[...generated, ...behaviors].flatMap(({ subjects }) => subjects)];
+  const files = { imageArchive: buildImage(dir, subjects), resolvConf: join(dir, 'resolv.conf') };
   writeFileSync(files.resolvConf, 'nameserver 10.99.0.2\nsearch . host.test. other.test\noptions edns0 ndots:3\n');
 
   for (const start of [startKontiki, startKubernetes]) nodes.push(await start(files));
@@ -62,6 +81,17 @@ async function assertAlike(subjects: Subject[]): Promise<Observed[]> {
   return ours!;
 }
 
+async function assertSameBehavior(behavior: Behavior): Promise<void> {
+  const [ours, theirs] = await Promise.all(nodes.map((node) => outcomesOf(node, behavior)));
+
+  const lines = Object.entries(theirs!).flatMap(([name, kubernetes]) => {
+    const found = { kontiki: ours![name], kubernetes };
+    const expected = listedOutcomes[name] ?? { kontiki: kubernetes, kubernetes };
+    return isDeepStrictEqual(found, expected) ? [] : [`${name}: ${JSON.stringify(found)}`];
+  });
+  assert.ok(lines.length === 0, `\n${lines.join('\n')}`);
+}
+
 test('plain, privileged and capable pods see what they see on a kubelet, with the defaults of containerd 2', async () => {
   const observed = await assertAlike(fixedSubjects);
 
@@ -83,11 +113,13 @@ test("the Node has the kubelet's labels, and the role that installers add", asyn
   assert.type(ours['node-role.kubernetes.io/control-plane'], 'string');
 });
 
-for (let seed = firstSeed; seed < firstSeed + rounds; seed++) {
+for (const { seed, subjects, output } of generated) {
   test(`the pods of seed ${seed} see what they see on a kubelet`, async () => {
-    const random = seededRandom(seed);
-    await assertAlike(Array.from({ length: podsPerRound }, (_, index) => generateSubject(`pod-${seed}-${index}`, random)));
+    await assertAlike(subjects);
   });
+  if (isLong) test(`${output.title} of seed ${seed} behave as on a kubelet`, () => assertSameBehavior(output));
 }
+
+for (const behavior of behaviors) test(`${behavior.title} behave as on a kubelet`, () => assertSameBehavior(behavior));
 
 test.run();

@@ -55,6 +55,11 @@ const fileVolumes = '/(volumes/(settings|secrets|fields|projected)|var/run/secre
 
 const deliberate: Exception[] = [
   { fact: /^call /, when: values(enosys, eperm) },
+  {
+    fact: /^stream 0$/,
+    when: ({ subject, observer, kontiki }) =>
+      subject.spec.runtimeClassName !== undefined && observer !== 'container' && kontiki === 'fifo, accessible',
+  },
   { fact: new RegExp(`^file ${fileVolumes}`), when: equalWithout(/^drwx(r-[xs]r-x|rw[xs]rw[xt])/) },
   { fact: new RegExp(`^mount ${fileVolumes}`), when: equalWithout(/ size=\w+/) },
   {

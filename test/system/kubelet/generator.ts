@@ -7,6 +7,8 @@ export interface Subject {
   name: string;
   spec: Partial<PodSpec>;
   container: Partial<Container>;
+  /** Fields of the image's OCI configuration. */
+  imageConfig?: object;
 }
 
 /** What the pods refer to. */
@@ -76,6 +78,38 @@ const dnsConfig = {
   options: [{ name: 'ndots', value: '2' }, { name: 'rotate' }],
 };
 
+const imageVolumes = ['/image/data', '/image/data/inner/', '/image/link', '/image/missing', '/tmp'];
+const imageVariables = [
+  'PATH=/bin',
+  'FROM_IMAGE=a=b',
+  'FROM_IMAGE=$(HOME)',
+  'EMPTY=',
+  'HOME=/image',
+  'HOSTNAME=image',
+  'TERM=vt100',
+];
+
+export const setOf = (keys: string[]): object => Object.fromEntries(keys.map((key) => [key, {}]));
+
+/** A kubelet ignores these fields of an image. */
+const ignoredFields = {
+  ExposedPorts: setOf(['80/tcp', '53/udp']),
+  Labels: { 'io.kubernetes.pod.name': 'other' },
+  Healthcheck: { Test: ['CMD', 'false'], Interval: 1e9, Retries: 1 },
+  ArgsEscaped: true,
+  Hostname: 'built',
+  Domainname: 'built.test',
+  Tty: true,
+  OpenStdin: true,
+  NetworkDisabled: true,
+  OnBuild: ['RUN false'],
+  Shell: ['/bin/false'],
+  StopTimeout: 600,
+  Memory: 1 << 20,
+  MemorySwap: 1 << 20,
+  CpuShares: 77,
+};
+
 /** These run whatever the seed. */
 export const fixedSubjects: Subject[] = [
   {
@@ -85,6 +119,18 @@ export const fixedSubjects: Subject[] = [
   },
   { name: 'privileged', spec: { hostNetwork: true, hostPID: true }, container: { securityContext: { privileged: true } } },
   { name: 'profiler', spec: {}, container: { securityContext: { capabilities: { add: ['BPF', 'PERFMON'] } } } },
+  {
+    name: 'declaring',
+    spec: {},
+    container: { securityContext: { readOnlyRootFilesystem: true } },
+    imageConfig: {
+      ...ignoredFields,
+      User: 'app',
+      Env: imageVariables,
+      WorkingDir: '/image/data',
+      Volumes: setOf(imageVolumes),
+    },
+  },
   { name: 'runc', spec: { runtimeClassName: 'with-runc' }, container: {} },
   { name: 'capable', spec: {}, container: { securityContext: { capabilities: { add: ['ALL'] } } } },
 ];
@@ -113,7 +159,18 @@ class Choices {
 export function generateSubject(name: string, random: Random): Subject {
   const choose = new Choices(random);
   const spec = generateSpec(choose);
-  return { name, spec, container: generateContainer(choose, spec) };
+  return { name, spec, container: generateContainer(choose, spec), imageConfig: generateImageConfig(choose) };
+}
+
+/** behaviors/images.ts has Entrypoint, Cmd, StopSignal, and a User with another group. */
+function generateImageConfig(choose: Choices): object {
+  return {
+    ...choose.maybe(ignoredFields),
+    User: choose.maybe('app', '1000', '4321', 'app:app', '1000:1001', 'root'),
+    Env: choose.some(imageVariables),
+    WorkingDir: choose.maybe('/image/data', '/image/link', '/not/there/'),
+    Volumes: setOf(choose.some(imageVolumes)),
+  };
 }
 
 function generateSpec(choose: Choices): Subject['spec'] {

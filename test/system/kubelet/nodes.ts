@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writeImageArchive } from '../../../scripts/image-archive.ts';
 import { readBoundingSet } from '../../../src/agent/runtime/capabilities.ts';
@@ -29,6 +29,10 @@ export interface TestNode {
   dir: string;
   /** Throws kubectl's error output. */
   kubectl(...words: string[]): Promise<string>;
+  /** The arguments of nsenter that run kubectl. */
+  kubectlArgs: string[];
+  /** The arguments of nsenter for the node's mount namespace, which other tests do not see. */
+  mountArgs: string[];
   close(): Promise<void>;
 }
 
@@ -42,7 +46,7 @@ export const confined = '--pdeathsig=KILL unshare --net --mount --pid --mount-pr
 
 const pauseImage = 'kontiki.test/pause:1';
 /** Generous, for busy hosts. */
-const waitMs = 4 * 60_000;
+export const waitMs = 4 * 60_000;
 
 /** False after a timeout. */
 export async function eventually(holds: () => boolean): Promise<boolean> {
@@ -52,16 +56,23 @@ export async function eventually(holds: () => boolean): Promise<boolean> {
 }
 
 export async function startKontiki({ imageArchive, resolvConf }: NodeFiles): Promise<TestNode> {
-  const node = new SoloNode('kontiki', { resolvConf });
+  const program = resolve('kontiki');
+  const script = join(import.meta.dirname, 'own-mounts.sh');
+  const holder = spawn('unshare', ['--mount', 'bash', script, program], { cwd: tmpdir(), stdio: ['pipe', 'pipe', 'inherit'] });
+  await once(holder.stdout, 'data', { signal: AbortSignal.timeout(waitMs) });
+  const mountArgs = [`--mount=/proc/${holder.pid}/ns/mnt`];
+
+  const node = new SoloNode(program, { resolvConf }, mountArgs);
+  const close = () => node.close().finally(() => holder.stdin.end());
   try {
     await node.start();
     await node.kubectl('wait', '--for=create', 'node/solo', `--timeout=${waitMs}ms`);
     await node.kubectl('wait', '--for=condition=Ready', 'node/solo', `--timeout=${waitMs}ms`);
     const { code, stderr } = await node.kontiki('image', 'import', imageArchive);
     if (code !== 0) throw new Error(stderr);
-    return node;
+    return { dir: node.dir, kubectl: (...words) => node.kubectl(...words), kubectlArgs: node.kubectlArgs, mountArgs, close };
   } catch (error) {
-    await node.close();
+    await close();
     throw error;
   }
 }
@@ -82,9 +93,11 @@ export async function startKubernetes(files: NodeFiles): Promise<TestNode> {
   const child = spawn('setpriv', [...confined, 'bash', script, ...programs], { cwd: dir, stdio: ['ignore', log, log] });
   const ended = once(child, 'exit');
 
+  const namespaces = `/proc/${child.pid}/ns`;
+  const mountArgs = [`--mount=${namespaces}/mnt`, `--pid=${namespaces}/pid_for_children`];
+  const kubectlArgs = [`--net=${namespaces}/net`, 'kubectl', `--kubeconfig=${dir}/kubeconfig`, `--cache-dir=${dir}/cache`];
   const kubectl = async (...words: string[]) => {
-    const command = ['kubectl', `--kubeconfig=${dir}/kubeconfig`, `--cache-dir=${dir}/cache`, ...words];
-    const { code, stdout, stderr } = await execute('nsenter', [`--net=/proc/${child.pid}/ns/net`, ...command]);
+    const { code, stdout, stderr } = await execute('nsenter', [...kubectlArgs, ...words]);
     if (code !== 0) throw new Error(stderr);
     return stdout;
   };
@@ -101,7 +114,7 @@ export async function startKubernetes(files: NodeFiles): Promise<TestNode> {
     await kubectl('create', 'serviceaccount', 'default');
     await kubectl('create', 'configmap', 'kube-root-ca.crt', `--from-file=ca.crt=${dir}/certificates/apiserver.crt`);
     await kubectl('wait', '--for=create', 'node/solo', `--timeout=${waitMs}ms`);
-    return { dir, kubectl, close };
+    return { dir, kubectl, kubectlArgs, mountArgs, close };
   } catch (cause) {
     const output = readFileSync(join(dir, 'output'), 'utf8').slice(-3_000);
     await close();

@@ -6,6 +6,8 @@ while [ $# -gt 0 ]; do
   {
     echo '== host-file'
     find var/log/pods/*_"$2"/ var/lib/kubelet/pods/"$2"/ -exec stat -c '/%n %F' {} +
+    echo '== host-log-mode'
+    find var/log/pods/*_"$2"/ -exec stat -c '/%n %a %u:%g' {} +
     echo '== host-log'
     for link in var/log/containers/"$1"_default_*; do
       target=$(readlink "$link") && echo "/$link $target $(head -n 1 "/host$target")"

@@ -10,7 +10,12 @@ show() {
 }
 
 descriptors=$(ls /proc/self/fd)
+streams=$(for fd in 0 1 2; do
+  [ -r /proc/$$/fd/$fd ] && [ -w /proc/$$/fd/$fd ] && access=accessible || access=denied
+  echo "$fd $(stat -L -c %F /proc/$$/fd/$fd), $access"
+done)
 {
+  show stream echo "$streams"
   show env tr '\0' '\n' </proc/$$/environ
   show status grep -E '^(Umask|Uid|Gid|Groups|Cap...|NoNewPrivs|Seccomp|Cpus_allowed_list|THP_enabled):' /proc/self/status
   show signals grep -E '^Sig(Blk|Ign):' /proc/self/status
@@ -30,8 +35,8 @@ descriptors=$(ls /proc/self/fd)
   # Other tests add and remove block devices of the host.
   echo '== file'
   stat -c '%n %A %u:%g' / /etc/* /tmp "$PWD"
-  find /dev /volumes /var/run/secrets ! -type b ! -path '/dev/shm/*' ! -path '/dev/mqueue/*' -exec stat -c '%n %A %u:%g %t,%T' {} +
-  show text grep -H '' /etc/hosts /etc/hostname /etc/resolv.conf /volumes/*/key
+  find /dev /image /volumes /var/run/secrets ! -type b ! -path '/dev/shm/*' ! -path '/dev/mqueue/*' -exec stat -c '%n %A %u:%g %t,%T' {} +
+  show text grep -H '' /etc/hosts /etc/hostname /etc/resolv.conf /volumes/*/key /image/*/file
 
   cd /proc/sys
   show sysctl grep -r '' kernel/hostname kernel/domainname kernel/shm* kernel/msgm* kernel/sem fs/mqueue net/unix \

@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import type { Pod } from '../../../src/machinery/types.ts';
 import type { Subject } from './generator.ts';
-import { image } from './image.ts';
+import { imageOf } from './image.ts';
 import { eventually, type TestNode } from './nodes.ts';
 
 /** Who reports on a pod. `host` is another pod with the mounts of a node agent's DaemonSet. */
@@ -56,14 +56,15 @@ export async function observe(node: TestNode, subjects: Subject[]): Promise<Obse
   }));
 }
 
-function reporting({ name, spec, container }: Subject): Subject {
+function reporting(subject: Subject): Subject {
+  const { name, container } = subject;
   const action = (observer: Observer) => ({ exec: { command: ['observe', `${name}.${observer}`] } });
   const reporters = {
     command: ['sh', '-c', 'echo started; . /bin/observe; exec sleep 1000', 'sh', `${name}.container`],
     lifecycle: { postStart: action('hook') },
     startupProbe: { ...action('probe'), periodSeconds: 1, timeoutSeconds: 200 },
   };
-  return { name, spec, container: { ...container, ...reporters } };
+  return { ...subject, container: { ...container, ...reporters } };
 }
 
 function nodeAgent(targets: string[]): Subject {
@@ -74,19 +75,20 @@ function nodeAgent(targets: string[]): Subject {
   return { name: 'node-agent', spec: { volumes }, container: { command: ['observe-host', ...targets], volumeMounts, resources } };
 }
 
-function podOf({ name, spec, container }: Subject, reportsDir: string): object {
+export function podOf(subject: Subject, reportsDir: string): object {
+  const { name, spec, container } = subject;
   const volumeMounts = [...(container.volumeMounts ?? []), { name: 'reports', mountPath: '/reports' }];
   return {
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: { name },
     spec: {
-      ...spec,
       nodeName: 'solo',
       restartPolicy: 'Never',
       terminationGracePeriodSeconds: 1,
+      ...spec,
       volumes: [...(spec.volumes ?? []), { name: 'reports', hostPath: { path: reportsDir } }],
-      containers: [{ ...container, name: 'main', image, imagePullPolicy: 'Never', volumeMounts }],
+      containers: [{ ...container, name: 'main', image: imageOf(subject), imagePullPolicy: 'Never', volumeMounts }],
     },
   };
 }
