@@ -49,6 +49,7 @@ export const longTests: Record<string, LongTest> = {
     command: nodeScript('test/long/service-faults/main.ts'),
   },
   'network-faults': { setup: [install('iptables', 'curl')], command: nodeScript('test/long/network-faults/main.ts') },
+  firewalls: { setup: [install(...systemTestPackages)], command: nodeScript('test/long/firewalls/main.ts') },
   'network-managers': { command: shell('network-managers') },
   'log-shipper': { command: shell('log-shipper') },
   'random-objects': { command: nodeScript(randomMain) },

@@ -65,6 +65,7 @@ export const checklist: readonly Step[] = [
   }),
   { name: 'kubelet', command: 'KUBELET_SEED=$SEED KUBELET_ROUNDS=30 npm run test:system -- test/system/kubelet' },
   { name: 'network-faults', command: long('network-faults --seed $SEED') },
+  { name: 'firewalls', command: long('firewalls') },
   { name: 'network-managers', command: long('network-managers') },
   { name: 'log-shipper', command: long('log-shipper') },
   {

@@ -120,7 +120,8 @@ function examineTable(name: string, table: string, config: Examined): Finding[] 
   return [...dropping].map(([, chain, hook = '']) => {
     const commands = (rules[hook] ?? []).map((rule) => `nft 'insert rule ${name} ${chain} ${rule}'`).join(' && ');
     const message = `chain ${chain} of the nftables table ${name} drops pod traffic`;
-    return problem(about, message, `${commands}; then add these rules to /etc/nftables.conf`);
+    const fromNodes = hook === 'forward' ? "; also accept packets from the other nodes' IP addresses to the pod CIDR" : '';
+    return problem(about, message, `${commands}; then add these rules to /etc/nftables.conf${fromNodes}`);
   });
 }
 

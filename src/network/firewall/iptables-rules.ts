@@ -112,10 +112,10 @@ function ownChains(openings: Openings, family: Family): Record<string, string[]>
     ...ports('tcp', [...podPorts, ...nodePorts.tcp], target),
     ...ports('udp', wireguardPorts, accept),
   ];
-  const [fromPods, toPods] = [jumpTo('FROM-PODS'), jumpTo('TO-PODS')];
+  const [fromPods, toPods, fromNodes] = [jumpTo('FROM-PODS'), jumpTo('TO-PODS'), jumpTo('FROM-NODES')];
   const chains = {
     INPUT: [
-      ...amongNodes(jumpTo('FROM-NODES')),
+      ...amongNodes(fromNodes),
       // DNAT: a Service whose endpoint is on this node's own network.
       `${state('RELATED,ESTABLISHED,DNAT')} ${fromPods}`,
       // The cluster's DNS is not tracked, unlike a DNS server of the host.
@@ -131,6 +131,8 @@ function ownChains(openings: Openings, family: Family): Record<string, string[]>
       `${state('RELATED,ESTABLISHED')} ${accept}`,
       // With direct routes, pods of other nodes come through the host's own interface.
       usesCni ? fromPods : `-o ${bridgeName} ${fromPods}`,
+      // So do the clients of Services that other nodes forward, masqueraded to their node IP.
+      ...(usesCni ? podCidrs.map((cidr) => `-d ${cidr} ${fromNodes}`) : [`-o ${bridgeName} ${fromNodes}`]),
       // Other clients reach pods only through Services and host ports. The client filter decides which connections get DNAT.
       `${state('DNAT')} ${toPods}`,
       `-m mark --mark ${serviceMark} ${state('DNAT')} ${accept}`,

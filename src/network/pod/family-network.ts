@@ -15,6 +15,7 @@ import { type ClientFilter, clientFilterRules } from './client-filter.ts';
 import { DirectRoutes } from './direct-routes.ts';
 import { dnsRules } from './dns.ts';
 import type { Part } from './elements.ts';
+import { firewalldPassRules, nodeSourceRules } from './forwarded-clients.ts';
 import { hostPortPart } from './host-ports.ts';
 import { IpTool, isUp, type Link, linkWith } from './ip-tool.ts';
 import { loopbackRules, loopbackSetting } from './loopback.ts';
@@ -115,7 +116,11 @@ export class FamilyNetwork {
   async start(range: PodRange, nodeIp: string, mtu: number, links: readonly Link[]): Promise<void> {
     // The other nodes' pod CIDRs are not known yet, but the kernel may still have them.
     const podRanges = (await this.#table.content()).get('pod_ranges')?.keys() ?? [];
-    await this.#table.replace({ lines: this.#guards() }, this.#masquerade([range.cidr, ...podRanges], range));
+    await this.#table.replace(
+      { lines: this.#guards() },
+      this.#masquerade([range.cidr, ...podRanges], range),
+      this.#forwardedClients(range, nodeIp),
+    );
     await this.#expireUnansweredConnections();
     const reportsPathMtu = this.family === 'IPv4' ? await this.#forwardIPv4() : await this.#forwardIPv6();
     this.#tunnelSettings = { mtu, fragments: !reportsPathMtu };
@@ -240,6 +245,7 @@ export class FamilyNetwork {
     await this.#table.replace(
       { lines: this.#guards() },
       ...this.#peerParts(),
+      this.#forwardedClients(this.range, this.#nodeIp),
       { lines: this.#clientRules },
       hostPortPart(this.#forwards ?? []),
       { lines: dnsRules(this.#dnsListener) },
@@ -299,6 +305,11 @@ export class FamilyNetwork {
       ...(this.#pluginRanges ? tunnelRules.filter((line) => !line.startsWith('add rule')) : tunnelRules),
       ...(this.family === 'IPv6' ? redirectRules : loopbackRules),
     ];
+  }
+
+  #forwardedClients({ cidr }: PodRange, nodeIp: string): Part {
+    const sourceRules = nodeSourceRules(this.family, this.#pluginRanges ? undefined : nodeIp);
+    return { lines: [...sourceRules, ...firewalldPassRules(this.#pluginRanges?.[0] ?? cidr)] };
   }
 
   async #removePodRoutes(): Promise<void> {

@@ -22,7 +22,7 @@ const words: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   [/\bip saddr \. ip daddr (?=map @sticky\b|timeout|: meta mark)/g, `${client} . ${asked} `],
   [/\bip saddr \. meta l4proto \. th dport (?=map @sticky_nodes|timeout|: meta mark)/g, `${client} . ${port} `],
   [/\bipv4_addr\b/g, 'ipv6_addr'],
-  [/\bip (saddr|daddr)\b/g, 'ip6 $1'],
+  [/\bip (saddr|daddr|nexthop)\b/g, 'ip6 $1'],
   [/\bip protocol\b/g, 'ip6 nexthdr'],
   [/\bdnat ip to\b/g, 'dnat ip6 to'],
   [/\bicmp type\b/g, 'icmpv6 type'],

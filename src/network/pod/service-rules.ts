@@ -99,15 +99,16 @@ const chains: Record<string, { hook?: string; rules: string[] }> = {
     hook: 'type nat hook output priority -100;',
     rules: ['ip daddr @other_machines return', 'jump node_ports_of', 'jump service_ports_of'],
   },
+  service_masquerade: { rules: ['jump to_node_ip', 'masquerade fully-random'] },
   services_back: {
     hook: 'type nat hook postrouting priority 97;',
     rules: [
       // A pod that connects to itself would drop packets from its own address.
       'ip saddr . ip daddr @service_self ct status dnat masquerade',
       // Pods on other nodes can reply only to pod addresses.
-      'ct original ip daddr @service_ranges ip saddr != @pod_ranges masquerade',
+      'ct original ip daddr @service_ranges ip saddr != @pod_ranges goto service_masquerade',
       // A tunnel would copy the mark to its own packets.
-      `meta mark & ${masqueradeMark} != 0 meta mark set 0 masquerade fully-random`,
+      `meta mark & ${masqueradeMark} != 0 meta mark set 0 goto service_masquerade`,
     ],
   },
 };
@@ -207,6 +208,8 @@ export class ServiceRules {
 function fixedChains(): string[] {
   const names = Object.entries(chains);
   return [
+    // forwarded-clients.ts has its rules.
+    `add chain ${table} to_node_ip`,
     ...names.map(([name, { hook }]) => `add chain ${table} ${name}${hook ? ` { ${hook} }` : ''}`),
     ...names.flatMap(([name, { rules }]) => [
       `flush chain ${table} ${name}`,

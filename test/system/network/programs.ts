@@ -57,10 +57,11 @@ const connect = ({ host, port, timeoutMs }) => new Promise((resolve) => {
   const socket = net.connect({ host, port }).setTimeout(timeoutMs, () => socket.destroy(new Error('silence')));
   socket.on('data', (data) => { text += data; }).on('error', (error) => resolve(error.code ?? error.message)).on('end', () => resolve(text));
 });
-const send = ({ host, port }) => new Promise((resolve) => {
+const send = ({ host, port, timeoutMs }) => new Promise((resolve) => {
   const socket = dgram.createSocket(host.includes(':') ? 'udp6' : 'udp4');
   let isOpen = true;
   const end = (text) => { if (isOpen) socket.close(); isOpen = false; resolve(text); };
+  setTimeout(end, timeoutMs, 'silence');
   socket.on('message', (text) => end(String(text))).on('error', (error) => end(error.code)).connect(port, host, () => socket.send('?'));
 });
 const answer = async (question) => {

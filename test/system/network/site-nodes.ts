@@ -22,7 +22,17 @@ export interface SiteNodeOptions {
   allowsUnencrypted?: boolean;
 }
 
-type Method = 'start' | 'setPeers' | 'attach' | 'setServices' | 'repair' | 'stop';
+type Methods = Required<PodNetwork>;
+type Method =
+  | 'start'
+  | 'setPeers'
+  | 'attach'
+  | 'setServices'
+  | 'setHostPorts'
+  | 'setPolicies'
+  | 'setClientFilters'
+  | 'repair'
+  | 'stop';
 type Message = { id?: number; result?: unknown; error?: string; annotations?: Record<string, string> };
 
 export async function until(what: () => string, holds: () => boolean | Promise<boolean>): Promise<void> {
@@ -94,10 +104,10 @@ export class SiteNode {
     if (child?.kill('SIGKILL')) await once(child, 'exit');
   }
 
-  call<M extends Method>(method: M, ...args: Parameters<PodNetwork[M]>): ReturnType<PodNetwork[M]> {
+  call<M extends Method>(method: M, ...args: Parameters<Methods[M]>): ReturnType<Methods[M]> {
     const id = this.#calls.size;
     this.#child!.send({ id, method, args });
-    return this.#answer(id) as ReturnType<PodNetwork[M]>;
+    return this.#answer(id) as ReturnType<Methods[M]>;
   }
 
   async run(script: string): Promise<string> {

@@ -1,0 +1,7 @@
+/** `npm run test:long -- firewalls`: every kind of Service behind each firewall, with each way of routing pods. */
+import { families } from '../../../src/lib/net/addresses.ts';
+import { firewallNames, testFirewalls } from '../../system/network/firewall-matrix.ts';
+
+for (const routes of ['auto', 'tunnel', 'wireguard'] as const) {
+  for (const family of families) testFirewalls(routes, family, firewallNames);
+}
