@@ -153,7 +153,7 @@ function exposuresOn(link: Link, family: Family, { chains, filter, content, list
     ['hostPorts', 'host_ports_of'],
   ] as const) {
     for (const [destination = '', protocol, port = ''] of fields(map)) {
-      if ([...keys('service_ranges'), '127.0.0.0/8'].some((cidr) => contains(cidr, destination))) continue;
+      if ([...keys('service_ranges'), ...podCidrs, '127.0.0.0/8'].some((cidr) => contains(cidr, destination))) continue;
 
       const hasSourceRanges = content.get('guarded')?.has(`${destination} . ${protocol} . ${port}`);
       const lists = hasSourceRanges ? [...filter.published, someSources] : filter.published;

@@ -12,6 +12,8 @@ export const networkConditionType = 'NetworkUnavailable';
 export interface ProbeReport {
   /** The pod IP addresses at which the node answers probes, one of each family. */
   ips: string[];
+  /** The addresses for a Service in front of `ips`, which each peer sets up for itself. Earlier releases answer no such probes. */
+  serviceIps?: string[];
   /** The pod IP addresses of other nodes' probes that it cannot reach. */
   unreachable: string[];
   /** Its condition NetworkUnavailable is true. */
@@ -81,9 +83,15 @@ export function currentProbeAnnotation(node: Node): Record<string, string> {
 
 /** Undefined for a node without a probe, and for a malformed value. */
 export function probeReportOf(node: Node): ProbeReport | undefined {
-  const { ips, unreachable, unavailable, atFault } = (jsonIn(node, probeAnnotation) ?? {}) as Record<string, unknown>;
+  const { ips, serviceIps, unreachable, unavailable, atFault } = (jsonIn(node, probeAnnotation) ?? {}) as Record<string, unknown>;
   if (!isAddressList(ips) || !isAddressList(unreachable)) return undefined;
-  return { ips, unreachable, unavailable: unavailable === true, atFault: atFault === true };
+  return {
+    ips,
+    ...(isAddressList(serviceIps) && { serviceIps }),
+    unreachable,
+    unavailable: unavailable === true,
+    atFault: atFault === true,
+  };
 }
 
 const isAddressList = (value: unknown): value is string[] =>

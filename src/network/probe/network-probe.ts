@@ -11,8 +11,8 @@ import type { Node } from '../../machinery/types.ts';
 import { diagnose } from './diagnosis.ts';
 import { inspect } from './inspect.ts';
 import { PathMonitor, type ProbeState } from './path-monitor.ts';
-import { choosePeers, isReported, type Peer, type Target, targetsOf } from './paths.ts';
-import { type ProbeProcess, startProbeProcess } from './probe-process.ts';
+import { choosePeers, forwardedTargetsOf, isReported, type Peer, type Target, targetsOf } from './paths.ts';
+import { forwardedPort, type ProbeProcess, probePort, startProbeProcess } from './probe-process.ts';
 import type { ProbeService } from './probe-service.ts';
 import { healthy } from './verdict.ts';
 
@@ -48,6 +48,8 @@ export class NetworkProbe {
   #monitor: PathMonitor;
   #attached: Attached | undefined;
   #peers: readonly Peer[] = [];
+  /** The client's addresses. Nothing listens there, so peers can use them for their Services. */
+  #serviceIps: string[] = [];
   #published = '';
   #logged = healthy;
   /** Why no probe runs. */
@@ -60,7 +62,8 @@ export class NetworkProbe {
 
   /** Undefined while unknown: a probe that is not running proves nothing about the node. */
   get state(): ProbeState | undefined {
-    return this.#stop.signal.aborted ? undefined : this.#monitor.state;
+    const state = this.#stop.signal.aborted ? undefined : this.#monitor.state;
+    return state && { ...state, report: { ...state.report, serviceIps: this.#serviceIps } };
   }
 
   /** The network namespace from which probes are sent. Undefined while there is none. */
@@ -142,6 +145,7 @@ export class NetworkProbe {
       const [clientIps, serverIps] = [await attach('client'), await attach('server')];
       await service.setBackends(serverIps);
       if (this.#stop.signal.aborted) return;
+      this.#serviceIps = [...clientIps];
       this.#attached = { process, clientIps, serverIps };
       this.#steer();
       const cause = await process.exited;
@@ -161,16 +165,20 @@ export class NetworkProbe {
   #steer(): void {
     if (!this.#attached) return;
     const { process, serverIps } = this.#attached;
-    if (serverIps.length < this.#options.service.network.families.length) {
+    const { service, logger } = this.#options;
+    if (serverIps.length < service.network.families.length) {
       this.#rebuild();
       return;
     }
     const targets = this.targets();
     const verbose = !this.#monitor.isSettled || targets.some((target) => isReported(target, serverIps));
-    process.setTargets(
-      targets.map(({ ip }) => ip),
-      verbose,
-    );
+    const plain = targets.map(({ ip }) => ({ ip, port: probePort }));
+    const forwarded = service.forwarded.map(({ ip }) => ({ ip, port: forwardedPort }));
+    process.setTargets([...plain, ...forwarded], verbose);
+
+    service
+      .setForwarded(forwardedTargetsOf(targets))
+      .catch((error: unknown) => logger.warn({ error }, 'failed to set up the probes of Services through other nodes'));
   }
 
   #newMonitor(): PathMonitor {

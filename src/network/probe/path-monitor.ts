@@ -1,8 +1,8 @@
 /** Turns the rounds of the probe into a verdict, and has broken paths diagnosed. No I/O of its own. */
 import type { ProbeReport } from '../../machinery/network-probe.ts';
-import { afterRound, type Path, suspectRounds, type Target } from './paths.ts';
+import { afterRound, forwardedTargetsOf, type Path, suspectRounds, type Target } from './paths.ts';
 import type { Round } from './probe-process.ts';
-import { type Diagnosis, healthy, judge, type Verdict } from './verdict.ts';
+import { type Diagnosis, healthy, judge, judgeForwarding, type Verdict } from './verdict.ts';
 
 export interface PathMonitorOptions {
   diagnose: (broken: readonly Path[]) => Promise<Diagnosis>;
@@ -23,6 +23,7 @@ const rediagnoseRounds = 15;
 export class PathMonitor {
   readonly #options: PathMonitorOptions;
   #paths: readonly Path[] = [];
+  #forwardingLosses: readonly { ip: string; peerName: string; rounds: number }[] = [];
   #ownIps: readonly string[] = [];
   #verdict = healthy;
   #diagnosed: { ips: readonly string[]; diagnosis: Diagnosis; rounds: number } | undefined;
@@ -41,11 +42,12 @@ export class PathMonitor {
     const unreachable = lost.some(({ peer }) => !peer) ? [] : lost.map(({ ip }) => ip);
     const { markedBy } = this.#verdict;
     const report = { ips: [...this.#ownIps], unreachable, unavailable: markedBy !== undefined, atFault: markedBy === 'self' };
-    return { verdict: this.#verdict, report };
+    return { verdict: this.#verdict === healthy ? judgeForwarding(this.#forwardingLosses) : this.#verdict, report };
   }
 
   /** No round needs to be seen until a packet is lost. */
   get isSettled(): boolean {
+    if (this.#forwardingLosses.length > 0) return false;
     return this.#paths.length > 0 && this.#paths.every(({ brokenRounds }) => brokenRounds === 0);
   }
 
@@ -53,9 +55,18 @@ export class PathMonitor {
   onRound(round: Round, targets: readonly Target[], ownIps: readonly string[]): void {
     this.#ownIps = ownIps;
     this.#paths = afterRound(this.#paths, targets, round, ownIps);
+    this.#countForwardingLosses(round);
     if (!this.#paths.some(isLocalLoss)) this.#wasRebuilt = false;
     if (this.#diagnosed) this.#diagnosed.rounds++;
     this.#update();
+  }
+
+  #countForwardingLosses(round: Round): void {
+    const before = new Map(this.#forwardingLosses.map(({ ip, rounds }) => [ip, rounds]));
+    const working = this.#paths.filter(({ brokenRounds }) => brokenRounds === 0);
+    this.#forwardingLosses = forwardedTargetsOf(working)
+      .filter(({ ip }) => (round.get(ip) ?? 'ok') !== 'ok')
+      .map(({ ip, peerName }) => ({ ip, peerName, rounds: (before.get(ip) ?? 0) + 1 }));
   }
 
   #update(): void {

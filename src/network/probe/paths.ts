@@ -4,6 +4,7 @@ import { familyOf } from '../../lib/net/addresses.ts';
 import { isReady } from '../../machinery/conditions.ts';
 import { type ProbeReport, probeAnnotation, probeReportOf } from '../../machinery/network-probe.ts';
 import type { Node } from '../../machinery/types.ts';
+import { contains } from '../pod/ranges.ts';
 import type { Round } from './probe-process.ts';
 
 export interface Peer extends ProbeReport {
@@ -37,7 +38,16 @@ export const suspectRounds = 2;
 export function peerOf(node: Node): Peer | undefined {
   const report = answers(node) ? probeReportOf(node) : undefined;
   const addresses = (node.status?.addresses ?? []).filter(({ type }) => type === 'InternalIP' || type === 'ExternalIP');
-  return report && { ...report, name: node.metadata.name, nodeIps: addresses.map(({ address }) => address) };
+  // They become Service rules, so a node may name only addresses of its own.
+  const serviceIps = report?.serviceIps?.filter((ip) => node.spec?.podCIDRs?.some((cidr) => contains(cidr, ip)));
+  return (
+    report && {
+      ...report,
+      ...(serviceIps && { serviceIps }),
+      name: node.metadata.name,
+      nodeIps: addresses.map(({ address }) => address),
+    }
+  );
 }
 
 const answers = ({ metadata, status }: Node) => metadata.annotations?.[probeAnnotation] !== undefined && isReady({ status });
@@ -70,6 +80,20 @@ export function targetsOf(ownIps: readonly string[], serviceIps: readonly string
       }),
     ),
   ];
+}
+
+/** A Service on this node that masquerades its clients, as a NodePort does, and forwards them to the probe of a peer. */
+export interface ForwardedTarget {
+  ip: string;
+  backend: string;
+  peerName: string;
+}
+
+export function forwardedTargetsOf(targets: readonly Target[]): ForwardedTarget[] {
+  return targets.flatMap(({ ip: backend, peer }) => {
+    const ip = peer?.serviceIps?.find((each) => familyOf(each) === familyOf(backend));
+    return peer && ip ? [{ ip, backend, peerName: peer.name }] : [];
+  });
 }
 
 export const isReported = ({ ip, peer }: Target, ownIps: readonly string[]): boolean =>

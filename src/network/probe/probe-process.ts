@@ -12,6 +12,13 @@ import type { Family } from '../../lib/net/addresses.ts';
 
 /** The TCP port of the probe's server, which only exists in its own network namespace. */
 export const probePort = 4_242;
+/** Its port for probes that another node forwards. Traces ignore it, so that their loss never marks a node. */
+export const forwardedPort = 4_243;
+
+interface Destination {
+  ip: string;
+  port: number;
+}
 
 export type Outcome = 'ok' | 'small' | 'large' | 'refused';
 /** The outcome of each IP address that was probed. */
@@ -21,7 +28,7 @@ export interface ProbeProcess {
   /** The files of its network namespaces, valid while it runs. */
   readonly namespaces: { client: string; server: string };
   /** Takes effect with the next round. Unless `verbose`, most rounds without a loss are not reported. */
-  setTargets(ips: readonly string[], verbose: boolean): void;
+  setTargets(targets: readonly Destination[], verbose: boolean): void;
   /** Resolves with the cause when the process has exited. */
   readonly exited: Promise<string>;
   kill(): void;
@@ -34,7 +41,9 @@ const roundTimeoutMs = 10_000;
 
 /** AgentError 'Network' when it does not start. */
 export async function startProbeProcess(families: readonly Family[], onRound: (round: Round) => void): Promise<ProbeProcess> {
-  const addresses = families.map((family) => socketAddress(anyAddress[family], probePort));
+  const addresses = families.flatMap((family) =>
+    [probePort, forwardedPort].map((port) => socketAddress(anyAddress[family], port)),
+  );
   const args = [program, ...callNumbers('clock_gettime'), 'serve', ...callNumbers('unshare'), ...addresses];
   const child = spawn('perl', args, { env: { ...process.env, LC_ALL: 'C' } });
   // A write to a process that has exited fails; `exited` reports that.
@@ -48,14 +57,14 @@ export async function startProbeProcess(families: readonly Family[], onRound: (r
   const ready = new Promise<string>((resolve) => lines.once('line', resolve));
   const [word, server, client] = (await Promise.race([ready, exited])).split(' ');
   if (word !== 'ready') throw new AgentError('Network', `failed to start the probe process: ${await exited}`);
-  let targets: readonly string[] = [];
+  let targets: readonly Destination[] = [];
   let sent = '';
-  lines.on('line', (line) => onRound(parseRound(line, targets, probePort)));
+  lines.on('line', (line) => onRound(parseRound(line, targets)));
   return {
     namespaces: { client: `/proc/${child.pid}/fd/${client}`, server: `/proc/${child.pid}/fd/${server}` },
-    setTargets(ips, verbose) {
-      targets = ips;
-      const line = [verbose ? 'verbose' : 'quiet', ...ips.map((ip) => socketAddress(ip, probePort))].join(' ');
+    setTargets(next, verbose) {
+      targets = next;
+      const line = [verbose ? 'verbose' : 'quiet', ...targets.map(encode)].join(' ');
       if (line !== sent) child.stdin.write(`${line}\n`);
       sent = line;
     },
@@ -75,18 +84,20 @@ export interface SingleRound {
 
 /** One round in a process of its own. AgentError 'CommandFailed'. */
 export async function runRound(executor: Executor, { netnsFile, ips, port, signal }: SingleRound): Promise<Round> {
-  const targets = ips.map((ip) => socketAddress(ip, port ?? probePort));
-  const args = [program, ...callNumbers('clock_gettime'), port ? 'connect' : 'probe', ...targets];
+  const targets = ips.map((ip) => ({ ip, port: port ?? probePort }));
+  const args = [program, ...callNumbers('clock_gettime'), port ? 'connect' : 'probe', ...targets.map(encode)];
   const command: [string, string[]] = netnsFile ? inNetwork(netnsFile, 'perl', args) : ['perl', args];
-  return parseRound(await executor.check(...command, { timeoutMs: roundTimeoutMs, signal }), ips, port ?? probePort);
+  return parseRound(await executor.check(...command, { timeoutMs: roundTimeoutMs, signal }), targets);
 }
 
+const encode = ({ ip, port }: Destination) => socketAddress(ip, port);
+
 /** Leaves out addresses that are no longer targets. */
-function parseRound(line: string, ips: readonly string[], port: number): Round {
+function parseRound(line: string, targets: readonly Destination[]): Round {
   const words = line.trim().split(' ');
   const outcomes = new Map(words.map((word) => word.split('=') as [string, Outcome]));
   return new Map(
-    ips.flatMap((ip) => {
+    targets.flatMap(({ ip, port }) => {
       const outcome = outcomes.get(socketAddress(ip, port));
       return outcome ? [[ip, outcome] as const] : [];
     }),

@@ -56,6 +56,15 @@ export function judge(paths: readonly Path[], diagnosis: Diagnosis | undefined, 
   return { reason: 'PeerUnreachable', message: `${symptom(unexplained)}: ${diagnosis.detail}` };
 }
 
+/** Pods still talk, so no node is marked. `losses`: for how many rounds only the forwarded probe to a peer has failed. */
+export function judgeForwarding(losses: readonly { peerName: string; rounds: number }[]): Verdict {
+  const names = new Set(losses.filter(({ rounds }) => rounds >= unprovenRounds).map(({ peerName }) => peerName));
+  if (names.size === 0) return healthy;
+
+  const lost = `connections that its NodePorts and load balancers forward to pods on ${listed([...names])} are lost`;
+  return { reason: 'PeerUnreachable', message: `${lost}: a firewall probably drops packets from this node's IP address to pods` };
+}
+
 function symptom(paths: readonly Path[]): string {
   const local = paths.filter(({ peer }) => !peer);
   const which = local.length > 0 ? local : paths;

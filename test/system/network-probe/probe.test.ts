@@ -82,6 +82,21 @@ test('a firewall that drops pod traffic: condition, taint, alert, why and doctor
   await world.healthy();
 });
 
+test('a firewall that drops only what other nodes forward for Services is reported, and marks no node', async () => {
+  const markings = () => nodeNumbers.map((number) => world.markings(number));
+  const before = markings();
+  // The tunnel's address, to which peer-1 masquerades.
+  const [source] = (await nodeOf(1)).spec!.podCIDR!.split('/');
+  const chain = `chain guard { type filter hook forward priority 5; ip saddr ${source} drop; }`;
+  await lab.on('2', 'nft', `table ip fault { ${chain}; }`);
+  await lab.eventually('the report', async () => probeCondition(await nodeOf(1))?.reason === 'PeerUnreachable' || undefined);
+  assert.is(await doctor(1), 'problem');
+
+  await lab.on('2', 'nft', 'delete table ip fault');
+  await world.healthy();
+  assert.equal(markings(), before);
+});
+
 test('after each fault traffic is back, or that node names the cause', async () => {
   const random = seededRandom(1);
   for (const fault of [faultNamed('MTU black hole'), ...[1, 2, 3].map(() => faults[random.int(faults.length)]!)]) {
