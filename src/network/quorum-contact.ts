@@ -16,6 +16,8 @@ export class QuorumContact {
   /** The caches are first filled by a quorum read. */
   #state: ContactState = 'steady';
   #recovery: Timer | undefined;
+  readonly #doubtListeners: (() => void)[] = [];
+  #isInDoubt = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -27,6 +29,21 @@ export class QuorumContact {
 
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** The renewal of the lease is overdue. This begins seconds before `lost`. */
+  get isInDoubt(): boolean {
+    return this.#isInDoubt;
+  }
+
+  onDoubt(listener: () => void): void {
+    this.#doubtListeners.push(listener);
+  }
+
+  setDoubt(isInDoubt: boolean): void {
+    const begins = isInDoubt && !this.#isInDoubt;
+    this.#isInDoubt = isInDoubt;
+    if (begins) for (const listener of this.#doubtListeners) listener();
   }
 
   lost(): void {

@@ -61,6 +61,7 @@ export function leasePart(context: Needs, system = linuxLease(context)) {
           clock: system.bootClock,
           aligned,
           logger,
+          onOverdue: (isOverdue) => contact.setDoubt(isOverdue),
           onLeaseLost: () => {
             contact.lost();
             leaseGate.lost();

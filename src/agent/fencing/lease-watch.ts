@@ -41,6 +41,8 @@ export interface LeaseWatchOptions {
   /** The clock for polling, which need not be exact. */
   aligned: Clock;
   logger: Logger;
+  /** Called after each check: whether the lease is near its end, or past it. */
+  onOverdue?: (isOverdue: boolean) => void;
   /** The lease has expired: whatever must not run twice has to stop here. */
   onLeaseLost?: () => void;
   /** The lease is valid after a stall of this process. It may have lapsed meanwhile, and pods may have been replaced. */
@@ -61,6 +63,7 @@ export class LeaseWatch {
   /** When the last stall ended. Only the first one after a lease was confirmed counts. */
   #resumedMs: number | undefined;
   #expiry: Timer | undefined;
+  #overduePoll: Timer | undefined;
   #finalPoll: Timer | undefined;
 
   constructor(options: LeaseWatchOptions) {
@@ -97,6 +100,7 @@ export class LeaseWatch {
 
   #cancelTimers(): void {
     this.#expiry?.cancel();
+    this.#overduePoll?.cancel();
     this.#finalPoll?.cancel();
   }
 
@@ -121,8 +125,10 @@ export class LeaseWatch {
     const nowMs = clock.monotonicMs();
     if (isAlone()) this.#untilMs = Math.max(this.#untilMs, nowMs + leaseMs);
     const remainingMs = this.#untilMs - nowMs;
+    this.#options.onOverdue?.(remainingMs <= longMs);
     if (remainingMs > 0) {
       this.#expiry = clock.setTimer(remainingMs, () => this.#judge());
+      if (remainingMs > longMs) this.#overduePoll = clock.setTimer(Math.ceil(remainingMs - longMs), () => this.#task.now());
       if (remainingMs > lastMs) this.#finalPoll = clock.setTimer(remainingMs - lastMs, () => this.#task.now());
       if (this.#held === false) this.#regained();
       else if (this.#held === undefined) this.#options.onFirstLease?.();

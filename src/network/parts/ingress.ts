@@ -13,7 +13,7 @@ const networkWaitMs = 5_000;
 
 export function ingressPart(context: NetworkContext & ServiceParts & { localNames: LocalNames }) {
   const { options, client, executor, clock, aligned, random, logger, signal, run, runInBackground } = context;
-  const { node, warn, statusUpdater, objects, services, slices, hostPorts, proxy, contact, localNames } = context;
+  const { node, warn, statusUpdater, objects, services, slices, hostPorts, proxy, localNames } = context;
 
   const ports = new PortOwners({
     executor,
@@ -50,7 +50,7 @@ export function ingressPart(context: NetworkContext & ServiceParts & { localName
     warn,
   });
   statusUpdater.onLabels(() => ingress.labelsChanged());
-  contact.onChange(() => contact.state === 'steady' && ingress.topologyChanged());
+  proxy.onTopology(() => ingress.topologyChanged());
 
   runInBackground(async () => {
     // In a new cluster the Gateway CRDs exist once the pod network is up, and pods come first. A stop only ends the wait.

@@ -7,7 +7,9 @@ import { dnsPods, dnsService, isDnsService } from '../dns/dns-service.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
 import { QuorumContact } from '../quorum-contact.ts';
+import { gatewayTarget, kernelAnswers, nodeIpTarget } from '../services/kernel-answers.ts';
 import { ServiceProxy, serviceRanges } from '../services/service-proxy.ts';
+import { UnreachableNodes } from '../services/unreachable-nodes.ts';
 import type { NetworkContext } from './context.ts';
 
 const retryMs = 1_000;
@@ -37,6 +39,7 @@ export function servicesPart(context: NetworkContext) {
   const proxy = new ServiceProxy({ services, slices, network, nodeName, node, logger, ranges, retry, isDisabled });
   const contact = new QuorumContact(clock);
   contact.onChange(() => proxy.contactChanged(contact.state));
+  avoidUnreachableNodes(context, contact, proxy);
   statusUpdater.onLabels(() => proxy.labelsChanged());
 
   const policies = new PolicyEnforcer({
@@ -60,4 +63,32 @@ export function servicesPart(context: NetworkContext) {
 
   const hostPorts = new HostPorts(network, clock);
   return { services, slices, hostPorts, proxy, policies, contact, retry };
+}
+
+function avoidUnreachableNodes(context: NetworkContext, contact: QuorumContact, proxy: ServiceProxy): void {
+  const { options, clock, logger, signal, statusUpdater } = context;
+  const { nodeName, cni, daemonPorts } = options;
+  // An agent without a daemon is no cluster member.
+  if (!daemonPorts) return;
+
+  const unreachable = new UnreachableNodes({
+    nodeName,
+    nodes: () => statusUpdater.nodes.list(),
+    contact,
+    answers: async (node, signal) => {
+      const target = cni?.podNetwork ? nodeIpTarget(node, daemonPorts.api) : gatewayTarget(node);
+      return !target || kernelAnswers(target, signal);
+    },
+    onChange: (nodes) => proxy.setUnreachable(nodes),
+    clock,
+    logger,
+  });
+  const onError = (error: unknown) => signal.aborted || logger.warn({ error }, 'failed to probe the other nodes');
+  const watch = () => void unreachable.watch(signal).catch(onError);
+
+  // Without its pod network, this node would reach no other.
+  void statusUpdater.networkReported.then(() => {
+    contact.onDoubt(watch);
+    watch();
+  });
 }

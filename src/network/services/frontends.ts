@@ -29,10 +29,13 @@ export interface NodeTopology {
    * since, and this node learns of that when it is no longer true.
    */
   readyBeforeOutage?: ReadonlySet<string>;
+  /** The names and IP addresses of the nodes that this one cannot reach. Endpoints such as the API servers name no node. */
+  unreachable?: ReadonlySet<string>;
 }
 
 interface Endpoint extends ServiceBackend {
   local: boolean;
+  reachable: boolean;
   ready: boolean;
   /** Not ready but still serving: used only if there is no other backend. */
   fallback: boolean;
@@ -121,7 +124,7 @@ export function healthCheckOf(
 function endpointsOf(
   { name, protocol = 'TCP' }: ServicePort,
   slices: readonly EndpointSlice[],
-  { nodeName, readyBeforeOutage }: NodeTopology,
+  { nodeName, readyBeforeOutage, unreachable }: NodeTopology,
   family: Family,
 ): Endpoint[] {
   const found = new Map<string, Endpoint>();
@@ -139,6 +142,7 @@ function endpointsOf(
         ready: ready !== false,
         fallback: terminating ? serving === true : readyBeforeOutage?.has(targetRef?.uid ?? '') === true,
         local: node === nodeName,
+        reachable: !unreachable?.has(node ?? ip),
         nodes: (hints?.forNodes ?? []).map(({ name: hinted }) => hinted),
         zones: (hints?.forZones ?? []).map(({ name: hinted }) => hinted),
       };
@@ -149,8 +153,15 @@ function endpointsOf(
   return [...found.values()].sort((a, b) => (a.ip < b.ip ? -1 : 1));
 }
 
-/** The ready endpoints, selected by their hints if there is a `topology`; without ready ones, those that still serve. */
+/** Endpoints on unreachable nodes are the last resort: the verdict may be wrong, and a refusal helps no client. */
 function choose(endpoints: readonly Endpoint[], topology?: NodeTopology): ServiceBackend[] {
+  const reachable = endpoints.filter((endpoint) => endpoint.reachable);
+  const chosen = usable(reachable, topology);
+  return chosen.length > 0 ? chosen : usable(endpoints, topology);
+}
+
+/** The ready endpoints, selected by their hints if there is a `topology`; without ready ones, those that still serve. */
+function usable(endpoints: readonly Endpoint[], topology?: NodeTopology): ServiceBackend[] {
   const ready = endpoints.filter((endpoint) => endpoint.ready);
   const chosen = ready.length > 0 ? nearest(ready, topology) : endpoints.filter(({ fallback }) => fallback);
   return chosen.map(({ ip, port }) => ({ ip, port }));

@@ -48,6 +48,8 @@ export class ServiceProxy {
   readonly #changed = new Set<string>();
   #zone: string | undefined;
   readonly #readyBeforeOutage = new Set<string>();
+  #unreachable: ReadonlySet<string> = new Set();
+  readonly #topologyListeners: (() => void)[] = [];
   #ranges: readonly string[] = [];
   /** Frontends already covered by the known Service CIDRs. */
   readonly #inRanges = new WeakSet<ServiceFrontend>();
@@ -128,8 +130,7 @@ export class ServiceProxy {
     const { slices, nodeName } = this.#options;
     if (state === 'steady') {
       this.#readyBeforeOutage.clear();
-      for (const key of this.#frontends.keys()) this.#changed.add(key);
-      if (this.#live) this.#writes.changed();
+      this.#topologyChanged();
     } else if (state === 'lost') {
       for (const { nodeName: node, conditions, targetRef } of slices.list().flatMap(({ endpoints }) => endpoints ?? [])) {
         if (node === nodeName && conditions?.ready !== false && targetRef?.uid) this.#readyBeforeOutage.add(targetRef.uid);
@@ -137,9 +138,31 @@ export class ServiceProxy {
     }
   }
 
+  /** See NodeTopology.unreachable. */
+  setUnreachable(unreachable: ReadonlySet<string>): void {
+    this.#unreachable = unreachable;
+    this.#topologyChanged();
+  }
+
+  /** The listener is called when an outage, or its end, makes `topology` select other pods. */
+  onTopology(listener: () => void): void {
+    this.#topologyListeners.push(listener);
+  }
+
   topology(): NodeTopology {
     const { nodeName, node } = this.#options;
-    return { nodeName, zone: node().metadata.labels?.[zoneLabel], readyBeforeOutage: this.#readyBeforeOutage };
+    return {
+      nodeName,
+      zone: node().metadata.labels?.[zoneLabel],
+      readyBeforeOutage: this.#readyBeforeOutage,
+      unreachable: this.#unreachable,
+    };
+  }
+
+  #topologyChanged(): void {
+    for (const key of this.#frontends.keys()) this.#changed.add(key);
+    if (this.#live) this.#writes.changed();
+    for (const listener of this.#topologyListeners) listener();
   }
 
   #touch(key: string): void {

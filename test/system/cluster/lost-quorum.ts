@@ -86,6 +86,10 @@ export function addLostQuorumTests(test: AddTest, lab: Lab): void {
     try {
       await serveUntil('the takeover', [ownIp, ingressIp], () => announces(otherIp));
       assert.ok(await answers(otherIp));
+      await serveUntil('the Service kubernetes without the lost nodes', [ownIp, ingressIp], async () => {
+        const backends = await lab.on('3', 'nft', 'list', 'map', 'ip', 'kontiki', 'service_slots');
+        return backends.match(/[\d.]+(?= \. 6443\b)/g)?.join() === ingressIp;
+      });
     } finally {
       for (const port of ['p1', 'p2']) await onClient('ip', 'link', 'set', port, 'master', 'br0');
     }

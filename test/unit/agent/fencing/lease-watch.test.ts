@@ -8,6 +8,7 @@ function watch(answer: () => number | undefined | Promise<number | undefined>, i
   const clock = new ManualClock();
   const seen: string[] = [];
   const first: string[] = [];
+  const overdue: boolean[] = [];
   const lease = new LeaseWatch({
     ask: async () => answer(),
     isAlone,
@@ -15,13 +16,14 @@ function watch(answer: () => number | undefined | Promise<number | undefined>, i
     node: () => ({ metadata: { name: 'one', uid: 'u' } }) as never,
     ...{ clock, aligned: clock },
     logger: silentLogger,
+    onOverdue: (isOverdue) => void overdue.push(isOverdue),
     onLeaseLost: () => void seen.push('lost'),
     onLeaseRegained: () => void seen.push('regained'),
     onLeaseResumed: () => void first.push('resumed'),
     onFirstLease: () => void first.push('first'),
   });
   lease.start();
-  return { clock, seen, first, lease };
+  return { clock, seen, first, overdue, lease };
 }
 
 test('a renewed lease is held, and nothing is reported', async () => {
@@ -44,7 +46,20 @@ test('it is asked about every second, and twice as often as soon as it is no lon
   assert.is(asked, 61);
   remainingMs = 2_400;
   await clock.advance(10_000);
-  assert.is(asked, 61 + 2 + 16, 'from when less than 2.5 s are left');
+  assert.is(asked, 61 + 2 + 17, 'from when less than 2.5 s are left');
+  await lease.stop();
+});
+
+test('it is overdue as soon as 2.5 s are left, also between two polls, and until it is renewed', async () => {
+  let untilMs = 4_800;
+  const { clock, overdue, lease } = watch(() => untilMs - clock.monotonicMs());
+  await clock.advance(2_299);
+  assert.not(overdue.includes(true));
+  await clock.advance(1);
+  assert.is(overdue.at(-1), true);
+  untilMs = 8_000;
+  await clock.advance(500);
+  assert.is(overdue.at(-1), false);
   await lease.stop();
 });
 
