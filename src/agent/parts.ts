@@ -14,6 +14,7 @@ import {
   probePart,
   probeServicePart,
   servicesPart,
+  unreachableNodesPart,
 } from '../network/index.ts';
 import { csiPart, ioMonitorPart, localVolumesPart, replicationPart } from '../storage/index.ts';
 import { runtimePart } from './composition/containers.ts';
@@ -49,6 +50,7 @@ export const agentParts = new Role<AgentContext, Later>()
   .add(kernelDefaultsPart)
   .add(exitWatchPart)
   .add(servicesPart)
+  .add(unreachableNodesPart)
   .add(announcementsPart)
   .add(dnsPart)
   .add(hostNetworkPart)

@@ -7,7 +7,7 @@ export { announcementsPart, dnsPart } from './parts/discovery.ts';
 export { hostNetworkPart } from './parts/host-network.ts';
 export { ingressPart } from './parts/ingress.ts';
 export { probePart, probeServicePart } from './parts/probe.ts';
-export { type ServiceParts, servicesPart } from './parts/services.ts';
+export { type ServiceParts, servicesPart, unreachableNodesPart } from './parts/services.ts';
 
 // For the agent: its options, pods, Node status and server.
 

@@ -39,7 +39,6 @@ export function servicesPart(context: NetworkContext) {
   const proxy = new ServiceProxy({ services, slices, network, nodeName, node, logger, ranges, retry, isDisabled });
   const contact = new QuorumContact(clock);
   contact.onChange(() => proxy.contactChanged(contact.state));
-  avoidUnreachableNodes(context, contact, proxy);
   statusUpdater.onLabels(() => proxy.labelsChanged());
 
   const policies = new PolicyEnforcer({
@@ -65,8 +64,9 @@ export function servicesPart(context: NetworkContext) {
   return { services, slices, hostPorts, proxy, policies, contact, retry };
 }
 
-function avoidUnreachableNodes(context: NetworkContext, contact: QuorumContact, proxy: ServiceProxy): void {
-  const { options, clock, logger, signal, statusUpdater } = context;
+/** Keeps Services and Ingresses away from dead nodes while there is no quorum. */
+export function unreachableNodesPart(context: NetworkContext & ServiceParts): void {
+  const { options, clock, logger, signal, statusUpdater, contact, proxy } = context;
   const { nodeName, cni, daemonPorts } = options;
   // An agent without a daemon is no cluster member.
   if (!daemonPorts) return;

@@ -22,7 +22,7 @@ import type { Lifetime } from '../../../../src/lib/process/lifetime.ts';
 import { EventRecorder } from '../../../../src/machinery/client/events.ts';
 import { createHttpClient } from '../../../../src/machinery/client/http-client.ts';
 import { StatusError, serviceUnavailable } from '../../../../src/machinery/status.ts';
-import { announcementsPart, dnsPart, hostNetworkPart, ingressPart } from '../../../../src/network/index.ts';
+import { announcementsPart, dnsPart, hostNetworkPart, ingressPart, unreachableNodesPart } from '../../../../src/network/index.ts';
 import { type CsiParts, csiPart, ioMonitorPart, localVolumesPart } from '../../../../src/storage/index.ts';
 import type { SimProcess } from '../kernel/index.ts';
 import type { ClaimVolumes, CreateClaimVolumes } from './claim-volumes.ts';
@@ -147,6 +147,7 @@ const noIngress: typeof ingressPart = () => ({
 /** The shipped list, without what is not simulated. */
 const simulatedParts = agentParts
   .replace(announcementsPart, noAnnouncements)
+  .replace(unreachableNodesPart, () => undefined)
   .replace(dnsPart, noDns)
   .replace(hostNetworkPart, noHostNetwork)
   .replace(ingressPart, noIngress)
