@@ -2,6 +2,8 @@
 import { families } from '../../../src/lib/net/addresses.ts';
 import { firewallNames, testFirewalls } from '../../system/network/firewall-matrix.ts';
 
-for (const routes of ['auto', 'tunnel', 'wireguard'] as const) {
+// Nodes with an IPv6 node IP use the tunnel also with `auto`.
+testFirewalls('auto', 'IPv4', firewallNames);
+for (const routes of ['tunnel', 'wireguard'] as const) {
   for (const family of families) testFirewalls(routes, family, firewallNames);
 }

@@ -2,4 +2,3 @@
 import { testFirewalls } from './firewall-matrix.ts';
 
 testFirewalls('auto', 'IPv4', ['Docker', 'ufw', 'firewalld']);
-testFirewalls('auto', 'IPv6', ['Docker']);

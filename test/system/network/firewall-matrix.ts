@@ -79,8 +79,6 @@ class World {
     const hosts = await this.#hosts.make(3);
     for (const [index, host] of hosts.entries())
       host.run('ip', 'address', 'add', `fd99::${index + 1}/64`, 'dev', 'eth0', 'nodad');
-    // The kernel prefers the newest address for masquerading.
-    hosts[0]!.run('ip', 'address', 'add', 'fd99::101/64', 'dev', 'eth0', 'nodad');
     this.#client = hosts.pop()!;
     this.#direct = routes === 'auto' ? nodeFamily : undefined;
 
