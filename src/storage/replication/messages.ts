@@ -34,7 +34,7 @@ export type ToReplica =
   /** Answered when the follower has taken all earlier messages. */
   | { type: 'ping'; id: number }
   | { type: 'extents'; id: number; at: number; length: number }
-  /** Marks the regions that a resync compares. */
+  /** Marks the regions that a resync compares, or that are zeroed during it. */
   | { type: 'dirty'; regions: Uint32Array }
   /** Saves the range before a resync overwrites it. */
   | { type: 'keep'; id: number; at: number; length: number }

@@ -4,6 +4,7 @@ import { errorCode } from '../../lib/errors.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
 import { type DiskProgress, StallMeter } from './disk-progress.ts';
 import type { ReplicaState } from './history.ts';
+import { piecesIn } from './pieces.ts';
 import type { Regions } from './regions.ts';
 import type { Extent, SourceReplica } from './volume-replica.ts';
 import { Writeback } from './writeback.ts';
@@ -60,9 +61,11 @@ export class WriterReplica implements SourceReplica {
     return noted && this.#try(noted);
   }
 
-  /** Call before zeroing a range. Its holes do not change, and each mount zeroes all free space. */
-  async markData(at: number, length: number): Promise<void> {
-    await this.#try(this.regions.markAll(await this.extents(at, length)));
+  /** Call before zeroing a range. Its holes do not change, and each mount zeroes all free space. Returns the marked regions. */
+  async markData(at: number, length: number): Promise<Uint32Array> {
+    const extents = await this.extents(at, length);
+    await this.#try(this.regions.markAll(extents));
+    return Uint32Array.from(piecesIn(extents, this.regions.bytes));
   }
 
   extents(at: number, length: number): Promise<Extent[]> {

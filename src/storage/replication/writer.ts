@@ -338,10 +338,16 @@ export class Writer {
     const replica = this.#replica;
     const modified = this.#locks.run(at, length, async () => {
       const marked = message.type === 'zero' ? replica.markData(at, length) : replica.markDirty(at, length);
-      if (marked) await marked;
+      const regions = marked && (await marked);
       this.#stopping.signal.throwIfAborted();
+
       const links = [...this.#links.values()].filter((link) => link.isWelcomed);
-      for (const link of links) link.send(message);
+      for (const link of links) {
+        // A replica under resync may still have a hole there. It needs the marks anyway, to resync a third one later.
+        if (regions && !link.isWhole) link.send({ type: 'dirty', regions });
+        link.send(message);
+      }
+
       try {
         await change(replica);
       } catch (error) {

@@ -41,9 +41,10 @@ export const replicationGuards: GuardedFile[] = [
   ),
   guarded(
     'storage/replication/writer.ts',
-    ['unit/storage/replication/safety-guards'],
+    ['unit/storage/replication/safety-guards', 'unit/storage/replication/resync'],
     [
-      ['a write of the writer precedes its mark', 'if (marked) await marked;', ''],
+      ['a discard during a resync leaves no mark', 'regions && !link.isWhole', 'false'],
+      ['a write of the writer precedes its mark', 'marked && (await marked)', 'undefined'],
       ['a flush ignores the followers', 'Promise.all([own, answered])', 'own'],
       ['a flush ignores the local disk', 'this.#replica.sync().then(', 'Promise.resolve().then('],
       ['a flush ignores a joining replica', ', ...this.#joining]', ']'],

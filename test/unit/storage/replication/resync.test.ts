@@ -19,6 +19,27 @@ test('a replica that was away during a move gets the ranges that were zeroed or 
   assert.equal(b.kept, []);
 });
 
+test('a replica that is being filled passes on a discard of data that it has not received yet', async () => {
+  const { world, volume, b, c } = await mirroredVolume();
+  await volume.save(0, 16, 7);
+  await volume.save(80, 1, 7);
+
+  c.bytesPerSecond = mebibyte / 4;
+  volume.place('c');
+  // Long enough for the in-sync replicas to get a new common mark.
+  await world.wait(45);
+  assert.not.ok(c.blocks.has(80 * mebibyte));
+  assert.equal(volume.record.current, ['a', 'b']);
+
+  world.vanished.add('b');
+  await world.run(volume.writer.zero(80 * mebibyte, mebibyte));
+  await volume.join('c');
+  await volume.begin('c');
+  await volume.join('b');
+
+  assert.equal(b.content, c.content);
+});
+
 test('a resync after a failover reads only what has changed, although the mount punches all free space', async () => {
   const { world, volume, a, b } = await mirroredVolume();
   for (const at of [0, 16, 32]) await volume.save(at, 1, 7);
