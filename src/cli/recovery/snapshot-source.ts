@@ -7,6 +7,7 @@ import { backupOf, loadSuccession, targetAt } from '../../cluster/backup/cli.ts'
 import { knownBackup } from '../../cluster/settings/cli.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { pathsOf } from '../../config/paths.ts';
+import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { trustSystemCas } from '../../lib/net/system-trust.ts';
 import { systemClock } from '../../lib/time/clock.ts';
@@ -32,6 +33,7 @@ export async function openBackupTarget(
     throw usageError(`no backup target is configured on this node (backup.to): ${fix}`);
   }
   if (isBucket(to)) trustSystemCas();
+  else await userFiles.probe(to);
   return { to, target: await openTarget(targetAt(to, backup), systemClock) };
 }
 

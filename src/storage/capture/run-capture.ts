@@ -2,8 +2,10 @@
 import { once } from 'node:events';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { isBucket } from '../../backup/target.ts';
 import { AgentError } from '../../host/errors.ts';
 import type { Runner } from '../../host/linux/file-systems/copy-on-write.ts';
+import { whileResponsive } from '../../host/linux/file-systems/while-responsive.ts';
 import { spawn } from '../../host/linux/processes/spawn.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import { oomScores, setOomScore } from '../../lib/process/oom-score.ts';
@@ -34,12 +36,23 @@ export const mallocEnv = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_ARENA_MAX: '
 const stallMs = 24 * 3_600_000;
 const stderrLengthMax = 2_000;
 
-/** AgentError 'Volume' when the capture fails. */
-export async function runCapture(
+/** AgentError 'Volume' when the capture fails, and 'MountUnresponsive' when its backup target hangs. */
+export function runCapture(
   runner: Runner,
   request: CaptureRequest,
   signal: AbortSignal,
-  { onProgress, onOutput }: CaptureListeners = {},
+  listeners: CaptureListeners = {},
+): Promise<CaptureResult> {
+  const { task } = request;
+  const run = (signal: AbortSignal) => runProcess(runner, request, signal, listeners);
+  return 'place' in task && !isBucket(task.place.to) ? whileResponsive({ dir: task.place.to, signal }, run) : run(signal);
+}
+
+async function runProcess(
+  runner: Runner,
+  request: CaptureRequest,
+  signal: AbortSignal,
+  { onProgress, onOutput }: CaptureListeners,
 ): Promise<CaptureResult> {
   signal.throwIfAborted();
   const child = spawn(process.execPath, [...nodeOptions, entry], {

@@ -1,8 +1,11 @@
-/** Runs tasks in a separate process, one at a time. */
+/** Runs tasks in a separate process, one at a time for each target. */
 
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { isBucket } from '../../../backup/target.ts';
 import { withoutKeys } from '../../../backup/targets/s3-credentials.ts';
+import { isUnresponsive } from '../../../host/linux/file-systems/file-calls.ts';
+import { whileResponsive } from '../../../host/linux/file-systems/while-responsive.ts';
 import { spawn } from '../../../host/linux/processes/spawn.ts';
 import { abortable } from '../../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
@@ -14,16 +17,37 @@ import { importedImages } from './agent-images.ts';
 import { marked } from './end-marker.ts';
 import type { BackupTask } from './tasks.ts';
 
+type Task = BackupTask | ImageTask;
+type Content = AsyncIterable<Uint8Array> | undefined;
+
 const outputMax = 1 << 20;
 
 export class BackupRunner {
-  /** Also true for an aborted backup that has not exited because its disk hangs. */
-  #running = false;
+  /** The targets in use, also by an aborted backup that has not exited because its disk hangs. */
+  readonly #busy = new Set<string>();
 
   /** Rejects with the task's error or the signal's reason. */
-  async run<T>(task: BackupTask | ImageTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<T> {
+  async run<T>(task: Task, content: Content, signal: AbortSignal): Promise<T> {
     const { to } = task.place;
-    if (this.#running) throw new NodeError('BackupFailed', `${to} is not responding: an earlier attempt is still blocked on it`);
+    let hasStarted = false;
+    const start = (signal: AbortSignal) => {
+      if (this.#busy.has(to))
+        throw new NodeError('BackupFailed', `${to} is not responding: an earlier attempt is still blocked on it`);
+      hasStarted = true;
+      return this.#run<T>(task, content, signal);
+    };
+
+    try {
+      return await (isBucket(to) ? start(signal) : whileResponsive({ dir: to, signal }, start));
+    } catch (error) {
+      // A snapshot counts as in progress until it is read or closed.
+      if (!hasStarted) await content?.[Symbol.asyncIterator]().return?.();
+      throw isUnresponsive(error) ? new NodeError('BackupFailed', error.message, {}, error) : error;
+    }
+  }
+
+  async #run<T>(task: Task, content: Content, signal: AbortSignal): Promise<T> {
+    const { to } = task.place;
     const flags = ['--max-semi-space-size=2', '--disable-warning=ExperimentalWarning'];
     const { task: shown, env } = withoutKeys(task);
     const child = spawn(process.execPath, [...flags, entryFile('backup'), JSON.stringify(shown)], {
@@ -31,7 +55,7 @@ export class BackupRunner {
       env: { ...process.env, ...env },
     });
     setOomScore(child.pid, oomScores.task);
-    this.#running = true;
+    this.#busy.add(to);
     const output = { stdout: '', stderr: '' };
     for (const name of ['stdout', 'stderr'] as const) {
       child[name].setEncoding('utf8').on('data', (part: string) => {
@@ -40,7 +64,7 @@ export class BackupRunner {
     }
     const ended = new Promise<number | null>((resolve) => {
       const end = (code: number | null) => {
-        this.#running = false;
+        this.#busy.delete(to);
         resolve(code);
       };
       child.once('error', (error) => {
@@ -52,6 +76,8 @@ export class BackupRunner {
     // On SIGTERM it removes its partial output.
     const terminate = (error: unknown) => {
       child.kill('SIGTERM');
+      // A process that cannot exit would keep the snapshot open.
+      child.stdin.destroy();
       throw error;
     };
     const fed = pipeline(Readable.from(content ? marked(content) : []), child.stdin).then(

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import { unresponsiveMounts } from '../../../../src/cluster/alerts/io-fault-rules.ts';
+import { BackupRunner } from '../../../../src/cluster/backup/linux/backup-runner.ts';
 import { scanDirectory } from '../../../../src/cluster/gitops/directory.ts';
 import { linuxGitops } from '../../../../src/cluster/gitops/linux/index.ts';
 import { examineBackupTarget } from '../../../../src/doctor/backups.ts';
@@ -15,6 +16,7 @@ import { mountEntries } from '../../../../src/lib/files/mount-table.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import { nodes } from '../../../../src/machinery/resources.ts';
 import type { Volume } from '../../../../src/machinery/types.ts';
+import { runCapture } from '../../../../src/storage/capture/run-capture.ts';
 import { getText } from './agent-client.ts';
 import { AgentLab, image, until } from './agent-lab.ts';
 
@@ -85,6 +87,15 @@ async function whileHung(): Promise<void> {
   assert.is(await scanDirectory(linuxGitops(systemClock).fs, nas).catch(errorCode), 'MountUnresponsive');
   const findings = await examineBackupTarget({ backup: { to: nas, every: '1h' }, backupTargetFile: join(dir, 'none') } as never);
   assert.match(JSON.stringify(findings), '(fuse nas)');
+
+  const task = { place: { to: nas } } as never;
+  const { signal } = new AbortController();
+  const snapshot = (async function* () {
+    yield Buffer.from('state');
+  })();
+  assert.match(await new BackupRunner().run<string>(task, snapshot, signal).catch(String), '(fuse nas)');
+  assert.ok((await snapshot.next()).done, 'the snapshot is closed');
+  assert.is(await runCapture({} as never, { task, sources: [] } as never, signal).catch(errorCode), 'MountUnresponsive');
 
   await lab.stopAgent();
   await lab.startAgent();
