@@ -12,12 +12,14 @@ import type { Readable } from 'node:stream';
 import { isAgentError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
 import { type PipedProcess, spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
+import type { ProcessIdentity } from '../../host/linux/processes/process-identity.ts';
 import { killProcessTree, type ProcessTree, processTreeOf } from '../../host/linux/processes/process-tree.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
 import { withOomScore } from '../../lib/process/oom-score.ts';
 import { argumentsFor } from './raw-text.ts';
 import { execProcess, type OciSpec } from './spec.ts';
+import { StuckCommands } from './stuck-commands.ts';
 import type { ExecOutcome, ExecTarget } from './types.ts';
 
 export interface CommandLines {
@@ -36,8 +38,8 @@ export interface ExecCommand {
    * then kills.
    */
   willEnd(): Promise<void>;
-  /** Kills the process if it still runs, with all that it has started, and removes the files. Idempotent. */
-  cleanUp(): Promise<void>;
+  /** Kills the process if it still runs, with all that it has started, and removes the files. Idempotent. Returns the killed. */
+  cleanUp(): Promise<ProcessIdentity[]>;
 }
 
 /** File name prefix that distinguishes this agent's execs from an earlier agent's. */
@@ -60,7 +62,7 @@ export async function prepareExec(
   // crun ignores the score in the description, so the process would inherit the agent's.
   const { command, args } = withOomScore(spec.process.oomScoreAdj ?? 0, line.command, line.args);
 
-  let cleaned: Promise<void> | undefined;
+  let cleaned: Promise<ProcessIdentity[]> | undefined;
   let known: ProcessTree | undefined;
   return {
     command,
@@ -88,10 +90,11 @@ export async function endOrphans(bundle: string): Promise<void> {
 
 const pidIn = async (pidFile: string) => Number(await readFile(pidFile, 'utf8').catch(() => '')) || undefined;
 
-async function end(bundle: string, base: string, known?: ProcessTree): Promise<void> {
+async function end(bundle: string, base: string, known?: ProcessTree): Promise<ProcessIdentity[]> {
   const family = known ?? (await runningFamily(bundle, base));
-  if (family) await killProcessTree(family);
+  const killed = family ? await killProcessTree(family) : [];
   await Promise.all([rm(`${base}.json`, { force: true }), rm(`${base}.pid`, { force: true })]);
+  return killed;
 }
 
 /** Undefined when the process has ended. Its pid may have been reused, in which case that process is in another namespace. */
@@ -116,6 +119,8 @@ const outputBytesMax = 10 * 1024;
 
 /** If the executor died during the command, the result is unknown, so the command runs again. */
 const tries = 3;
+
+const stuck = new StuckCommands();
 
 /** Runs a command in a container. One with `timeoutMs` runs through the executor. Rejects only with the signal's reason. */
 export async function execIn(
@@ -143,6 +148,12 @@ async function tryExec(
   argv: string[],
   options: { timeoutMs: number; signal: AbortSignal },
 ): Promise<ExecOutcome> {
+  const key = [target.id, ...argv].join('\0');
+  if (await stuck.isAtLimit(key)) {
+    const output = `command timed out: earlier runs of "${argv.join(' ')}" cannot be killed; check for a mount that hangs`;
+    return { exitCode: -1, output, ran: true };
+  }
+
   let exec: ExecCommand | undefined;
   try {
     // On a full disk even this fails.
@@ -159,7 +170,7 @@ async function tryExec(
     }
     return { exitCode: -1, output: errorMessage(error), ran: false };
   } finally {
-    await exec?.cleanUp();
+    if (exec) stuck.add(key, await exec.cleanUp());
   }
 }
 
@@ -189,26 +200,25 @@ async function execLong(runtime: CommandLines, target: ExecTarget, argv: string[
   }
 }
 
+/** The streams are read until they close, also after the outcome: a background process would otherwise die of SIGPIPE. */
 async function outcomeOf({ stdout, stderr, exited }: PipedProcess): Promise<Omit<ExecOutcome, 'ran'>> {
   const streams = [stdout, stderr];
-  let late: NodeJS.Timeout | undefined;
-  void exited.then(() => {
-    late = setTimeout(() => {
-      for (const stream of streams) stream.destroy();
-    }, outputGraceMs);
-  });
+  const texts = streams.map(beginningOf);
+  const closed = Promise.allSettled(streams.map((stream) => once(stream, 'close')));
 
-  const [exitCode, ...texts] = await Promise.all([exited, ...streams.map(beginningOf)]);
-  clearTimeout(late);
-  return { exitCode: exitCode ?? -1, output: texts.join('').slice(0, outputBytesMax) };
+  const exitCode = await exited;
+  const grace = AbortSignal.timeout(outputGraceMs);
+  await Promise.race([closed, once(grace, 'abort')]);
+
+  const output = texts.map((text) => text()).join('');
+  return { exitCode: exitCode ?? -1, output: output.slice(0, outputBytesMax) };
 }
 
-/** Reads a stream until it closes. */
-async function beginningOf(stream: Readable): Promise<string> {
+/** Returns a function that gives the text so far. */
+function beginningOf(stream: Readable): () => string {
   let text = '';
   stream.setEncoding('utf8').on('data', (chunk) => {
     if (text.length < outputBytesMax) text += chunk;
   });
-  await once(stream, 'close');
-  return text;
+  return () => text;
 }

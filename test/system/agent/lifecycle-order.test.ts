@@ -203,6 +203,18 @@ test('a container counts as running when its postStart is through, and is killed
   assert.ok(events.includes('FailedPostStartHook: PostStartHook failed'), 'what the hook said may be secret');
 });
 
+test('a background process of a postStart hook survives its later output', async () => {
+  const hook = '(until test -e /go; do sleep 0.05; done; echo late && touch /survived) &';
+  await lab.createPod('daemon', {
+    containers: [shell('main', 'exec sleep 1000', { lifecycle: { postStart: exec('sh', '-c', hook) } })],
+    volumes: onHost(),
+  });
+  await lab.running('daemon');
+
+  await lab.shell('daemon', 'touch /go');
+  await until('the process has continued', async () => (await lab.shell('daemon', 'ls /')).includes('survived'));
+});
+
 test('a container is probed when its postStart is through, and an agent that ends meanwhile leaves it to the next', async () => {
   const postStart = 'echo begun >> /host/hooks; until test -e /host/hooks.go; do sleep 0.05; done; test ! -e /host/probed';
   const livenessProbe = { ...exec('touch', '/host/probed'), periodSeconds: 1 };

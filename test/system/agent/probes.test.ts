@@ -59,15 +59,19 @@ function probesOf(onUnhealthy: (message: string) => void = () => {}, clock: Cloc
 }
 
 test('commands of probes wait for each other when there are many, and each has its turn', async () => {
-  const { probes, underWay } = probesOf();
+  const clock = new ManualClock();
+  const { probes, underWay } = probesOf(undefined, clock);
   const names = Array.from({ length: 20 }, (_, index) => `c${index}`);
   const readinessProbe = { exec: { command: ['x'] }, periodSeconds: 1_000 };
   for (const name of names) probes.begin(pod, { name, readinessProbe } as Container, run, { adopted: false });
+  await clock.advance(1);
   await until('the first ones', () => underWay.length === 8);
   for (const end of underWay.splice(0, 3)) end(0);
   await until('as many others', () => names.filter((name) => probes.ready(name)).length === 3 && underWay.length === 8);
   // A probe that is removed while queued does not use up a slot.
   probes.end('c19');
+  await clock.advance(2_000);
+  await until('slow ones have given up their slots', () => underWay.length === 16);
   await until('all are ready', () => {
     for (const end of underWay.splice(0)) end(0);
     return names.slice(0, -1).every((name) => probes.ready(name));
@@ -82,12 +86,17 @@ test('a probe begins after its delay, is tried each period, and counts up to its
   const timing = { exec: { command: ['x'] }, initialDelaySeconds: 5, periodSeconds: 3, failureThreshold: 2 };
   const begin = (more: Partial<Container>) =>
     probes.begin(pod, { name: 'c', ...more } as Container, { ...run, startedAtMs: clock.wallMs() }, { adopted: false });
+  /** How much of the period the last attempt has taken. */
+  let spentMs = 0;
   /** Advances to the next attempt, ends it with `exitCode`, and returns whether the container is ready. */
   const tried = async (afterMs: number, exitCode: number) => {
-    await clock.advance(afterMs - 1);
+    await clock.advance(afterMs - 1 - spentMs);
     assert.is(underWay.length, 0, 'too early');
     await clock.advance(1);
     await until('it is asked', () => underWay.length === 1);
+    // Past the timer of its slot, so that the next timer is that of the period.
+    spentMs = 2_000;
+    await clock.advance(spentMs);
     underWay.pop()!(exitCode);
     await until('the answer is heard', () => clock.timers > 0 || messages.length > 0);
     return probes.ready('c');
@@ -96,6 +105,7 @@ test('a probe begins after its delay, is tried each period, and counts up to its
   const outcomes = [await tried(5_000, 0)];
   for (const exitCode of [0, 1, 0, 1, 1, 0]) outcomes.push(await tried(3_000, exitCode));
   assert.equal(outcomes, [false, true, true, true, true, false, false]);
+  spentMs = 0;
   begin({ livenessProbe: timing });
   await tried(5_000, 1);
   for (const exitCode of [0, 1]) await tried(3_000, exitCode);

@@ -28,16 +28,18 @@ export async function processTreeOf(pid: number): Promise<ProcessTree | undefine
   return { first: { pid, start }, session: isOwn ? undefined : session, leaderStart: await processStart(session) };
 }
 
-export async function killProcessTree(family: ProcessTree): Promise<void> {
-  const signaled = new Set<string>();
+/** Returns the processes that it has signaled. */
+export async function killProcessTree(family: ProcessTree): Promise<ProcessIdentity[]> {
+  const signaled = new Map<string, ProcessIdentity>();
   for (let round = 0; round < roundsMax; round++) {
     const found = membersOf(family, await allProcesses()).filter(({ pid, start }) => !signaled.has(`${pid} ${start}`));
-    if (found.length === 0) return;
+    if (found.length === 0) break;
     for (const { pid, start } of found) {
-      signaled.add(`${pid} ${start}`);
+      signaled.set(`${pid} ${start}`, { pid, start });
       await signalProcess({ pid, start }, 'SIGKILL');
     }
   }
+  return [...signaled.values()];
 }
 
 /** Pure. */
