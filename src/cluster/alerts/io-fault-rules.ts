@@ -25,16 +25,15 @@ export function ioFaults(volumes: readonly PersistentVolume[]): Problem[] {
 
 export function unresponsiveMounts(nodes: readonly Node[]): Problem[] {
   return nodes.flatMap(({ metadata: { name, annotations } }) => {
-    const mounts = annotations?.[unresponsiveMountsAnnotation]?.split('\n').join(', ');
-    if (!mounts) return [];
-    return {
-      id: `mounts/${name}`,
+    const mounts = annotations?.[unresponsiveMountsAnnotation]?.split('\n').filter(Boolean) ?? [];
+    return mounts.map((mount) => ({
+      id: `mounts/${name}/${mount}`,
       name: 'MountUnresponsive',
-      about: `mounts of ${name}`,
-      cause: `on node ${name}, pods wait for a file system that is not responding: ${mounts}`,
-      fix: 'bring its server or disk back; the pods then continue',
+      about: `mount ${mount} of ${name}`,
+      cause: `node ${name} waits for a file system that is not responding: ${mount}`,
+      fix: 'bring its server or disk back; its users then continue',
       // The agent has already waited.
       afterMs: 0,
-    };
+    }));
   });
 }
