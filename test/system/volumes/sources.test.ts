@@ -312,14 +312,14 @@ test('mounts made later are seen on the other side only where that is asked for'
 });
 
 test('propagation that the mount on the host does not allow is reported', async () => {
-  const script = `mkdir peer slave private; ln -s private link
+  const script = `mkdir peer slave private; ln -s private to-private
     mount -t tmpfs --make-shared tmpfs peer; mount --bind --make-slave peer slave; mount -t tmpfs --make-private tmpfs private`;
   execFileSync('sh', ['-ec', script], { cwd: host });
   const cases = [
     ['peer', 'Bidirectional', false],
     ['slave', 'HostToContainer', false],
     ['slave', 'Bidirectional', true],
-    ['link', 'HostToContainer', true],
+    ['to-private', 'HostToContainer', true],
     ['private', 'None', false],
   ] as const;
 
