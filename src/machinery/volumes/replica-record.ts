@@ -167,6 +167,7 @@ function nextRecord(record: ReplicaRecord, change: ReplicaRecordChange): Replica
       if (current.includes(change.node) || behind[change.node]) return undefined;
       return { ...record, behind: { ...behind, [change.node]: { since: change.at, mixed: true } } };
     case 'drop': {
+      if (isOnHold(record)) return undefined;
       const left = without(current, change.node);
       if (change.node === record.writer || left.length === 0) return undefined;
       return { ...record, current: left, behind: lacking(behind, change.node) };

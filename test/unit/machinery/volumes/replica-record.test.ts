@@ -118,4 +118,9 @@ test('a new term is above those on the disks', () => {
   assert.is(after({ type: 'begin', node: 'a', at, after: 7 }).term, 8);
 });
 
+test('no replica is dropped from a restored record, since it may have the newest data', () => {
+  const restored = changedReplicaRecord({ ...initialReplicaRecord('a', 2), current: ['a', 'b'] }, { type: 'restore' })!;
+  assert.is(changedReplicaRecord(restored, { type: 'drop', node: 'b' }), undefined);
+});
+
 test.run();
