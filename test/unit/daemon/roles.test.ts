@@ -172,6 +172,7 @@ async function startNode(number: number, join?: DaemonOptions['join']) {
     checkStart: done,
     endContainers: done,
     limitHeapGrowth: nothing,
+    clampMss: done,
   });
   await finish(daemon.start(undefined));
   const rpc = witnessClient(() => sockets.dial(paths.controlSocket));

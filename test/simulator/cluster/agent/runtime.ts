@@ -129,6 +129,7 @@ export function fakeImages(agent: SimProcess): ImageStore {
     receivedBytes: () => 0,
     setUsers: () => undefined,
     writableLayer: (id) => id,
+    volumesDir: undefined,
     mountRoot: nothing,
     removeRoot: nothing,
     removeRootsOf: nothing,

@@ -29,6 +29,7 @@ export function simulatedPlatform(cluster: SimCluster, daemon: SimProcess, progr
     pid: daemon.pid,
     // The real one asks another process, which knows neither simulated files nor virtual time.
     gitops: { ...real.gitops, fs: { stat, readdir, readFile: (path) => readFile(path) } },
+    clampMss: undefined,
     loadPeer: () => peerRunner(cluster, daemon, pathsOf(dataDir)),
     controllerRunner: controllerRunner(daemon),
     createAgent: (options) => createAgent(daemon, options, (agent, context) => claimVolumesOn(cluster.network, agent, context)),
