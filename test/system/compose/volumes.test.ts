@@ -194,10 +194,11 @@ test('another project of the same name removes nothing of the first', async () =
   assert.equal(await first.claims(), []);
 });
 
-test("an image's VOLUME gives a plain pod no volume", async () => {
+test("an image's VOLUME gives a plain pod a mount, but no PVC", async () => {
   await lab.ok(['run', 'plain', '--image=db:1', '--image-pull-policy=Never']);
   await lab.ok(['wait', '--for=condition=Ready', 'pod/plain', '--timeout=200s']);
-  assert.not.match(await lab.ok(['exec', 'plain', '--', 'cat', '/proc/mounts']), '/var/db');
+  assert.match(await lab.ok(['exec', 'plain', '--', 'cat', '/proc/mounts']), '/var/db');
+  assert.is(await lab.ok(['get', 'pod', 'plain', '-o', 'jsonpath={.spec.volumes[*].persistentVolumeClaim}']), '');
 });
 
 test.run();
