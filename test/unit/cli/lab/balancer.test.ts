@@ -127,9 +127,12 @@ test('bytes pass whole in both directions, also when one side has ended or is sl
 
 test('the end of a cluster ends its balancer, also one of the first release, and no other program that has got its process id', async () => {
   // Arguments after the script of `sh -c` appear in its command line.
-  const started = (...words: string[]) => spawn('sh', ['-c', 'read end', ...words], { stdio: ['pipe', 'ignore', 'ignore'] });
+  const started = (...words: string[]) => spawn('sh', ['-c', 'echo; read end', ...words], { stdio: ['pipe', 'pipe', 'ignore'] });
   const [present, first, other] = [started('/any/balancer.pl'), started('main.js', 'dev', 'balancer'), started('a-rebalancer')];
   closing.push(() => other.kill());
+  // A command line is empty until exec has finished.
+  await Promise.all([present, first, other].map(({ stdout }) => once(stdout, 'data')));
+
   const ended = Promise.all([once(present, 'exit'), once(first, 'exit')]);
   for (const { pid } of [present, first, other]) endApiBalancer({ balancerPid: pid } as LabState);
   for (const [code, signal] of await ended) assert.equal([code, signal], [null, 'SIGTERM']);
