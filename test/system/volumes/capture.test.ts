@@ -35,7 +35,8 @@ const onExt4 = (work: (on: TestDisk) => Promise<void>) => () => TestDisk.with('e
 
 /** Captures into files. `disturb` runs after each chunk that a sink receives. */
 async function captured(on: TestDisk, handles: string[], disturb?: (chunk: Extent) => unknown, bytesMax = 2 ** 30) {
-  const images = handles.map((handle) => join(scratch, handle));
+  const dir = mkdtempSync(join(scratch, 'images-'));
+  const images = handles.map((handle) => join(dir, handle));
   const descriptors = images.map((image) => openSync(image, 'w'));
   const volumes = handles.map((handle, index) => {
     const patch = async ({ offset, data }: Extent) => void writeSync(descriptors[index]!, data, 0, data.length, offset);
@@ -53,20 +54,21 @@ async function captured(on: TestDisk, handles: string[], disturb?: (chunk: Exten
   return { ...result, images };
 }
 
-/** Mounts an image as a restored volume is mounted, and checks its file system. */
+/**
+ * Mounts an image as a restored volume is mounted, and checks its file system. A mount on the host would be copied into the
+ * namespaces that other suites create meanwhile. It would then stay, and show its old files at the next mount of that image.
+ */
 function fileIn(image: string, name: string): Buffer {
   if (image.endsWith('.raw')) return readFileSync(image);
   const point = join(scratch, 'mount');
+  const copy = join(scratch, 'copy');
   mkdirSync(point, { recursive: true });
-  run('mount', '-o', 'loop', image, point);
-  try {
-    // e2fsck insists on it.
-    mkdirSync(join(point, 'lost+found'), { recursive: true });
-    return readFileSync(join(point, name));
-  } finally {
-    run('umount', point);
-    run('e2fsck', '-f', '-n', image);
-  }
+
+  // e2fsck insists on lost+found.
+  const script = 'mount -o loop "$0" "$1"; mkdir -p "$1/lost+found"; cp "$1/$2" "$3"; umount "$1"';
+  run('unshare', '--mount', 'sh', '-ec', script, image, point, name, copy);
+  run('e2fsck', '-f', '-n', image);
+  return readFileSync(copy);
 }
 
 /** The last number in a ledger, after checking that no earlier write is missing. */

@@ -168,7 +168,14 @@ test('a file that was mounted goes to the trash although its volume is recorded 
 
   await provision();
   const point = mkdtempSync(join(root, 'mount-'));
-  execFileSync('sh', ['-ec', 'mount -o loop "$0" "$1"; echo the-only-copy > "$1/mark"; umount "$1"', file, point]);
+  execFileSync('unshare', [
+    '--mount',
+    'sh',
+    '-ec',
+    'mount -o loop "$0" "$1"; echo the-only-copy > "$1/mark"; umount "$1"',
+    file,
+    point,
+  ]);
   await abandon();
   assert.ok(await disk.trash.has(name));
 
