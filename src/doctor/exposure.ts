@@ -23,6 +23,7 @@ import {
   type Run,
   readContent,
   readHostChains,
+  restrictsClients,
 } from '../network/index.ts';
 import { type Finding, good, hint, warning } from './finding.ts';
 
@@ -71,7 +72,7 @@ export async function filtersServices({ nodeIp }: Pick<ExposedNode, 'nodeIp'>, r
   if (!chains) return true;
 
   const filters = families.map((family) => clientFilterOf({ chains, links: [], nodeIp }, family));
-  return filters.some(({ internal, published }) => internal.length + published.length > 0);
+  return filters.some(restrictsClients);
 }
 
 function findingFor(name: string, exposures: readonly Exposure[]): Finding {

@@ -54,7 +54,7 @@ export { blockingChains, parseFilterTable } from './firewall/iptables-rules.ts';
 export { type Run, readHostChains } from './firewall/read-host-chains.ts';
 export { type KernelFeatures, kernelFix, probeKernel } from './kernel-features.ts';
 export { bridgeName } from './pod/bridge.ts';
-export { type ClientFilter, type FilterRule, type Match, noFilter } from './pod/client-filter.ts';
+export { type ClientFilter, type FilterRule, type Match, noFilter, restrictsClients } from './pod/client-filter.ts';
 export { type Content, readContent } from './pod/elements.ts';
 export { contains, isPublicIp } from './pod/ranges.ts';
 export { type Listener, listenersIn } from './ports/listeners.ts';

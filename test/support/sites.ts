@@ -103,8 +103,8 @@ export class Sites extends Lab {
   }
 
   /** Starts the first daemon. kubectl and `client()` use this node unless they are given another. */
-  async bootstrap(node: number): Promise<void> {
-    await this.startPeer(String(node));
+  async bootstrap(node: number, program?: string[]): Promise<void> {
+    await this.startPeer(String(node), {}, program);
     const state = { ...this.state, port: peerOf(this.state, String(node)).localPort };
     saveLab(state);
     const server = `https://127.0.0.1:${state.port}`;
@@ -116,12 +116,16 @@ export class Sites extends Lab {
    * Joins a node through a member, as `kontiki member add` does. `offer` is added to the token request. `address` overrides the
    * member's advertised address.
    */
-  async join(node: number, through: number, { offer = {}, address }: { offer?: object; address?: string } = {}): Promise<void> {
+  async join(
+    node: number,
+    through: number,
+    { offer = {}, address, program }: { offer?: object; address?: string; program?: string[] } = {},
+  ): Promise<void> {
     const joining = await this.call<{ address: string; token: string }>(through, 'POST', '/members/add', {
       machines: 1,
       ...offer,
     });
-    await this.startPeer(String(node), { token: joining.token, address: address ?? joining.address });
+    await this.startPeer(String(node), { token: joining.token, address: address ?? joining.address }, program);
   }
 
   /** Calls the control API of a node's daemon. */

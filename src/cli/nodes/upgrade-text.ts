@@ -63,6 +63,10 @@ export function checkText({ version, newerVersion, changes }: UpgradeCheck): str
     enforced.length > 0
       ? [`${version} enforces these changes, to protect security or data:\n`, ...enforced.map(impactText)]
       : [`found no object that the upgrade to ${version} affects`];
+  for (const { name, change, fix, unchecked = [] } of changes) {
+    if (unchecked.length > 0)
+      lines.push(`${name} cannot be checked from here for ${unchecked.join(', ')}: ${change}\n  fix: ${fix}`);
+  }
   if (kept.length > 0)
     lines.push(`these defaults change only when you adopt them with kontiki upgrade defaults: ${kept.join(', ')}`);
   return `${downgrade}${lines.join('\n')}\n`;

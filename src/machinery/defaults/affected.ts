@@ -1,6 +1,10 @@
 /** Finds the objects for each row of table.ts. A spec does not show what a program does, so some may work either way. */
+
+import { isAtLeast, versionIn } from '../../lib/version.ts';
 import { type HelmChart, helmChartConfigs, helmCharts, inputsOf } from '../helm-charts.ts';
+import { hostFirewallAnnotation } from '../network/host-firewall.ts';
 import { networkAttachmentDefinitions } from '../network/network-attachments.ts';
+import { meshIdentityOf } from '../network/tunnel-ports.ts';
 import { controlPlaneLabel } from '../node-role.ts';
 import { isComposePod } from '../pods/anonymous-volumes.ts';
 import { dataPathsOf } from '../pods/bind-mounts.ts';
@@ -27,7 +31,18 @@ export const avoidingControlPlane = workloads(({ spec }) => {
 export const unmirroredRegistries: Finder = async ({ node }) =>
   node?.unmirroredRegistries().map((host) => `registry ${host}`) ?? [];
 
-export const firewalledNodes: Finder = async ({ node }) => (node && (await node.hasFirewall()) ? [`Node ${node.name}`] : []);
+export const firewalledNodes = anyOf(
+  async ({ node }) => (node && (await node.hasFirewall()) ? [`Node ${node.name}`] : []),
+  objects(r.nodes, ({ metadata }) => metadata.annotations?.[hostFirewallAnnotation]),
+);
+
+export const withUnknownFirewall: Finder = (survey) =>
+  objects(r.nodes, ({ metadata, status }) => {
+    const version = versionIn(status?.nodeInfo?.kubeletVersion);
+    return version && !isAtLeast(version, '1.1.0') && metadata.name !== survey.node?.name;
+  })(survey);
+
+export const encryptingNodes = objects(r.nodes, meshIdentityOf);
 
 interface WebhookConfiguration extends KubeObject {
   webhooks?: { clientConfig: { url?: string } }[];

@@ -6,14 +6,15 @@ export interface Impact extends Pick<ChangedDefault, 'release' | 'change' | 'fix
   name: DefaultName;
   isEnforced: boolean;
   objects: string[];
+  unchecked?: string[];
 }
 
 export async function impactsOf(names: readonly DefaultName[], survey: Survey): Promise<Impact[]> {
   const impacts: Impact[] = [];
   for (const name of names) {
-    const { release, change, fix, affected } = changedDefaults[name];
+    const { release, change, fix, affected, unchecked }: ChangedDefault = changedDefaults[name];
     const objects = [...new Set(await affected(survey))];
-    impacts.push({ name, release, change, fix, isEnforced: isEnforced(name), objects });
+    impacts.push({ name, release, change, fix, isEnforced: isEnforced(name), objects, unchecked: await unchecked?.(survey) });
   }
   return impacts;
 }

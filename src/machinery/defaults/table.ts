@@ -13,6 +13,8 @@ export interface ChangedDefault {
   /** What keeps the affected objects working. */
   fix: string;
   affected: Finder;
+  /** The objects of which the API does not show whether they are affected. */
+  unchecked?: Finder;
   /** It protects security or data, so it applies at once. Adopting it only ends its alert. */
   isEnforced?: true;
 }
@@ -102,6 +104,14 @@ export const changedDefaults = {
     change: "a host's firewall closes ClusterIPs and pod IPs to other hosts, and its deny rules apply to NodePorts",
     fix: 'on each node with a firewall, allow such clients, as with: ufw route allow from CLIENTS to CIDR',
     affected: find.firewalledNodes,
+    unchecked: find.withUnknownFirewall,
+    isEnforced: true,
+  },
+  'pod-encryption': {
+    release: '1.0.0',
+    change: 'when WireGuard stops answering on a path that it has encrypted, pod traffic is down rather than unencrypted',
+    fix: 'keep UDP 8473 open between these nodes, or set agent.allowUnencryptedPodTraffic: true once they are upgraded',
+    affected: find.encryptingNodes,
     isEnforced: true,
   },
   'host-console': {

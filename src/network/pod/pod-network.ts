@@ -11,13 +11,14 @@ import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Family, families, familyOf, parseAddress } from '../../lib/net/addresses.ts';
 import { systemClock } from '../../lib/time/clock.ts';
+import { hostFirewallAnnotation } from '../../machinery/network/host-firewall.ts';
 import { formatPodPaths, podPathsAnnotation } from '../../machinery/network/pod-paths.ts';
 import { formatMeshIdentity, meshAnnotation, vxlanPort, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
 import { sameJson } from '../../machinery/same-json.ts';
 import type { Node } from '../../machinery/types.ts';
 import { macOf, type PodRange, parseRange } from './address.ts';
 import { Bridge, bridgeName, bridgeSettings } from './bridge.ts';
-import type { ClientFilter } from './client-filter.ts';
+import { type ClientFilter, restrictsClients } from './client-filter.ts';
 import { FamilyNetwork } from './family-network.ts';
 import { HiddenNodes } from './hidden-nodes.ts';
 import { IpTool, type Link } from './ip-tool.ts';
@@ -238,6 +239,7 @@ class NodePodNetwork implements PodNetwork {
 
   async setClientFilters(clientFilters: Record<Family, ClientFilter>): Promise<void> {
     await this.#change({ clientFilters }, (family) => family.setClientFilter(clientFilters[family.family]));
+    this.#annotate({ [hostFirewallAnnotation]: Object.values(clientFilters).some(restrictsClients) ? 'true' : undefined });
   }
 
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {
@@ -363,13 +365,18 @@ class NodePodNetwork implements PodNetwork {
     const namesOf = (some: readonly NodePeer[]) => some.map(({ nodeName }) => nodeName);
     const unencrypted = namesOf(peers.filter((peer) => this.#mesh.isExposed(peer)));
     const blocked = namesOf(peers.filter((peer) => !isDirect(peer) && this.#mesh.isBlocked(peer)));
-    const annotations = {
+    if (!this.#settings.peers) return;
+    this.#annotate({
       [meshAnnotation]: identity && formatMeshIdentity(identity),
       [podPathsAnnotation]: this.#connects ? formatPodPaths(paths, problem, { unencrypted, blocked }) : undefined,
-    };
-    if (!this.#settings.peers || sameJson(annotations, this.annotations)) return;
-    this.annotations = annotations;
-    for (const listener of this.#pathListeners) listener(problem);
+    });
+  }
+
+  #annotate(changes: Record<string, string | undefined>): void {
+    const before = this.annotations;
+    this.annotations = { ...before, ...changes };
+    if (sameJson(before, this.annotations)) return;
+    for (const listener of this.#pathListeners) listener(this.#mesh.problem);
   }
 
   #startMesh(ranges: readonly PodRange[], links: readonly Link[]): Promise<void> {

@@ -19,8 +19,8 @@ const asEditor = ['--as=editor', '--dry-run=server'];
 const composeLabels = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compose-service': 'web' };
 let podCount = 0;
 
-/** Each resolves with whether the new behavior applies. kernel-settings.ts has its own cluster. */
-const cases: Record<Exclude<DefaultName, 'kernel-settings'>, (target: Target) => Promise<boolean>> = {
+/** Each resolves with whether the new behavior applies. The other two have their own files and clusters. */
+const cases: Record<Exclude<DefaultName, 'kernel-settings' | 'pod-encryption'>, (target: Target) => Promise<boolean>> = {
   'service-firewall': ({ lab }) => isClosed(lab, nodePorts.unlisted),
 
   'firewall-rules': ({ lab }) => isClosed(lab, nodePorts.denied),

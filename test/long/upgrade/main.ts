@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { releases } from '../../support/programs.ts';
 import { upgradeKernelSettings } from './kernel-settings.ts';
+import { upgradeEncryptedPath } from './pod-encryption.ts';
 import { replicaReleases, rollOverReplicas, upgradeDifferingReplicas } from './replicas.ts';
 import { rollOver } from './rolling.ts';
 
@@ -17,6 +18,8 @@ const scenarios = new Map([
 
 async function withClients(release: string): Promise<string> {
   await upgradeKernelSettings(release);
+  // The only release that fell back to plain text.
+  if (release === '9fdb4c3e') await upgradeEncryptedPath(release);
   const { writes, postponed } = await rollOver(release);
   const reasons = [...new Set(postponed)].map((reason) => `${postponed.filter((one) => one === reason).length} "${reason}"`);
   return `${writes} writes, postponed: ${reasons.join(', ') || 'none'}`;

@@ -15,7 +15,10 @@ function cluster() {
   } as unknown as Client;
 
   function admit({ otherNode = '0.2.0', charts = ['app'], hasFirewall = false, nowMs = 0 } = {}) {
-    lists.Node = ['0.2.0', otherNode].map((one) => ({ status: { nodeInfo: { kubeletVersion: `v1+kontiki${one}` } } }));
+    lists.Node = ['0.2.0', otherNode].map((one) => ({
+      metadata: {},
+      status: { nodeInfo: { kubeletVersion: `v1+kontiki${one}` } },
+    }));
     lists.HelmChart = charts.map((name) => ({ metadata: { name }, spec: {} }));
     return admitNode(client, { name: 'a', unmirroredRegistries: () => [], hasFirewall: async () => hasFirewall }, nowMs);
   }

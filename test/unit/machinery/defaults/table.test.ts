@@ -29,7 +29,7 @@ const parameters = { 'csi.storage.k8s.io/provisioner-secret-namespace': '${pvc.n
 
 type Example = { kind: string; [field: string]: unknown };
 const examples: Record<
-  Exclude<DefaultName, 'registry-mirrors' | 'firewall-rules' | 'mount-flags' | 'declared-volumes' | 'kernel-settings'>,
+  Exclude<DefaultName, 'registry-mirrors' | 'mount-flags' | 'declared-volumes' | 'kernel-settings'>,
   Example
 > = {
   'service-firewall': { kind: 'Service', metadata, spec: { type: 'NodePort' } },
@@ -44,6 +44,11 @@ const examples: Record<
   'no-swap': cronJob({ resources: {} }),
   'rotated-logs': cronJob({ resources: { limits: { 'ephemeral-storage': '30Mi' } } }),
   'image-backups': { kind: 'ClusterSettings', metadata, spec: { backup: { to: '/mnt/nas' } } },
+  'firewall-rules': { kind: 'Node', metadata: { ...metadata, annotations: { 'kontiki.io/host-firewall': 'true' } } },
+  'pod-encryption': {
+    kind: 'Node',
+    metadata: { ...metadata, annotations: { 'kontiki.io/wireguard-mesh': `${'A'.repeat(43)}=:8473` } },
+  },
   'host-console': cronJob({ volumeMounts: [{ name: 'dev' }] }, { volumes: [{ name: 'dev', hostPath: { path: '/dev' } }] }),
   'privileged-inputs': { kind: 'NetworkAttachmentDefinition', metadata },
   'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
@@ -88,6 +93,15 @@ test('some affect every object of a kind', async () => {
   assert.equal(await affected('declared-volumes', [cronJob()]), ['CronJob x']);
   assert.equal(await affected('kernel-settings', [{ kind: 'Node', metadata }]), ['Node x']);
   assert.equal(await affected('privileged-inputs', [{ kind: 'HelmChart', metadata, spec: {} }]), ['HelmChart x']);
+});
+
+test('a firewall is unchecked on other nodes that do not report it', async () => {
+  const nodes = Object.entries({ own: '0.2.0', old: '0.2.0', new: version }).map(([name, one]) => ({
+    metadata: { name },
+    status: { nodeInfo: { kubeletVersion: `v1+kontiki${one}` } },
+  }));
+  const survey = { list: async () => nodes, node: { name: 'own' } } as unknown as Survey;
+  assert.equal(await changedDefaults['firewall-rules'].unchecked(survey), ['Node old']);
 });
 
 test('a pod is listed itself if its owner belongs to another API group', async () => {
