@@ -93,10 +93,18 @@ const typeOnly: Record<string, string[]> = {
 /** The CLI imports only their cli.ts files. An index.ts would load the daemon's parts, and slow down every command. */
 const daemonModules = ['cluster', 'daemon', 'peer', 'records', 'data-dir'];
 
-/** Only the CLI and helper processes may use Node.js' `spawn`. The daemon and the agent have descriptors that children would inherit. */
+/** Only the CLI, the witness and helper processes may use node:child_process. The daemon and the agent have descriptors that children would inherit. */
 const spawnModule = 'src/host/linux/processes/spawn.ts';
-const plainSpawners = [spawnModule, 'src/cli/', 'src/storage/replication/linux/', 'src/images/layers/unpack-process.ts'];
-const plainSpawn = /\b(spawn|fork)\b[^{};]*\} from 'node:child_process'/;
+const plainSpawners = [
+  spawnModule,
+  'src/cli/',
+  'src/doctor/',
+  'src/daemon/witness/',
+  'src/storage/local/disk-guard.ts',
+  'src/storage/replication/linux/',
+  'src/images/layers/unpack-process.ts',
+];
+const plainSpawn = /\b(spawn|fork|exec|execFile)(Sync)?\b[^{};]*\} from 'node:child_process'/;
 
 const linesMax = 500;
 const bannedNames = new Set(['utils', 'helpers', 'common', 'misc', 'manager', 'util', 'helper']);
@@ -205,7 +213,7 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
     problems.push(`${file}: spreading an object literal hides misspelled keys from the type checker; inline its fields`);
   checkImports(file, text);
   if (plainSpawn.test(text) && !plainSpawners.some((path) => file.startsWith(path)))
-    problems.push(`${file}: import spawn from ${spawnModule}, so that the child inherits only its stdio`);
+    problems.push(`${file}: start processes with ${spawnModule}, so that they inherit only their stdio`);
   if (hasOwnHttpClient(file, text))
     problems.push(`${file}: use src/lib/http for requests; if they never leave the cluster, list it in scripts/http-rule.ts`);
   for (const use of isAboveHost(file) ? systemUses(file, text, (path) => readFileSync(path, 'utf8')) : [])

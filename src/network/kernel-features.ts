@@ -2,8 +2,9 @@
  * Tests whether the kernel can run the pod network, by loading the real rules in a network namespace that ends with the command. A version
  * number would not tell: distributions backport features, and leave others out.
  */
-import { spawnSync } from 'node:child_process';
+
 import { isInUserNamespace, userNamespaceFix } from '../host/linux/processes/own-namespace.ts';
+import { spawnSync } from '../host/linux/processes/spawn.ts';
 import { type Family, familyOf } from '../lib/net/addresses.ts';
 import { dnsRules } from './pod/dns.ts';
 import { type Part, table, updateOf } from './pod/elements.ts';

@@ -2,12 +2,13 @@
  * This node's entries in the host's /var/log and /run/netns. Other nodes, a kubelet and users share those directories, so each
  * entry proves its owner: a symlink by its target, a network namespace by the prefix of its name.
  */
-import { spawnSync } from 'node:child_process';
+
 import { existsSync, mkdirSync, readdirSync, readlinkSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { bindNamespace } from '../../host/linux/executor/system-calls.ts';
 import { removeMountPoint, unmountBelow } from '../../host/linux/file-systems/mounts.ts';
+import { spawnSync } from '../../host/linux/processes/spawn.ts';
 import { lazily } from '../../lib/async/deferred.ts';
 import { tolerating } from '../../lib/errors.ts';
 import { type HostDirs, logDirNames, logRootOf, netnsName, netnsPrefix, standardHostDirs } from './names.ts';

@@ -2,13 +2,14 @@
  * Finds out whether containers can start on this host, by running one that exits at once. It has the spec of a pod's container, and
  * an overlay as its root. Its mounts are in a namespace of their own, so a crash leaks none.
  */
-import { execFile } from 'node:child_process';
+
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isAgentError } from '../../host/errors.ts';
 import { endProcesses } from '../../host/linux/processes/orphans.ts';
 import { isInUserNamespace, userNamespaceFix } from '../../host/linux/processes/own-namespace.ts';
+import { execFile } from '../../host/linux/processes/spawn.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
 import { systemClock } from '../../lib/time/clock.ts';

@@ -1,9 +1,10 @@
 /** Passes on the size of a client's terminal to a terminal in a container, of its main process or of another command. */
-import { execFile } from 'node:child_process';
+
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { execFile } from '../../host/linux/processes/spawn.ts';
 import { errorCode } from '../../lib/errors.ts';
 
 export type Size = { columns: number; rows: number };

@@ -1,9 +1,10 @@
 /** Applies ../node-ip.ts to this host's interfaces and routes. */
-import { execFile } from 'node:child_process';
+
 import { lookup } from 'node:dns/promises';
 import { promisify } from 'node:util';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { defaultAddress, isOnContainerBridge, ownAddresses, stableAddress } from '../../host/linux/network.ts';
+import { execFile } from '../../host/linux/processes/spawn.ts';
 import { canonical } from '../../lib/net/addresses.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { systemClock } from '../../lib/time/clock.ts';

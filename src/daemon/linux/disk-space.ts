@@ -1,10 +1,11 @@
 /** Measures the disk of the data directory, and keeps its reserve file. */
-import { spawnSync } from 'node:child_process';
+
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { purgeRetainedLogs } from '../../agent/layout/retained-logs.ts';
 import { purgeOldLogs } from '../../agent/pod-facts/linux/log-rotation.ts';
 import { type DiskFigures, type DiskSpace, type DiskState, planDisk, recoveredFactor } from '../../data-dir/disk-space.ts';
+import { spawnSync } from '../../host/linux/processes/spawn.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { lowBytesMin, lowBytesOf } from '../../lib/files/low-disk.ts';
 import type { Logger } from '../../lib/logging/logger.ts';

@@ -1,7 +1,8 @@
 /** Applies `agent.underlayMtu` to the TCP connections between nodes. Node.js cannot set a socket's MSS, so nftables clamps it. */
-import { execFile } from 'node:child_process';
+
 import { promisify } from 'node:util';
 import type { NodeConfig } from '../../config/config.ts';
+import { execFile } from '../../host/linux/processes/spawn.ts';
 import { mirrorPort } from '../../machinery/volumes/replica-status.ts';
 
 const table = 'table inet kontiki-mss';

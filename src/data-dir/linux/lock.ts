@@ -2,10 +2,11 @@
  * Only one process at a time may use a data directory: the daemon, or a command that replaces its files. The lock is flock(2) on
  * the directory `run`, which the kernel releases on any exit. The PID file is only for error messages.
  */
-import { spawnSync } from 'node:child_process';
+
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import type { NodePaths } from '../../config/config.ts';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
+import { spawnSync } from '../../host/linux/processes/spawn.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 

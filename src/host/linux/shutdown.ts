@@ -1,5 +1,5 @@
 /** The host's shutdown under systemd. */
-import { execFile } from 'node:child_process';
+
 import { hash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
@@ -7,6 +7,7 @@ import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { systemClock } from '../../lib/time/clock.ts';
+import { execFile } from './processes/spawn.ts';
 
 const run = promisify(execFile);
 const answerMs = 5_000;

@@ -1,6 +1,7 @@
 /** Reads the kernel's TCP statistics for the connections between nodes, with `ss`. */
-import { execFile } from 'node:child_process';
+
 import type { Counted } from '../../gossip/index.ts';
+import { execFile } from '../../host/linux/processes/spawn.ts';
 import { canonical, hostPort } from '../../lib/net/addresses.ts';
 
 const timeoutMs = 5_000;

@@ -9,9 +9,9 @@ import { readOptional } from '../../../host/linux/durable-file.ts';
 import { linuxFiles } from '../../../host/linux/index.ts';
 import { perlProgram } from '../../../host/linux/perl/programs.ts';
 import { DetachedProcess, versionOf } from '../../../host/linux/processes/detached-process.ts';
+import { makeProcessRealTime } from '../../../host/linux/processes/real-time.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
-import { makeProcessRealTime } from '../../../lib/process/real-time.ts';
 
 export interface LeaseGuardOptions {
   leaseSocket: string;

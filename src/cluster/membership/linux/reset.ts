@@ -3,7 +3,6 @@
  * daemon, from what the kernel reports, so it also cleans up after a crash. A user's files and mounts next to Kontiki's stay.
  */
 
-import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { childCgroups, processesIn, removeCgroup } from '../../../agent/cgroups/cgroup-hierarchies.ts';
@@ -15,6 +14,7 @@ import { requireUnlocked } from '../../../data-dir/linux/lock.ts';
 import { foreignNames } from '../../../data-dir/linux/private-directory.ts';
 import { isAgentError } from '../../../host/errors.ts';
 import { linuxFiles } from '../../../host/linux/index.ts';
+import { spawnSync } from '../../../host/linux/processes/spawn.ts';
 import { realDir } from '../../../host/linux/real-path.ts';
 import { tolerating } from '../../../lib/errors.ts';
 import { mountsAt } from '../../../lib/files/mount-table.ts';

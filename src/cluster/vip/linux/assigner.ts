@@ -5,9 +5,9 @@
 
 import type { Executor } from '../../../host/executor.ts';
 import { createExecutor } from '../../../host/linux/executor/executor.ts';
+import { makeProcessRealTime } from '../../../host/linux/processes/real-time.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { familyOf } from '../../../lib/net/addresses.ts';
-import { makeProcessRealTime } from '../../../lib/process/real-time.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { announceAddresses, IpTool, type Link, linkTo, resolveMacs } from '../../../network/index.ts';
 

@@ -2,7 +2,7 @@
  * Preallocated space guarantees a write only if the file system overwrites in place. This module detects whether it does, and
  * enables that where possible (docs/adr/0023-volume-space.md). The ioctls are in copy-on-write.pl.
  */
-import { execFile } from 'node:child_process';
+
 import { existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import type { Logger } from '../../../lib/logging/logger.ts';
@@ -11,6 +11,7 @@ import { AgentError } from '../../errors.ts';
 import type { CommandResult } from '../../executor.ts';
 import { perlProgram } from '../perl/programs.ts';
 import { callNumbers } from '../perl/system-call-table.ts';
+import { execFile } from '../processes/spawn.ts';
 
 /** The file systems that may write changed blocks to a new location. */
 export type CowFileSystem = 'btrfs' | 'XFS' | 'ZFS' | 'bcachefs' | 'NILFS';

@@ -2,8 +2,9 @@
  * Starts child processes that inherit only their `stdio`. LevelDB and node-pty open descriptors without O_CLOEXEC, and Node.js passes
  * those on. A child would keep deleted files of the store on the disk, and could use the store or another user's terminal.
  */
-import { spawn as nodeSpawn, type SpawnOptions } from 'node:child_process';
+import { execFile as nodeExecFile, spawn as nodeSpawn, spawnSync as nodeSpawnSync, type SpawnOptions } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { perlProgram } from '../perl/programs.ts';
 import { toolsDir } from '../tools.ts';
 import { findProgram } from './find-program.ts';
@@ -33,12 +34,27 @@ export function withOnlyStdio(
   };
 }
 
-/** Node.js' `spawn`, in its form with `args`. */
-export const spawn = ((command: string, args: readonly string[], options: SpawnOptions = {}) => {
-  const isMissing = command.includes('/') ? !existsSync(command) : findProgram(command) === undefined;
-  // Callers tell a missing program from a failed one by ENOENT.
-  if (isMissing) return nodeSpawn(command, args, options);
+const isMissing = (command: string): boolean =>
+  command.includes('/') ? !existsSync(command) : findProgram(command) === undefined;
 
-  const wrapped = withOnlyStdio(command, args, options);
-  return nodeSpawn(wrapped.command, wrapped.args, { ...options, env: wrapped.env });
-}) as typeof nodeSpawn;
+/** Adapts a function of node:child_process, in its form `(command, args, options?, callback?)`. A callback needs options. */
+function closingDescriptors<Start extends (...args: never[]) => unknown>(start: Start): Start {
+  const call = start as unknown as (...args: unknown[]) => unknown;
+
+  function adapted(command: string, args: readonly string[], options: SpawnOptions = {}, ...rest: unknown[]): unknown {
+    // Callers tell a missing program from a failed one by ENOENT. A host without Perl must get as far as the check that says so.
+    if (isMissing(command) || isMissing('perl')) return call(command, args, options, ...rest);
+
+    const wrapped = withOnlyStdio(command, args, options);
+    return call(wrapped.command, wrapped.args, { ...options, env: wrapped.env }, ...rest);
+  }
+  return adapted as unknown as Start;
+}
+
+export const spawn = closingDescriptors(nodeSpawn);
+
+export const spawnSync = closingDescriptors(nodeSpawnSync);
+
+export const execFile: typeof nodeExecFile = Object.assign(closingDescriptors(nodeExecFile), {
+  [promisify.custom]: closingDescriptors(promisify(nodeExecFile)),
+});

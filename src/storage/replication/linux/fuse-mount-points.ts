@@ -1,10 +1,10 @@
 /** The mount points of replicated volumes. */
 
-import { execFile } from 'node:child_process';
 import { mkdir, open, readFile, rm, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { AgentError } from '../../../host/errors.ts';
+import { execFile } from '../../../host/linux/processes/spawn.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { type MountPoint, mirrorSource } from '../served-file.ts';
 import { FuseFile } from './fuse-file.ts';

@@ -4,10 +4,11 @@ import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
 import { spawn as spawnPty } from '@lydell/node-pty';
 import { Level } from 'level';
 import * as assert from 'uvu/assert';
-import { spawn } from '../../../../../src/host/linux/processes/spawn.ts';
+import { execFile, spawn, spawnSync } from '../../../../../src/host/linux/processes/spawn.ts';
 import { test } from '../../../../support/uvu.ts';
 
 const listDescriptors = ['-c', 'ls /proc/$$/fd; :'];
@@ -28,6 +29,10 @@ test('a child gets its stdio, and no descriptor of LevelDB or of a terminal', as
       '2',
       '3',
     ]);
+
+    const byCallback = await new Promise((resolve) => execFile('sh', listDescriptors, {}, (_error, stdout) => resolve(stdout)));
+    const byPromise = (await promisify(execFile)('sh', listDescriptors)).stdout;
+    for (const output of [byCallback, byPromise, spawnSync('sh', listDescriptors).stdout]) assert.is(String(output), '0\n1\n2\n');
   } finally {
     terminal.kill('SIGKILL');
     await new Promise((resolve) => terminal.onExit(resolve));

@@ -3,12 +3,13 @@
  * that was unreachable for three seconds would lose its lease while reconnecting to its peers. Both functions reject where this
  * is not permitted, such as in a container without CAP_SYS_NICE.
  */
-import { execFile } from 'node:child_process';
+
 import { readFileSync, readlinkSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { basename, join } from 'node:path';
-import { errorCode, ignoring, KontikiError } from '../errors.ts';
-import { type Clock, delay } from '../time/clock.ts';
+import { errorCode, ignoring, KontikiError } from '../../../lib/errors.ts';
+import { type Clock, delay } from '../../../lib/time/clock.ts';
+import { execFile } from './spawn.ts';
 
 const realTime = ['--rr', '--pid', '1'];
 const timeoutMs = 10_000;

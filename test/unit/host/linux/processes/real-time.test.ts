@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
-import { test } from '../../../support/uvu.ts';
+import { test } from '../../../../support/uvu.ts';
 
 /**
  * Reports how the kernel schedules it and its children: the 41st field of /proc/PID/stat (proc(5)). Its clock jumps to each timer,
@@ -16,7 +16,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
-import { keepThreadRealTime, makeProcessRealTime } from '${new URL('../../../../src/lib/process/real-time.ts', import.meta.url)}';
+import { keepThreadRealTime, makeProcessRealTime } from '${new URL('../../../../../src/host/linux/processes/real-time.ts', import.meta.url)}';
 const { dir, shares } = workerData;
 const policyIn = (stat) => Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[38]);
 const enable = (controllers) => writeFileSync(dir + '/cgroup.subtree_control', controllers + '\\n');
