@@ -16,6 +16,7 @@ import { ServiceAccountTokens } from './access/tokens/service-account-tokens.ts'
 import { SigningKeys } from './access/tokens/signing-keys.ts';
 import { AdmissionChain, standardPlugins } from './admission/index.ts';
 import { sharedAddress } from './admission/shared-address.ts';
+import { upgradeSettings } from './admission/upgrade-settings.ts';
 import { BoundPolicies } from './admission-policy/bound-policies.ts';
 import { mutatingAdmissionPolicy } from './admission-policy/mutating-plugin.ts';
 import { typeWarnings } from './admission-policy/type-checking.ts';
@@ -105,6 +106,7 @@ export function createApi(options: ApiOptions): Api {
       helmChartAccess,
       privilegedInputs,
       ...(options.addressProblem ? [sharedAddress(options.addressProblem)] : []),
+      ...(options.previousRefusal ? [upgradeSettings(options.previousRefusal)] : []),
       mutatingAdmissionPolicy(policies),
       ...hooks.mutating,
       validatingAdmissionPolicy(policies),

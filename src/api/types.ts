@@ -53,6 +53,8 @@ export interface ApiOptions {
   diskPressure?: () => string | undefined;
   /** Why an IP address cannot be the API's virtual IP. Default: no check. */
   addressProblem?: (address: string) => Promise<AddressProblem | undefined>;
+  /** During an upgrade: why the previous version refuses this spec of ClusterSettings. Default: no check. */
+  previousRefusal?: (spec: object) => Promise<string | undefined>;
   record?: RecordDecision;
   /** Serves `explainPath`. Default: not served. */
   explain?: Explain;

@@ -18,6 +18,7 @@ import type { SettingsWatcher } from '../cluster/settings/node.ts';
 import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import { diskPressure, voterDisks } from '../cluster/state/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
+import { previousRefusal } from '../cluster/upgrade/index.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
 import { historySource } from '../history/source.ts';
 import { timeoutSignal } from '../lib/time/clock.ts';
@@ -90,6 +91,7 @@ export async function apiPart(node: Node & ApiNeeds) {
     nodePortRange: settings.nodePorts,
     frontProxy,
     addressProblem: node.checkAddress,
+    previousRefusal: (spec) => previousRefusal(store, node.openProgram(), spec),
     audit: audit && { ...audit, confidential: () => shared.now.encryption.resources },
     openId: openIdOf(node.host.files, shared, logger),
     record: node.journal.record,

@@ -14,9 +14,11 @@ import { feedChannel, storeChannel } from './channels.ts';
 import { UpgradeReconciler } from './leader.ts';
 import type { Binaries } from './linux/binary-store.ts';
 import type { Program } from './linux/own-program.ts';
-import { NodeUpgrade, type UpgradeChannel } from './node.ts';
+import { NodeUpgrade, type NodeUpgradeOptions, type UpgradeChannel } from './node.ts';
+import { formatProblems } from './rollback-check.ts';
 
 export { upgradeReport } from './calls.ts';
+export { previousRefusal } from './rollback-check.ts';
 
 export interface UpgradePlatform {
   openProgram(): Program;
@@ -29,12 +31,12 @@ interface Node extends PartContext, UpgradePlatform {
   remote(peer?: string): RpcClient;
 }
 
-function nodeUpgrade(node: Node, channel: UpgradeChannel, settings?: () => object | undefined): Task {
+function nodeUpgrade(node: Node, channel: UpgradeChannel, state?: Pick<NodeUpgradeOptions, 'settings' | 'formatProblems'>): Task {
   return new NodeUpgrade({
     id: node.identity.id,
     program: node.openProgram(),
     channel,
-    settings,
+    ...state,
     tryPod: () => node.agent.tryPod(),
     restart: node.onReplaced,
     clock: node.clock,
@@ -54,7 +56,10 @@ export function upgradePart(node: Node & { encryption: { store: ClusterStore }; 
     return record && (objectOf(record) as ClusterSettings).spec;
   };
   return {
-    upgrade: nodeUpgrade(node, storeChannel(store, node.self, files, node.remote), settings),
+    upgrade: nodeUpgrade(node, storeChannel(store, node.self, files, node.remote), {
+      settings,
+      formatProblems: (version) => formatProblems(store, version),
+    }),
     handlers: upgradeHandlers({ ownId, store, files, isDead, clock, random: host.random }),
   };
 }

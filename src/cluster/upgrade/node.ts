@@ -41,6 +41,8 @@ export interface NodeUpgradeOptions {
   tryPod?(): Promise<string | undefined>;
   /** The spec of ClusterSettings. Only control-plane nodes have it. */
   settings?(): object | undefined;
+  /** What the cluster has stored that this version cannot use. Only control-plane nodes know it. */
+  formatProblems?(version: string): string[];
   /** Stops the daemon. The service manager then starts the installed binary. */
   restart: () => void;
   clock: Clock;
@@ -103,7 +105,7 @@ export class NodeUpgrade extends Reconciler {
       await channel.report(program.facts, signal);
     };
     try {
-      if (order.to === 'old') await program.versionOf('.old', signal);
+      if (order.to === 'old') this.#checkFormats(await program.versionOf('.old', signal), order);
       else {
         await this.#download(order.holder, file, signal);
         const version = await program.versionOf('.next', signal);
@@ -128,6 +130,11 @@ export class NodeUpgrade extends Reconciler {
     this.#ends = true;
     logger.info({ from: build, to: order.to === 'new' ? file.build : 'the previous version' }, 'restarting with another version');
     this.#options.restart();
+  }
+
+  #checkFormats(version: string, { force }: UpgradeSpec): void {
+    const problems = this.#options.formatProblems?.(version) ?? [];
+    if (problems.length > 0 && !force) throw new NodeError('UpgradeRefused', problems.join('; '));
   }
 
   #facts(): ProgramFacts {

@@ -8,6 +8,7 @@ import { backupVerified } from '../../machinery/volumes/backups.ts';
 import type { MemberRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import type { Program } from './linux/own-program.ts';
 import { runsNew } from './plan.ts';
 import { type UpgradeRecord, upgradeRecord } from './record.ts';
 
@@ -74,4 +75,13 @@ export function formatProblems(store: StoreReader, version: string): string[] {
     const names = isAtLeast(version, release) ? [] : affected(store);
     return names.length > 0 ? `${version} ${problem}: ${names.join(', ')}` : [];
   });
+}
+
+/** Why the previous version refuses these cluster settings. Undefined unless this node has left it in an upgrade that still runs. */
+export async function previousRefusal(store: StoreReader, program: Program, settings: object): Promise<string | undefined> {
+  const record = upgradeRecord.get(store);
+  if (!record || record.endedMs !== undefined || program.file === undefined) return undefined;
+
+  const isUpgraded = program.build === record.files[program.facts.architecture]?.build;
+  return isUpgraded ? program.settingsRefusal('.old', settings) : undefined;
 }

@@ -16,7 +16,7 @@ interface ConfigCheck {
 }
 
 /** Undefined if the program accepts the file. */
-export async function configRefusal(check: ConfigCheck, signal: AbortSignal): Promise<string | undefined> {
+export async function configRefusal(check: ConfigCheck, signal?: AbortSignal): Promise<string | undefined> {
   const { program, file, input = '', timeoutMs = usualTimeoutMs } = check;
   // A child's standard input is a socket, which cannot be opened by name. A pipe can.
   const args = ['-c', 'cat | "$0" config check "$1"', program, file];
@@ -31,7 +31,7 @@ export async function configRefusal(check: ConfigCheck, signal: AbortSignal): Pr
 
   const timeout = AbortSignal.timeout(timeoutMs);
   try {
-    const [code, killedBy] = await once(child, 'close', { signal: AbortSignal.any([signal, timeout]) });
+    const [code, killedBy] = await once(child, 'close', { signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
     return code === 0 ? undefined : refusal.trim() || `${program} config check ended with ${code ?? killedBy}`;
   } catch (error) {
     // The whole process group: the program would outlive its shell.

@@ -7,7 +7,6 @@
  *   kontiki.trial   the upgrade's ID and outcome
  */
 
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { access, link, open, rename, rm, writeFile } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
@@ -15,6 +14,7 @@ import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { configFileOf } from '../../../config/linux/config-file.ts';
 import { readIfExists } from '../../../host/linux/durable-file.ts';
+import { execFile } from '../../../host/linux/processes/spawn.ts';
 import { tryParse } from '../../../lib/collections/json.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { digestOf } from '../../../lib/files/file-digest.ts';
@@ -116,14 +116,20 @@ export class InstalledBinary {
     const program = `${this.#binaryPath()}${suffix}`;
     const file = configFileOf(process.argv);
 
-    const [ofFile, ofSettings] = await Promise.all([
+    const answers = await Promise.all([
       file && configRefusal({ program, file }, signal),
-      // The settings have the keys of that file. They contain secrets, so they are not written to disk.
-      settings && configRefusal({ program, file: '/dev/stdin', input: JSON.stringify(settings) }, signal),
+      settings && this.settingsRefusal(suffix, settings, signal),
     ]);
 
-    const refusals = [ofFile, ofSettings?.replace('/dev/stdin', 'ClusterSettings')].filter(Boolean);
+    const refusals = answers.filter(Boolean);
     if (refusals.length > 0) throw new NodeError('UpgradeRefused', refusals.join('\n'));
+  }
+
+  /** The settings have the keys of a configuration file. They contain secrets, so they are not written to disk. */
+  async settingsRefusal(suffix: '.next' | '.old', settings: object, signal?: AbortSignal): Promise<string | undefined> {
+    const program = `${this.#binaryPath()}${suffix}`;
+    const refusal = await configRefusal({ program, file: '/dev/stdin', input: JSON.stringify(settings) }, signal);
+    return refusal?.replace('/dev/stdin', 'ClusterSettings');
   }
 
   /** `next` must be complete. It runs at the next start. */

@@ -19,6 +19,8 @@ class SimBinary extends InstalledBinary {
 
   /** All versions accept the same keys. */
   override async checkConfig(): Promise<void> {}
+
+  override async settingsRefusal(): Promise<undefined> {}
 }
 
 /** Chooses the binary as the trial script of an upgrade does, without that script's timeouts. */

@@ -4,14 +4,19 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { upgradeSettings } from '../../../../src/api/admission/upgrade-settings.ts';
 import { BinaryStore, headOf } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
 import { InstalledBinary } from '../../../../src/cluster/upgrade/linux/own-program.ts';
 import { NodeUpgrade, type NodeUpgradeOptions } from '../../../../src/cluster/upgrade/node.ts';
+import { upgradeRecord } from '../../../../src/cluster/upgrade/record.ts';
+import { previousRefusal } from '../../../../src/cluster/upgrade/rollback-check.ts';
+import { succeeds } from '../../../../src/lib/async/promises.ts';
 import { createLogger } from '../../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import type { ProgramFacts } from '../../../../src/records/cluster-records.ts';
 import type { UpgradeSpec } from '../../../../src/rpc/messages/upgrade.ts';
 import { suite } from '../../../support/uvu.ts';
+import { storeOfOne } from '../state/single-node-store.ts';
 
 const test = suite('upgrade of a node');
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-upgrade-'));
@@ -40,7 +45,7 @@ async function kept(content: Buffer) {
 async function node(
   content: Buffer,
   fileOverrides?: Partial<UpgradeSpec['files']['amd64']>,
-  there?: { binaryPath: string; build: string } & Pick<NodeUpgradeOptions, 'tryPod' | 'settings'>,
+  there?: { binaryPath: string; build: string } & Pick<NodeUpgradeOptions, 'tryPod' | 'settings' | 'formatProblems'>,
   /** Which request for the upgrade spec gets no reply. */
   silentAt = -1,
 ) {
@@ -63,6 +68,7 @@ async function node(
     id: 'me',
     tryPod: there?.tryPod,
     settings: there?.settings,
+    formatProblems: there?.formatProblems,
     program: new InstalledBinary(
       { KONTIKI_FILE: binaryPath, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' },
       'file:///x',
@@ -152,7 +158,7 @@ test('what is damaged, or does not run here, is refused, and the daemon runs on'
 });
 
 /** A node that has just restarted with version 2. */
-async function onTrial(options: Pick<NodeUpgradeOptions, 'tryPod' | 'settings'>) {
+async function onTrial(options: Pick<NodeUpgradeOptions, 'tryPod' | 'settings' | 'formatProblems'>) {
   const { part, binaryPath } = await node(programOf('2'));
   await part.reconcile(signal);
   writeFileSync(`${binaryPath}.starts`, 'a start\n');
@@ -254,6 +260,36 @@ test('only a forced rollback returns to a binary that refuses the settings', asy
 
     assert.equal([seen.restarts, seen.facts?.failed?.what], force ? [1, undefined] : [0, 'stuck']);
   }
+});
+
+test('only a forced rollback returns to a version that cannot use what is stored', async () => {
+  for (const force of [undefined, true] as const) {
+    const { part, seen, order } = await onTrial({ formatProblems: (version) => [`newer than ${version}`] });
+    Object.assign(order, { to: 'old', force });
+    await part.reconcile(signal);
+
+    assert.equal([seen.restarts, seen.facts?.failed?.detail], force ? [1, undefined] : [0, 'newer than 1']);
+  }
+});
+
+test('until the upgrade ends, the settings take no key that the previous binary refuses', async () => {
+  const { binaryPath, order } = await onTrial({});
+  writeFileSync(`${binaryPath}.old`, refusingNewKeys);
+  const program = new InstalledBinary({ KONTIKI_FILE: binaryPath, KONTIKI_BUILD: '2-b', KONTIKI_SERVICE: 'runit' });
+  const { store } = await storeOfOne();
+  const plugin = upgradeSettings((spec) => previousRefusal(store, program, spec));
+  const isAdmitted = (spec: object, before = {}) => {
+    const request = { object: { spec }, oldObject: { spec: before }, target: { name: 'cluster' } };
+    return succeeds(Promise.resolve(plugin.validate?.(request as never, undefined as never)));
+  };
+
+  await upgradeRecord.write(store, order);
+  assert.ok(await isAdmitted({ oldSetting: 1 }));
+  assert.not.ok(await isAdmitted({ newSetting: 1 }));
+  assert.ok(await isAdmitted({ newSetting: 1 }, { newSetting: 2 }));
+
+  await upgradeRecord.write(store, { ...order, endedMs: 1 });
+  assert.ok(await isAdmitted({ newSetting: 1 }));
 });
 
 test('a node that starts no pod returns anyway, and names the refused settings', async () => {
