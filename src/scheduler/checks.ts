@@ -1,6 +1,7 @@
 /** All filters together, prepared for one pod. Pure. */
 import type { Pod } from '../machinery/types.ts';
 import { filters } from './filters/index.ts';
+import { podTopologySpread } from './filters/pod-topology-spread.ts';
 import type { NodeState } from './node-state.ts';
 import { type PodNeeds, priorityOf } from './pod-needs.ts';
 import type { Check, Failure, Snapshot } from './types.ts';
@@ -12,8 +13,36 @@ export interface Checks {
   moved(other: PodNeeds, node: NodeState, by: 1 | -1): void;
 }
 
+/** A pod that waits for its victims to leave this node. */
+interface Nominee {
+  needs: PodNeeds;
+  node: NodeState;
+}
+
 /** A failure: no node can take the pod. */
 export function prepareChecks(needs: PodNeeds, cluster: Snapshot): Checks | Failure {
+  const alone = prepareFilters(needs, cluster);
+  const nominees = nomineesBefore(needs.pod, cluster);
+  if ('reasons' in alone || nominees.length === 0) return alone;
+
+  // Nominees count in their whole topology domain. Otherwise a victim's replacement takes the next node, and is preempted too.
+  const beside = prepareFilters(needs, cluster);
+  if ('reasons' in beside) return beside;
+  for (const nominee of nominees) beside.moved(nominee.needs, nominee.node, 1);
+  const byNode = Map.groupBy(nominees, ({ node }) => node);
+  const testTheirSpread = prepareSpreadOf(nominees, needs, cluster);
+
+  return {
+    // The pod must also fit without the nominees, since they may never arrive.
+    test: (node) => testBeside(byNode.get(node) ?? [], node, beside) ?? alone.test(node) ?? testTheirSpread(node),
+    moved(other, node, by) {
+      alone.moved(other, node, by);
+      beside.moved(other, node, by);
+    },
+  };
+}
+
+function prepareFilters(needs: PodNeeds, cluster: Snapshot): Checks | Failure {
   const checks: Check[] = [];
   const narrowing: { name: string; only: ReadonlySet<string> }[] = [];
   for (const { name, prepare } of filters) {
@@ -38,8 +67,7 @@ export function prepareChecks(needs: PodNeeds, cluster: Snapshot): Checks | Fail
   const moved = (other: PodNeeds, node: NodeState, by: 1 | -1) => {
     for (const check of checks) check.moved?.(other, node, by);
   };
-  if (cluster.nominated.size === 0) return { moved, test };
-  return { moved, test: (node) => testBeside(nominatedBefore(needs.pod, node, cluster), node, { test, moved }) };
+  return { moved, test };
 }
 
 /** The node where victims were or are being preempted for this pod. */
@@ -50,23 +78,36 @@ export function nominatedNode({ metadata }: Pod, { nominated, byName }: Snapshot
   return undefined;
 }
 
-/** Pods nominated to the node. A pod of lower priority must fit beside them. */
-function nominatedBefore(pod: Pod, { name }: NodeState, { nominated }: Snapshot): readonly PodNeeds[] {
-  const others = nominated.get(name);
-  return others?.filter((other) => other.pod.metadata.uid !== pod.metadata.uid && priorityOf(other.pod) >= priorityOf(pod)) ?? [];
+/** The nominees that the pod must leave room for: those of at least its priority. */
+function nomineesBefore(pod: Pod, { nominated, byName }: Snapshot): Nominee[] {
+  const goesFirst = ({ pod: other }: PodNeeds) => other.metadata.uid !== pod.metadata.uid && priorityOf(other) >= priorityOf(pod);
+  return [...nominated].flatMap(([name, waiting]) => {
+    const node = byName.get(name);
+    return node ? waiting.filter(goesFirst).map((needs) => ({ needs, node })) : [];
+  });
 }
 
-/** Tests the node with these pods and without them, since they may never arrive. */
-function testBeside(others: readonly PodNeeds[], node: NodeState, { test, moved }: Checks): Failure | undefined {
-  if (others.length === 0) return test(node);
-  for (const other of others) {
-    node.add(other.pod.metadata.uid ?? '', other);
-    moved(other, node, 1);
-  }
+function testBeside(nominees: readonly Nominee[], node: NodeState, { test }: Checks): Failure | undefined {
+  for (const { needs } of nominees) node.add(needs.pod.metadata.uid ?? '', needs);
   const failure = test(node);
-  for (const other of others) {
-    node.remove(other.pod.metadata.uid ?? '');
-    moved(other, node, -1);
-  }
-  return failure ?? test(node);
+  for (const { needs } of nominees) node.remove(needs.pod.metadata.uid ?? '');
+  return failure;
+}
+
+/** Refuses the nodes on which the pod would break a spread constraint of a nominee that can preempt it. */
+function prepareSpreadOf(nominees: readonly Nominee[], needs: PodNeeds, cluster: Snapshot): Checks['test'] {
+  const satisfied = nominees.flatMap(({ needs: theirs, node: target }) => {
+    const check = priorityOf(theirs.pod) > priorityOf(needs.pod) && podTopologySpread.prepare(theirs, cluster);
+    return check && 'test' in check && !check.test(target) ? [{ check, target }] : [];
+  });
+
+  return (node) => {
+    for (const { check, target } of satisfied) {
+      check.moved?.(needs, node, 1);
+      const failure = check.test(target);
+      check.moved?.(needs, node, -1);
+      if (failure) return failure;
+    }
+    return undefined;
+  };
 }

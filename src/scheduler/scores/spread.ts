@@ -22,7 +22,14 @@ function byOwner({ owner }: PodNeeds, nodes: readonly NodeState[], cluster: Snap
   const zones = new TopologySums();
   zones.addAll(zone, siblings, cluster);
   if (zones.isEmpty) return onNodes;
-  const inZones = pointsFor(nodes.map((node) => zones.get(zone, node)));
+
+  // A node without a zone counts as part of the emptiest one. As a zone of its own, it would attract most replicas.
+  const counts = nodes.map((node) => (node.node.metadata.labels?.[zone] === undefined ? undefined : zones.get(zone, node)));
+  const known = counts.filter((count) => count !== undefined);
+  const least = Math.min(...known);
+  if (known.every((count) => count === least)) return onNodes;
+
+  const inZones = pointsFor(counts.map((count) => count ?? least));
   return onNodes.map((points, index) => (points + 2 * (inZones[index] as number)) / 3);
 }
 
