@@ -138,7 +138,8 @@ kubernetes:
   workloads: ConflictingController FailedCreate FailedDaemonPod FailedDelete FailedUpdate ReplicaSetCreateError ScalingReplicaSet
     SelectingAll SucceededDaemonPod SuccessfulCreate SuccessfulDelete SuccessfulUpdate
   Jobs: BackoffLimitExceeded Completed DeadlineExceeded FailedIndexes MaxFailedIndexesExceeded PodFailurePolicy Resumed Suspended
-  CronJobs: JobAlreadyActive MissingJob MissSchedule SawCompletedJob TooManyMissedTimes UnexpectedJob
+  CronJobs: InvalidSchedule JobAlreadyActive MissingJob MissSchedule SawCompletedJob TooManyMissedTimes UnexpectedJob
+    UnknownTimeZone UnparseableSchedule
   autoscalers: AmbiguousSelector FailedComputeMetricsReplicas FailedGet{TYPE}Metric FailedGetScale FailedRescale
     InvalidMetricSourceType InvalidSelector SelectorRequired SuccessfulRescale
   disruption budgets: CalculateExpectedPodCountFailed NoPods NotDeleted UnmanagedPods

@@ -148,3 +148,4 @@ Annotations that Kontiki sets on other objects:
   storage-class-made: ["Namespace `kube-system`", "the StorageClass `local` was created once, and is not recreated"]
   untrusted-writer: [Helm release record, "its writer, if that user may not change the HelmChart"]
   was-default-class: [built-in class, it was the default before its built-in was disabled]
+  was-available: [ControllerRevision, a pod of this revision has been available]

@@ -56,7 +56,8 @@ export class EarlyFailureBackoff {
   }
 }
 
-/** Excludes pods that a user deleted. */
+/** Excludes pods that a user or a rollout deleted, although they often end as Failed. */
 function hasFailed(pod: Pod): boolean {
-  return pod.status?.phase === 'Failed' || conditionOf(pod, 'DisruptionTarget')?.reason === 'DeletionByTaintManager';
+  const endedByItself = pod.status?.phase === 'Failed' && !pod.metadata.deletionTimestamp;
+  return endedByItself || conditionOf(pod, 'DisruptionTarget')?.reason === 'DeletionByTaintManager';
 }

@@ -3,15 +3,18 @@
  * contains a patch of its owner, in the form that kubectl expects.
  */
 
+import { errorMessage } from '../lib/errors.ts';
 import { jsonInteger } from '../machinery/bodies/exact-json.ts';
 import type { Client, NewObject } from '../machinery/client/client.ts';
+import type { EventRecorder } from '../machinery/client/events.ts';
 import type { Informer } from '../machinery/client/informer.ts';
+import { notCreated } from '../machinery/findings.ts';
 import type { ControllerRevision } from '../machinery/kind-types.ts';
 import { lastAppliedAnnotation } from '../machinery/patches/apply/last-applied.ts';
 import * as r from '../machinery/resources.ts';
 import { sameJson, sortedJson } from '../machinery/same-json.ts';
-import { ifFound, isReason } from '../machinery/status.ts';
-import type { KubeObject, LabelSelector, PodTemplateSpec } from '../machinery/types.ts';
+import { ifFound, isNamespaceTerminating, isReason } from '../machinery/status.ts';
+import type { KubeObject, LabelSelector, Pod, PodTemplateSpec } from '../machinery/types.ts';
 import { templateHash } from './deployment/template.ts';
 import { applyClaims, claimCandidates, controllerReference, planClaims } from './ownership.ts';
 import { deleteObject } from './queue-controller.ts';
@@ -19,6 +22,10 @@ import { deleteObject } from './queue-controller.ts';
 /** The label that names a pod's revision. */
 export const revisionLabel = 'controller-revision-hash';
 const hashLabel = 'controller.kubernetes.io/hash';
+/** On a revision of which a pod has been available. */
+const provenAnnotation = 'kontiki.io/was-available';
+
+export const revisionOfPod = ({ metadata }: Pod): string => metadata.labels?.[revisionLabel] ?? '';
 
 export interface RevisedOwner extends KubeObject {
   spec?: { template: PodTemplateSpec; selector: LabelSelector; revisionHistoryLimit?: number };
@@ -38,6 +45,7 @@ export interface HistoryOptions<Owner extends RevisedOwner> {
   resource: r.Resource<Owner>;
   /** The revisions, with the index `controllerIndex`. */
   revisions: Informer<ControllerRevision>;
+  recorder: EventRecorder;
   signal: AbortSignal;
 }
 
@@ -50,7 +58,7 @@ export function templateOf({ data }: ControllerRevision): PodTemplateSpec | unde
 
 /** Finds or creates the current template's revision. An earlier template reuses its old revision with a new number. */
 export async function keepHistory<Owner extends RevisedOwner>(owner: Owner, options: HistoryOptions<Owner>): Promise<History> {
-  const { client, resource, revisions, signal } = options;
+  const { client, resource, revisions, recorder, signal } = options;
   const namespace = owner.metadata.namespace ?? '';
   const claims = planClaims(owner, owner.spec?.selector, claimCandidates(revisions, owner, owner.spec?.selector));
   const all = await applyClaims(claims, { client, owner, ownerResource: resource, resource: r.controllerRevisions, signal });
@@ -72,7 +80,13 @@ export async function keepHistory<Owner extends RevisedOwner>(owner: Owner, opti
       const current = await client.create(r.controllerRevisions, next, { namespace, signal });
       return { all: [...all, current], current, collisionCount: collisions };
     } catch (error) {
-      if (!isReason(error, 'AlreadyExists')) throw error;
+      if (!isReason(error, 'AlreadyExists')) {
+        const message = `Error creating ControllerRevision: ${errorMessage(error)}`;
+        if (!signal.aborted && !isNamespaceTerminating(error)) {
+          recorder.record(owner, 'Warning', 'FailedCreate', message, undefined, notCreated(error));
+        }
+        throw error;
+      }
       const live = await client.get(r.controllerRevisions, next.metadata.name ?? '', { namespace, signal });
       // Our own revision; the cache was stale.
       const ours = live.metadata.ownerReferences?.some(({ uid }) => uid === owner.metadata.uid);
@@ -80,6 +94,34 @@ export async function keepHistory<Owner extends RevisedOwner>(owner: Owner, opti
       return create(collisions + 1);
     }
   }
+}
+
+/**
+ * The revisions of which a pod is or has been available. They are marked, since no pod is available after a power failure.
+ * `byLabel`: the revisions by their pods' `revisionLabel`.
+ */
+export async function proveRevisions<Owner extends RevisedOwner>(
+  owner: Owner,
+  byLabel: ReadonlyMap<string, ControllerRevision>,
+  available: readonly Pod[],
+  { client, recorder, signal }: HistoryOptions<Owner>,
+): Promise<Set<string>> {
+  const serving = new Set(available.map(revisionOfPod));
+  const proven = new Set<string>();
+  for (const [label, { metadata }] of byLabel) {
+    const { name, namespace, uid, annotations } = metadata;
+    const isMarked = annotations?.[provenAnnotation] !== undefined;
+    if (isMarked || serving.has(label)) proven.add(label);
+    if (isMarked || !serving.has(label)) continue;
+
+    const patch = { metadata: { uid, annotations: { [provenAnnotation]: 'true' } } };
+    await ifFound(client.patch(r.controllerRevisions, name, 'merge', patch, { namespace, signal })).catch((error: unknown) => {
+      // A webhook that refuses the mark or is down must not stop the workload. The next run tries again.
+      signal.throwIfAborted();
+      recorder.record(owner, 'Warning', 'FailedUpdate', `Error updating ControllerRevision: ${errorMessage(error)}`);
+    });
+  }
+  return proven;
 }
 
 function revisionOf<Owner extends RevisedOwner>(
@@ -115,13 +157,18 @@ function patchOf(template: PodTemplateSpec): object {
 
 /** Deletes the oldest revisions beyond the limit, but none that pods or the status still use. */
 export async function trimHistory(
-  { spec }: RevisedOwner,
+  { kind, spec }: RevisedOwner,
   all: readonly ControllerRevision[],
   isUsed: (revision: ControllerRevision) => boolean,
   { client, signal }: { client: Client; signal: AbortSignal },
 ): Promise<void> {
+  const limit = spec?.revisionHistoryLimit ?? 10;
+  if (limit < 0) return;
+
   const unused = all.filter((revision) => !isUsed(revision));
-  for (const revision of unused.slice(0, Math.max(0, unused.length - (spec?.revisionHistoryLimit ?? 10)))) {
+  // As in Kubernetes, a DaemonSet's limit also counts the old revisions that are in use.
+  const counted = kind === 'DaemonSet' ? all.length - 1 : unused.length;
+  for (const revision of unused.slice(0, Math.max(0, counted - limit))) {
     await ifFound(deleteObject(client, r.controllerRevisions, revision, { signal }));
   }
 }

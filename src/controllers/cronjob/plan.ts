@@ -62,7 +62,13 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
   if (spec?.suspend) return plan;
 
   const nextMs = schedule.next(nowMs);
-  if (nextMs !== undefined) plan.againMs = nextMs - nowMs;
+  if (nextMs === undefined) {
+    const neverDue = { reason: 'InvalidSchedule', message: `no date matches the schedule "${spec?.schedule}"` };
+    plan.events.push({ type: 'Warning', ...(schedule.problem ?? neverDue), lasting: true });
+    return plan;
+  }
+
+  plan.againMs = nextMs - nowMs;
   const deadlineMs = spec?.startingDeadlineSeconds == null ? undefined : Number(spec.startingDeadlineSeconds) * 1000;
   const storedMs = lastScheduledMs(cronJob) ?? nowMs;
   // A future time comes from a wrong clock. Resume from a moment ago; a time that already has a Job gets no second one.

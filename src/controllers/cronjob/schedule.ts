@@ -1,38 +1,47 @@
 /** Computes when a CronJob is due. Pure except for the runtime's time zone data. */
 import { Cron } from 'croner';
-import { durationMs } from '../../machinery/duration.ts';
+import { isTimeZone, parseCron } from '../../machinery/workloads/cron-schedule.ts';
 
 export interface Schedule {
   /** The next time after the given one; undefined when there is none. Wall time in milliseconds. */
   next: (afterMs: number) => number | undefined;
+  /** Set if a stored schedule cannot be used, as after a change of the time zone data. */
+  problem?: { reason: string; message: string };
 }
 
+const never = () => undefined;
+
 /**
- * The API has validated the text. The default zone is UTC, so that a leader change does not shift the times. `sinceMs` anchors
+ * The default zone is UTC, so that a leader change does not shift the times. `sinceMs` anchors
  * `@every`; it defaults to the time passed to `next`.
  */
 export function parseSchedule(text: string, timeZone: string | undefined, sinceMs?: number): Schedule {
-  if (text.startsWith('@every ')) {
-    const intervalMs = Math.max(1_000, Math.floor(durationMs(text.slice('@every '.length)) / 1000) * 1000);
-    return {
-      next(afterMs) {
-        const firstMs = Math.floor((sinceMs ?? afterMs) / 1000) * 1000;
-        return firstMs + (Math.floor((afterMs - firstMs) / intervalMs) + 1) * intervalMs;
-      },
-    };
+  const parsed = parseCron(text);
+  if (typeof parsed === 'string') {
+    return { next: never, problem: { reason: 'UnparseableSchedule', message: `unparseable schedule "${text}": ${parsed}` } };
   }
-  const named = text.startsWith('@');
-  // `*/1` must leave a day field unrestricted, like `*`. Otherwise a match of either day field would suffice.
-  const plain = text.replace(/(?<!\S)[*?]\/0*1(?!\S)/g, '*');
-  // Kubernetes allows `5/15`: every 15th, starting at 5.
-  const cron = new Cron(plain, {
+  if (timeZone && !isTimeZone(timeZone)) {
+    return { next: never, problem: { reason: 'UnknownTimeZone', message: `unknown time zone ${timeZone}` } };
+  }
+  if ('everyMs' in parsed) return interval(parsed.everyMs, sinceMs);
+  if (parsed.fields.some((field) => field.length === 0)) return { next: never };
+
+  // The library has another dialect, so it gets only lists of numbers.
+  const cron = new Cron(parsed.fields.join(' '), {
     paused: true,
     // A named zone is twice as slow.
     ...(timeZone ? { timezone: timeZone } : { utcOffset: 0 }),
-    sloppyRanges: true,
-    ...(named ? {} : { mode: '5-part' }),
   });
   return { next: (afterMs) => cron.nextRun(new Date(afterMs))?.getTime() };
+}
+
+function interval(everyMs: number, sinceMs: number | undefined): Schedule {
+  return {
+    next(afterMs) {
+      const firstMs = Math.floor((sinceMs ?? afterMs) / 1000) * 1000;
+      return firstMs + (Math.floor((afterMs - firstMs) / everyMs) + 1) * everyMs;
+    },
+  };
 }
 
 export interface Due {

@@ -9,10 +9,10 @@ import { ControllerError } from '../errors.ts';
 import { OwnedPods } from '../owned-pods.ts';
 import { addControllerIndex } from '../ownership.ts';
 import { objectController } from '../queue-controller.ts';
-import { keepHistory, revisionLabel, trimHistory } from '../revisions.ts';
+import { keepHistory, proveRevisions, revisionLabel, templateOf, trimHistory } from '../revisions.ts';
 import { writeStatus } from '../same.ts';
 import { nodeOf, podFor, verdictOn } from './nodes.ts';
-import { planPods, planStatus } from './plan.ts';
+import { isAvailableFor, planPods, planStatus } from './plan.ts';
 import { ReplacementDelays } from './replacement-delays.ts';
 
 /** The most pods created or deleted at once. */
@@ -31,13 +31,17 @@ export function daemonSetController(context: ControllerContext): Controller {
     recorder,
     selectorOf: ({ spec }) => spec?.selector,
   });
+  /** Each DaemonSet's revisions by node, by its uid. */
+  const assignments = new Map<string | undefined, Map<string, string>>();
   addControllerIndex(revisions);
 
   const controller = objectController(context, r.daemonSets, { name: 'daemonset', concurrency: 2, reconcile });
   const { queue } = controller;
   owned.follow(queue);
   daemonSets.onChange(({ type, object }) => {
-    if (type === 'deleted') delays.forget(object.metadata.uid ?? '');
+    if (type !== 'deleted') return;
+    assignments.delete(object.metadata.uid);
+    delays.forget(object.metadata.uid ?? '');
   });
   nodes.onChange(({ type, object, previous }) => {
     for (const daemonSet of daemonSets.list()) {
@@ -52,13 +56,25 @@ export function daemonSetController(context: ControllerContext): Controller {
     const staleMs = owned.staleMs(key);
     if (staleMs > 0) return queue.addAfter(key, staleMs);
     const pods = await owned.claim(daemonSet, signal);
-    const history = await keepHistory(daemonSet, { client, resource: r.daemonSets, revisions, signal });
+
+    const historyOptions = { client, resource: r.daemonSets, revisions, recorder, signal };
+    const history = await keepHistory(daemonSet, historyOptions);
+    const byHash = new Map(history.all.map((revision) => [revision.metadata.labels?.[revisionLabel] ?? '', revision]));
     const hash = history.current.metadata.labels?.[revisionLabel] ?? '';
     const input = { daemonSet, nodes: nodes.list(), pods, hash, nowMs: clock.wallMs() };
-    const plan = planPods(input);
+    const available = pods.filter((pod) => isAvailableFor(input, pod));
+    const proven = await proveRevisions(daemonSet, byHash, available, historyOptions);
+
+    const { namespace, name, uid } = daemonSet.metadata;
+    const plan = planPods({ ...input, proven, assigned: assignments.get(uid) ?? new Map() });
+    // It may have been deleted during this run.
+    if (daemonSets.get(namespace, name)) assignments.set(uid, plan.assigned);
+
     const waiting = new Set(plan.finished.filter((pod) => !mayReplace(daemonSet, pod)));
     const going = plan.delete.filter((pod) => !waiting.has(pod)).slice(0, burstMax);
-    const coming = plan.create.slice(0, burstMax).map((node) => podFor(daemonSet, node, hash));
+    const coming = plan.create
+      .slice(0, burstMax)
+      .map(({ node, hash }) => podFor(daemonSet, node, hash, templateOf(byHash.get(hash) ?? history.current)));
     try {
       const failures = [...(await owned.delete(daemonSet, going, signal)), ...(await owned.create(daemonSet, coming, signal))];
       if (failures[0]) throw new ControllerError('WritesFailed', failures[0].message, { key, failures: failures.length });

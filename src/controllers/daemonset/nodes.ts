@@ -26,8 +26,12 @@ export function verdictOn({ spec }: DaemonSet, node: Node): Verdict {
 }
 
 /** The scheduler binds the pod, so it waits for free resources like any other. */
-export function podFor(daemonSet: DaemonSet, nodeName: string, hash: string): NewObject<Pod> {
-  const template = daemonSet.spec?.template;
+export function podFor(
+  daemonSet: DaemonSet,
+  nodeName: string,
+  hash: string,
+  template = daemonSet.spec?.template,
+): NewObject<Pod> {
   const pod = podFromTemplate(daemonSet, r.daemonSets, template);
   pod.metadata.labels = { ...pod.metadata.labels, [revisionLabel]: hash };
   if (!pod.spec) return pod;

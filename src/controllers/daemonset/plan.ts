@@ -3,9 +3,10 @@
 import { isReady } from '../../machinery/conditions.ts';
 import type { DaemonSet } from '../../machinery/kind-types.ts';
 import type { Node, Pod } from '../../machinery/types.ts';
-import { amountOf } from '../amounts.ts';
-import { isAvailable, isFinished, nextAvailabilityMs, oldestFirst } from '../pod-state.ts';
-import { revisionLabel } from '../revisions.ts';
+import { amountOf } from '../../machinery/workloads/amounts.ts';
+import { isAvailable, isFinished, nextAvailabilityMs, oldestFirst, timeMs } from '../pod-state.ts';
+import { revisionOfPod } from '../revisions.ts';
+import { admitToTrial, type Candidate, type RolloutHistory } from '../rollout-trial.ts';
 import { nodeOf, type Verdict, verdictOn } from './nodes.ts';
 
 type Status = NonNullable<DaemonSet['status']>;
@@ -20,28 +21,32 @@ export interface DaemonSetInput {
   nowMs: number;
 }
 
+type RolloutInput = DaemonSetInput & RolloutHistory<string>;
+
 export interface DaemonSetPlan {
-  /** Names of nodes. */
-  create: string[];
+  create: { node: string; hash: string }[];
+  /** The input of the next plan. */
+  assigned: Map<string, string>;
   delete: Pod[];
   /** The finished pods in `delete`, which are replaced after a delay. */
   finished: Pod[];
   againMs?: number;
 }
 
-interface NodePods {
+interface NodePods extends Candidate {
   node: string;
   verdict: Verdict;
   /** Pods that are neither finished nor being deleted; ready ones first, then the oldest. */
   old: Pod[];
   updated: Pod[];
   finished: Pod[];
-  leaving: boolean;
+  /** Also terminating pods, but none that has ended and only waits for a finalizer. */
+  present: Pod[];
 }
 
-export function planPods(input: DaemonSetInput): DaemonSetPlan {
+export function planPods(input: RolloutInput): DaemonSetPlan {
   const { daemonSet, pods } = input;
-  const plan: DaemonSetPlan = { create: [], delete: [], finished: [] };
+  const plan: DaemonSetPlan = { create: [], delete: [], finished: [], assigned: new Map() };
   if (daemonSet.metadata.deletionTimestamp) return plan;
   const nodePods = podsByNode(input);
   const known = new Set(nodePods.map(({ node }) => node));
@@ -50,9 +55,9 @@ export function planPods(input: DaemonSetInput): DaemonSetPlan {
     ...pods.filter((pod) => !pod.spec?.nodeName && !pod.metadata.deletionTimestamp && !known.has(nodeOf(pod) ?? '')),
   );
   plan.againMs = nextAvailabilityMs(input.pods, minReadySeconds(daemonSet), input.nowMs);
-  const settled: NodePods[] = [];
-  for (const entry of nodePods) {
-    const { verdict, old, updated, finished, leaving, node } = entry;
+
+  for (const { verdict, old, updated, finished, node, revision } of nodePods) {
+    if (revision !== undefined) plan.assigned.set(node, revision);
     if (verdict === 'leave') {
       plan.delete.push(...old, ...updated, ...finished);
       continue;
@@ -60,54 +65,78 @@ export function planPods(input: DaemonSetInput): DaemonSetPlan {
     plan.finished.push(...finished);
     // During a surge there can be one pod of each template.
     plan.delete.push(...finished, ...old.slice(1), ...updated.slice(1));
-    if (verdict === 'keep') continue;
-    if (old.length + updated.length + finished.length === 0 && !leaving) plan.create.push(node);
-    settled.push(entry);
   }
-  if (daemonSet.spec?.updateStrategy?.type !== 'OnDelete') planUpdate(input, settled, plan);
+
+  planRollout(input, nodePods, plan);
   return plan;
 }
 
-function planUpdate(input: DaemonSetInput, nodePods: readonly NodePods[], plan: DaemonSetPlan): void {
-  const { maxUnavailable = 1, maxSurge = 0 } = input.daemonSet.spec?.updateStrategy?.rollingUpdate ?? {};
-  const surge = amountOf(maxSurge, nodePods.length, Math.ceil);
-  const available = (pod: Pod | undefined) => pod !== undefined && isAvailableFor(input, pod);
-  const outdated = nodePods.filter(({ old, updated }) => old.length > 0 && updated.length === 0);
-  // Pods that are not available are replaced at once.
-  const useless = outdated.filter(({ old: [pod] }) => !available(pod));
-  const useful = outdated.filter(({ old: [pod] }) => available(pod));
-  // There are two pods on a node: the old one goes when the new one is available, the new one if surging was disabled.
-  const doubled = nodePods.filter(({ old, updated }) => old.length > 0 && updated.length > 0);
-  for (const { old, updated } of doubled) {
-    if (available(updated[0])) plan.delete.push(...old.slice(0, 1));
-    else if (surge === 0) plan.delete.push(...updated.slice(0, 1));
-  }
-  if (surge === 0) {
-    const missing = nodePods.filter(({ old: [old], updated: [updated] }) => !available(old) && !available(updated)).length;
-    const budget = Math.max(0, amountOf(maxUnavailable, nodePods.length, Math.ceil) - missing);
-    plan.delete.push(...[...useless, ...useful.slice(0, budget)].flatMap(({ old }) => old.slice(0, 1)));
-    return;
+/** Gives each node a pod, and moves nodes to the current template. */
+function planRollout(input: RolloutInput, nodePods: readonly NodePods[], plan: DaemonSetPlan): void {
+  const { daemonSet, hash, proven } = input;
+  const { type, rollingUpdate } = daemonSet.spec?.updateStrategy ?? {};
+  const wanted = nodePods.filter(({ verdict }) => verdict === 'run');
+  const isRolling = type !== 'OnDelete';
+  const surge = isRolling ? amountOf(rollingUpdate?.maxSurge ?? 0, wanted.length, Math.ceil) : 0;
+  const limit = surge || amountOf(rollingUpdate?.maxUnavailable ?? 1, wanted.length, Math.ceil);
+
+  for (const {
+    old: [old],
+    updated: [updated],
+  } of wanted) {
+    if (!old || !updated) continue;
+    // An unready pod may hold the port or the memory that its successor waits for.
+    if (isAvailableFor(input, updated) || !isReady(old)) plan.delete.push(old);
+    else if (surge === 0) plan.delete.push(updated);
   }
 
+  // Tainted nodes count too: the new template may be what broke them.
+  const trying = nodePods.filter(
+    ({ verdict, updated, revision }) => updated.length > 0 || (verdict === 'run' && revision === hash),
+  );
+  const vacant = wanted.filter(({ old, updated }) => old.length + updated.length === 0);
+  const outdated = isRolling ? nextToUpdate(input, wanted, limit, surge > 0) : [];
+  const admitted = new Set(isRolling ? admitToTrial([...vacant, ...outdated], hash, proven, limit - trying.length) : vacant);
+
+  for (const entry of vacant) {
+    const { node, present, revision = hash } = entry;
+    if (present.length === 0) plan.create.push({ node, hash: admitted.has(entry) ? hash : revision });
+  }
+  for (const { node, old } of outdated.filter((entry) => admitted.has(entry))) {
+    plan.assigned.set(node, hash);
+    if (surge > 0) plan.create.push({ node, hash });
+    else plan.delete.push(...old.slice(0, 1));
+  }
+}
+
+/** The nodes whose old pod is unavailable, and as many others as the limit allows. */
+function nextToUpdate(input: DaemonSetInput, wanted: readonly NodePods[], limit: number, surges: boolean): NodePods[] {
+  const isServed = ({ old, updated }: NodePods) => [...old, ...updated].some((pod) => isAvailableFor(input, pod));
+  const outdated = wanted.filter(({ old, updated }) => old.length === 1 && updated.length === 0);
   // Pods that this plan deletes still count, since their deletion can fail.
-  const extraPods = nodePods.flatMap(({ old, updated }) => [...old, ...updated].slice(1));
-  const budget = Math.max(0, surge - extraPods.length);
-  plan.create.push(...[...useless, ...useful].slice(0, budget).map(({ node }) => node));
+  const extraPods = wanted.flatMap(({ old, updated }) => [...old, ...updated].slice(1));
+  const used = surges ? extraPods.length : wanted.filter((entry) => !isServed(entry)).length;
+
+  return [...outdated.filter((entry) => !isServed(entry)), ...outdated.filter(isServed).slice(0, Math.max(0, limit - used))];
 }
 
 export function planStatus(input: DaemonSetInput): Status {
-  const { daemonSet } = input;
+  const { daemonSet, hash } = input;
   const nodePods = podsByNode(input);
   const wanted = nodePods.filter(({ verdict }) => verdict === 'run');
-  const present = ({ old, updated, finished }: NodePods) => [...updated, ...old, ...finished];
-  const count = (test: (pod: Pod) => boolean) => wanted.filter((entry) => present(entry).some(test)).length;
+  const isUpdated = (pod: Pod) => revisionOfPod(pod) === hash;
+  // One pod stands for each node. Otherwise a surge would count as updated by its new pod, and as available by its old one.
+  const createdMs = ({ metadata }: Pod) => timeMs(metadata.creationTimestamp) ?? 0;
+  const byAge = (a: Pod, b: Pod) => createdMs(a) - createdMs(b) || Number(isUpdated(a)) - Number(isUpdated(b));
+  const oldest = wanted.flatMap(({ present }) => present.toSorted(byAge).slice(0, 1));
+  const count = (test: (pod: Pod) => boolean) => oldest.filter(test).length;
   const available = count((pod) => isAvailableFor(input, pod));
   return {
     desiredNumberScheduled: wanted.length,
-    currentNumberScheduled: count(() => true),
-    numberMisscheduled: nodePods.filter((entry) => entry.verdict !== 'run' && present(entry).length > 0).length,
+    currentNumberScheduled: oldest.length,
+    numberMisscheduled: nodePods.filter((entry) => entry.verdict !== 'run' && entry.present.length > 0).length,
     numberReady: count(isReady),
-    updatedNumberScheduled: wanted.filter(({ updated }) => updated.length > 0).length,
+    updatedNumberScheduled: count(isUpdated),
     numberAvailable: available,
     numberUnavailable: wanted.length - available,
     observedGeneration: daemonSet.metadata.generation ?? 0,
@@ -115,23 +144,27 @@ export function planStatus(input: DaemonSetInput): Status {
   };
 }
 
-function podsByNode({ daemonSet, nodes, pods, hash }: DaemonSetInput): NodePods[] {
+function podsByNode({ daemonSet, nodes, pods, hash, assigned }: DaemonSetInput & Partial<RolloutInput>): NodePods[] {
   const byNode = Map.groupBy(pods, nodeOf);
   return nodes.map((node) => {
     const here = byNode.get(node.metadata.name) ?? [];
     const staying = here.filter(({ metadata }) => !metadata.deletionTimestamp);
     const running = staying.filter((pod) => !isFinished(pod)).sort(bestFirst);
+    const pod = running[0] ?? here[0];
+    const remembered = running.length > 0 ? undefined : assigned?.get(node.metadata.name);
     return {
+      revision: remembered ?? (pod && revisionOfPod(pod)),
       node: node.metadata.name,
       verdict: verdictOn(daemonSet, node),
-      old: running.filter((pod) => pod.metadata.labels?.[revisionLabel] !== hash),
-      updated: running.filter((pod) => pod.metadata.labels?.[revisionLabel] === hash),
+      old: running.filter((pod) => revisionOfPod(pod) !== hash),
+      updated: running.filter((pod) => revisionOfPod(pod) === hash),
       finished: staying.filter(isFinished),
-      leaving: staying.length < here.length,
+      present: here.filter((pod) => !pod.metadata.deletionTimestamp || !isFinished(pod)),
     };
   });
 }
 
 const bestFirst = (a: Pod, b: Pod) => Number(isReady(b)) - Number(isReady(a)) || oldestFirst(a, b);
 const minReadySeconds = ({ spec }: DaemonSet) => spec?.minReadySeconds ?? 0;
-const isAvailableFor = ({ daemonSet, nowMs }: DaemonSetInput, pod: Pod) => isAvailable(pod, minReadySeconds(daemonSet), nowMs);
+export const isAvailableFor = ({ daemonSet, nowMs }: DaemonSetInput, pod: Pod) =>
+  isAvailable(pod, minReadySeconds(daemonSet), nowMs);

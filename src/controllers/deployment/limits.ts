@@ -1,6 +1,6 @@
 /** Computes maxSurge and maxUnavailable as numbers of pods. Pure. */
 import type { Deployment, ReplicaSet } from '../../machinery/types.ts';
-import { amountOf } from '../amounts.ts';
+import { amountOf } from '../../machinery/workloads/amounts.ts';
 
 export interface Limits {
   replicas: number;

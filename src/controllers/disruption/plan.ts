@@ -6,7 +6,7 @@ import type { PodDisruptionBudget } from '../../machinery/kind-types.ts';
 import { disruptionConditions } from '../../machinery/pods/disruption-budget.ts';
 import { timestamp } from '../../machinery/timestamps.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { amountOf } from '../amounts.ts';
+import { amountOf } from '../../machinery/workloads/amounts.ts';
 import { timeMs } from '../pod-state.ts';
 
 type Status = NonNullable<PodDisruptionBudget['status']>;

@@ -54,16 +54,13 @@ export function applyBehavior({ spec, history, current, recommended, nowMs }: Be
   const lowest = Math.min(recommended, ...since(scaleUp?.stabilizationWindowSeconds ?? 0).map(({ replicas }) => replicas));
   const windowSecondsDown = scaleDown?.stabilizationWindowSeconds ?? stabilizationSecondsDown;
   const highest = Math.max(recommended, ...since(windowSecondsDown).map(({ replicas }) => replicas));
-  const stable = Math.min(highest, Math.max(lowest, current));
+  const stable = spec.behavior ? Math.min(highest, Math.max(lowest, current)) : highest;
   const isRecent = ({ atMs }: { atMs: number }) => atMs > nowMs - rememberedMs;
   history.recommendations = [...history.recommendations.filter(isRecent), { atMs: nowMs, replicas: recommended }];
   history.changes = history.changes.filter(isRecent);
   const { replicas, limited } = bounded({ spec, history, current, recommended: stable, nowMs });
-  return {
-    replicas,
-    limited,
-    stabilized: stable === recommended ? ready : recommended >= current ? stabilizedUp : stabilizedDown,
-  };
+  const stabilized = spec.behavior && recommended >= current ? stabilizedUp : stabilizedDown;
+  return { replicas, limited, stabilized: stable === recommended ? ready : stabilized };
 }
 
 const ready = { reason: 'ReadyForNewScale', message: 'recommended size matches current size' };
@@ -101,7 +98,10 @@ function tooFast(reason: string, direction: string): Reason {
 }
 
 function limitUp({ spec, history, current, nowMs }: BehaviorInput): number {
-  const { selectPolicy, policies = policiesUp } = spec.behavior?.scaleUp ?? {};
+  // Kubernetes applies its documented default policies only to autoscalers that have a `behavior`.
+  if (!spec.behavior) return Math.max(2 * current, 4);
+
+  const { selectPolicy, policies = policiesUp } = spec.behavior.scaleUp ?? {};
   const limits = policies.map(({ type, value, periodSeconds }) => {
     const before = replicasBefore(history, current, nowMs - periodSeconds * 1000);
     return type === 'Pods' ? before + value : Math.ceil((before * (100 + value)) / 100);

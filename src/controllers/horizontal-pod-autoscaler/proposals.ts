@@ -153,9 +153,9 @@ function byAverage(load: Load, samples: ReadonlyMap<string, Sample>, wanted: num
 }
 
 /** The proposal for a single value that all pods share. */
-function byAmount(load: Load, amount: number, { value, averageValue }: { value?: string; averageValue?: string }) {
+function byAmount(load: Load, amount: number, { type, value, averageValue }: ResourceTarget['target']) {
   const { pods, running, current, tolerance } = load;
-  if (averageValue != null) {
+  if (averageValue != null && (type !== 'Value' || value == null)) {
     const replicas = replicasForShares(amount, quantityMilli(averageValue), { running, current, tolerance });
     return { replicas, current: { averageValue: formatMilli(running > 0 ? amount / running : amount) } };
   }

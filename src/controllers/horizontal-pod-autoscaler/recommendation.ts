@@ -28,7 +28,14 @@ export async function recommend(
     const condition = "the HPA target's scale is missing a selector";
     return fail('SelectorRequired', 'InvalidSelector', 'selector is required', condition);
   }
-  const matches = parseLabelSelector(selector);
+  let matches: ReturnType<typeof parseLabelSelector>;
+  try {
+    matches = parseLabelSelector(selector);
+  } catch (error) {
+    // A custom resource's status can hold any text.
+    return fail('InvalidSelector', 'InvalidSelector', `the target's selector is invalid: ${errorMessage(error)}`);
+  }
+
   const labels = requiredLabelValues(selector);
   const candidates = candidatesByLabels(pods, autoscaler.metadata.namespace ?? '', labels);
   const chosen = candidates.filter(({ metadata }) => matches(metadata.labels));

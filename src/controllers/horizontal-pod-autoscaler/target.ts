@@ -7,14 +7,18 @@ import type { ControllerOptions } from '../context.ts';
 import { apiGroupOf } from '../ownership.ts';
 import { type Evaluation, type EvaluationContext, setCondition } from './evaluation.ts';
 
-/** The version does not matter for scaling. */
+/** The version does not matter for scaling. Old manifests name no group, or `extensions`, which has been split up. */
 export function resourceOf(
   options: ControllerOptions,
   { apiVersion = '', kind }: { apiVersion?: string; kind: string },
 ): Resource {
   const group = apiGroupOf(apiVersion);
   const all = [...options.namespacedResources, ...options.ownableResources];
-  const found = all.find((each) => each.group === group && each.kind === kind);
+  const ofKind = all.filter((each) => each.kind === kind);
+  const groups = apiVersion === '' || group === 'extensions' ? ['', 'apps', 'networking.k8s.io'] : [group];
+  const isOnlyGroup = apiVersion === '' && new Set(ofKind.map((each) => each.group)).size === 1;
+
+  const found = ofKind.find((each) => isOnlyGroup || groups.includes(each.group));
   if (!found) throw new Error(`no matches for kind ${JSON.stringify(kind)} in group ${JSON.stringify(group)}`);
   return found;
 }

@@ -26,7 +26,7 @@ export interface JobInput {
 
 export interface JobPlan {
   create: NextPod[];
-  /** Deleted because the job has ended; they count as failed. */
+  /** Deleted because the job has failed; they count as failed. */
   delete: Pod[];
   /** Surplus pods, which are deleted without being counted. */
   withdraw: Pod[];
@@ -64,8 +64,8 @@ export function planJob(input: JobInput): JobPlan {
   const failure = failureOf(input, counts, plan);
   const success = failure ? undefined : successOf(job, counts, active.length);
   if (failure || success) {
-    plan.delete.push(...active);
-    end(plan, { failure, success, pods: active.length + terminating.length, nowMs });
+    (failure ? plan.delete : plan.withdraw).push(...active);
+    end(plan, { failure, success, pods: active.length + terminating.length + counts.held, nowMs });
   } else if (suspended) {
     plan.withdraw.push(...active);
   } else if (!job.metadata.deletionTimestamp) {
@@ -239,6 +239,6 @@ function again(plan: JobPlan, ms: number): void {
   plan.againMs = Math.min(plan.againMs ?? ms, ms);
 }
 
-const usefulness = (pod: Pod) => (isReady(pod) ? 2 : 0) + (pod.status?.phase === 'Running' ? 1 : 0);
+const usefulness = (pod: Pod) => [pod.spec?.nodeName, pod.status?.phase === 'Running', isReady(pod)].filter(Boolean).length;
 const leastUsefulFirst = (a: Pod, b: Pod) =>
   usefulness(a) - usefulness(b) || (timeMs(b.metadata.creationTimestamp) ?? 0) - (timeMs(a.metadata.creationTimestamp) ?? 0);

@@ -1,7 +1,7 @@
 /** Decides whether a failed pod fails its index or the whole job, and whether a job has succeeded early. Pure. */
 import type { Job, JobSpec } from '../../machinery/kind-types.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { parseIndexes } from './indexes.ts';
+import { parseIndexes } from '../../machinery/workloads/job-indexes.ts';
 
 type Rule = NonNullable<JobSpec['podFailurePolicy']>['rules'][number];
 

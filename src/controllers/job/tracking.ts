@@ -6,7 +6,8 @@
 import { isConditionTrue } from '../../machinery/conditions.ts';
 import type { Job } from '../../machinery/kind-types.ts';
 import type { Pod } from '../../machinery/types.ts';
-import { formatIndexes, parseIndexes } from './indexes.ts';
+import { formatIndexes, parseIndexes } from '../../machinery/workloads/job-indexes.ts';
+import { isActive, oldestFirst } from '../pod-state.ts';
 import { failuresBefore, hasFailed, indexOf, isIndexed, isTracked } from './pods.ts';
 import { type FailureVerdict, judgeFailure } from './policies.ts';
 
@@ -31,6 +32,8 @@ export interface Tally {
   failJob: string | undefined;
   /** The pods whose finalizer can be removed now. */
   release: Pod[];
+  /** The number of failed pods that keep their finalizer until they have a successor. */
+  held: number;
   fields: Pick<Status, 'succeeded' | 'failed' | 'completedIndexes' | 'failedIndexes' | 'uncountedTerminatedPods'>;
 }
 
@@ -49,7 +52,10 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
   const failedIndexes = parseIndexes(status.failedIndexes, end);
   const tracked = new Map(pods.filter(isTracked).map((pod) => [pod.metadata.uid ?? '', pod]));
   const failures = failuresByIndex(job, pods);
-  const latest = latestByIndex(job, pods);
+  const isFailing = isConditionTrue(job, 'FailureTarget');
+  const createsPods = !ending && !job.metadata.deletionTimestamp;
+  const latest = latestByIndex(job, [...tracked.values()]);
+  let held = 0;
   const release: Pod[] = [];
   let failJob: string | undefined;
 
@@ -61,7 +67,7 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
     succeeded: [...stored.succeeded].filter((uid) => tracked.has(uid)),
     failed: [...stored.failed].filter((uid) => tracked.has(uid)),
   };
-  /** Pods that do not fit into the status yet. */
+  /** Pods that are not in the status yet. */
   const more = { succeeded: 0, failed: 0 };
   const note = (end: 'succeeded' | 'failed', uid: string) => {
     if (next.succeeded.length + next.failed.length < uncountedMax) next[end].push(uid);
@@ -76,25 +82,30 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
         note('succeeded', uid);
       } else if (index === undefined || storedCompleted.has(index) || failedIndexes.has(index)) release.push(pod);
       else completed.add(index);
-    } else if (hasFailed(job, pod)) {
-      const verdict = judgeFailure(job, pod);
-      if (verdict.action === 'FailJob') failJob ??= verdict.message;
-      if (verdict.action === 'Ignore') {
-        release.push(pod);
-        continue;
-      }
-      if (perIndex !== undefined && index !== undefined) {
-        // An index ends only once, even if two of its pods ran for a while.
-        if (endsIndex(verdict, failuresBefore(pod) + 1, perIndex)) {
-          if (!completed.has(index)) failedIndexes.add(index);
-        }
-        // Only this pod carries its index's failure count until its successor exists.
-        else if (failuresBefore(pod) + 1 === failures.get(index) && failuresBefore(pod) === latest.get(index) && !ending)
-          continue;
-      }
-      note('failed', uid);
+    } else if (hasFailed(job, pod) || isFailing) {
+      noteFailure(uid, pod, index);
+    } else if (ending) {
+      release.push(pod);
     }
   }
+
+  function noteFailure(uid: string, pod: Pod, index: number | undefined): void {
+    const verdict = judgeFailure(job, pod);
+    const counts = verdict.action !== 'Ignore' && (!indexed || index !== undefined);
+    if (verdict.action === 'FailJob') failJob ??= verdict.message;
+
+    // An index ends only once, even if two of its pods ran for a while.
+    const isOpen = createsPods && perIndex !== undefined && index !== undefined && !completed.has(index);
+    if (isOpen && counts && endsIndex(verdict, failuresBefore(pod) + 1, perIndex)) failedIndexes.add(index);
+
+    // Only the latest pod carries its index's failure count.
+    if (isOpen && !failedIndexes.has(index) && latest.get(index) === pod) {
+      held++;
+      if (counts) more.failed++;
+    } else if (counts) note('failed', uid);
+    else release.push(pod);
+  }
+
   if (indexed) succeeded = completed.size;
   const waiting = next.succeeded.length + next.failed.length > 0;
   return {
@@ -103,6 +114,7 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
     failures,
     failJob,
     release,
+    held,
     succeeded: indexed ? succeeded : succeeded + next.succeeded.length + more.succeeded,
     failed: failed + next.failed.length + more.failed,
     fields: {
@@ -125,20 +137,23 @@ function failuresByIndex(job: Job, pods: readonly Pod[]): Map<number, number> {
   for (const pod of isIndexed(job) ? pods : []) {
     const index = indexOf(job, pod);
     if (index === undefined) continue;
-    const counted = hasFailed(job, pod) && judgeFailure(job, pod).action !== 'Ignore';
-    failures.set(index, Math.max(failures.get(index) ?? 0, failuresBefore(pod) + (counted ? 1 : 0)));
+    failures.set(index, Math.max(failures.get(index) ?? 0, failuresWith(job, pod)));
   }
   return failures;
 }
 
 const endsIndex = ({ action }: FailureVerdict, failures: number, limit: number) => action === 'FailIndex' || failures > limit;
 
-/** The prior failure count on the latest pod of each index. */
-function latestByIndex(job: Job, pods: readonly Pod[]): Map<number, number> {
-  const latest = new Map<number, number>();
-  for (const pod of pods) {
-    const index = indexOf(job, pod);
-    if (index !== undefined) latest.set(index, Math.max(latest.get(index) ?? 0, failuresBefore(pod)));
-  }
-  return latest;
+/** Creation times have whole seconds, so they decide last. */
+function latestByIndex(job: Job, pods: readonly Pod[]): Map<number | undefined, Pod> {
+  if (job.spec?.backoffLimitPerIndex == null) return new Map();
+
+  const rank = (pod: Pod) => 2 * failuresWith(job, pod) + Number(isActive(pod));
+  const ordered = pods.toSorted((a, b) => rank(a) - rank(b) || oldestFirst(a, b));
+  return new Map(ordered.map((pod) => [indexOf(job, pod), pod]));
+}
+
+/** The failures of the pod's index, including its own. */
+function failuresWith(job: Job, pod: Pod): number {
+  return failuresBefore(pod) + Number(hasFailed(job, pod) && judgeFailure(job, pod).action !== 'Ignore');
 }

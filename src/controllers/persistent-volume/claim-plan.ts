@@ -70,7 +70,8 @@ function planSize({ spec, status }: PersistentVolumeClaim, volume: PersistentVol
 
 function planNamed(claim: PersistentVolumeClaim, name: string, { volumes }: Storage): ClaimStep {
   const volume = volumes.find(({ metadata }) => metadata.name === name);
-  if (!volume || volume.metadata.deletionTimestamp) return { step: 'phase', phase: 'Pending' };
+  if (!volume) return pending('Normal', 'FailedBinding', `volume "${name}" does not exist`);
+  if (volume.metadata.deletionTimestamp) return pending('Warning', 'FailedBinding', `volume "${name}" is being deleted`);
   if (volume.spec?.claimRef && !isReservedForClaim(volume, claim)) {
     return pending('Warning', 'FailedBinding', `volume "${name}" already bound to a different claim.`);
   }
@@ -90,7 +91,7 @@ function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, 
   const waits = waitsForPod(storageClass);
   const kept = volumes.filter((volume) => isReservedForClaim(volume, claim) && !isAwaitingBackup(volume));
   // For a PVC that waits for its pod, the scheduler picks a free volume: one picked here might be unreachable from the node.
-  const [volume] = fittingVolumes(claim, waits || kept.length > 0 ? kept : volumes);
+  const [volume] = fittingVolumes(claim, waits ? kept : volumes).sort((a, b) => bindingRank(a) - bindingRank(b));
   if (volume && localVolumeOf(volume) && !isProvisioned(volume)) return planMaking(volume, className, hasNode);
   // Binding on a node without space for the companions would make the pod unschedulable.
   if (volume && companions.some((other) => !hasOwnVolume(other, volumes))) return { step: 'none' };
@@ -105,6 +106,9 @@ function planFree(claim: PersistentVolumeClaim, { companions, volumes, classes, 
   }
   return planProvisioning(claim, storageClass, node, volumes);
 }
+
+/** Reserved volumes come first. Those with more access modes are saved for the PVCs that need them. */
+const bindingRank = ({ spec }: PersistentVolume) => (spec?.claimRef ? 0 : (spec?.accessModes?.length ?? 0));
 
 function hasOwnVolume(claim: PersistentVolumeClaim, volumes: readonly PersistentVolume[]): boolean {
   return volumes.some(

@@ -12,11 +12,11 @@ import { type EventWords, OwnedPods } from '../owned-pods.ts';
 import { addControllerIndex } from '../ownership.ts';
 import { isActive } from '../pod-state.ts';
 import { objectController } from '../queue-controller.ts';
-import { keepHistory, revisionLabel, templateOf, trimHistory } from '../revisions.ts';
+import { keepHistory, proveRevisions, revisionLabel, templateOf, trimHistory } from '../revisions.ts';
 import { writeStatus } from '../same.ts';
 import { Claims } from './claims.ts';
 import { claimStemsOf, identityLabels, ordinalOf, podOf, stemOf } from './identity.ts';
-import { planPods, planStatus } from './plan.ts';
+import { assignRevisions, isServing, planPods, planStatus } from './plan.ts';
 
 const claimsIndex = 'claims';
 
@@ -43,13 +43,19 @@ export function statefulSetController(context: ControllerContext): Controller {
     selectorOf: ({ spec }) => spec?.selector,
     mayAdopt: (set, pod) => ordinalOf(set, pod) !== undefined,
   });
+  /** Each set's revisions by ordinal, by its uid. */
+  const assignments = new Map<string | undefined, Map<number, string>>();
   addControllerIndex(revisions);
   sets.addIndex(claimsIndex, (set) => claimStemsOf(set).map((stem) => `${set.metadata.namespace}/${stem}`));
 
   const controller = objectController(context, r.statefulSets, { name: 'statefulset', concurrency: 4, reconcile });
   const { queue } = controller;
   owned.follow(queue);
-  sets.onChange(({ type, object }) => type === 'deleted' && claims.writes.forget(keyOf(object)));
+  sets.onChange(({ type, object }) => {
+    if (type !== 'deleted') return;
+    claims.writes.forget(keyOf(object));
+    assignments.delete(object.metadata.uid);
+  });
   allClaims.onChange(({ type, object }) => {
     const { name, namespace } = object.metadata;
     for (const set of sets.byIndex(claimsIndex, `${namespace}/${stemOf(name)}`)) {
@@ -70,12 +76,23 @@ export function statefulSetController(context: ControllerContext): Controller {
       return;
     }
     for (const pod of pods) await identify(set, pod, signal);
-    const history = await keepHistory(set, { client, resource: r.statefulSets, revisions, signal });
+
+    const historyOptions = { client, resource: r.statefulSets, revisions, recorder, signal };
+    const history = await keepHistory(set, historyOptions);
+    const byName = new Map(history.all.map((revision) => [revision.metadata.name, revision]));
     const updateRevision = history.current.metadata.name;
-    const former = history.all.find(({ metadata }) => metadata.name === set.status?.currentRevision);
+    const former = byName.get(set.status?.currentRevision ?? '');
     const currentRevision = (former ?? history.current).metadata.name;
     const input = { set, pods, currentRevision, updateRevision, nowMs: clock.wallMs() };
-    const plan = planPods(input);
+    const serving = pods.filter((pod) => isServing(input, pod));
+    const proven = await proveRevisions(set, byName, serving, historyOptions);
+
+    const assigned = assignRevisions(input, assignments.get(set.metadata.uid));
+    const plan = planPods({ ...input, proven, assigned });
+    for (const ordinal of plan.updating) assigned.set(ordinal, updateRevision);
+    // It may have been deleted during this run.
+    if (sets.get(set.metadata.namespace, set.metadata.name)) assignments.set(set.metadata.uid, assigned);
+
     const pauseMs = owned.pauseMs(key);
     if (pauseMs > 0) queue.addAfter(key, pauseMs);
     try {
@@ -101,7 +118,7 @@ export function statefulSetController(context: ControllerContext): Controller {
     await trimHistory(set, history.all, ({ metadata }) => isUsed(metadata.name), { client, signal });
 
     function made({ ordinal, revision }: { ordinal: number; revision: string }) {
-      const from = history.all.find(({ metadata }) => metadata.name === revision) as ControllerRevision;
+      const from = byName.get(revision) as ControllerRevision;
       return podOf(set, ordinal, templateOf(from), revision);
     }
     function isUsed(revision: string): boolean {

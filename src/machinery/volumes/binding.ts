@@ -43,6 +43,9 @@ export function isReservedForClaim({ spec }: Volume, { metadata }: Claim): boole
 
 /** Why the PVC cannot bind to the PV that it names; undefined if it can. */
 export function mismatch(volume: Volume, claim: Claim): string | undefined {
+  // A pair that names each other is the user's choice. But a raw device that is used as a file system would be formatted.
+  if (isReservedForClaim(volume, claim)) return modeOf(volume) === modeOf(claim) ? undefined : 'incompatible volumeMode';
+
   if (isTooSmall(volume, claim)) return 'requested PV is too small';
   if (storageClassOf(volume as Claim) !== storageClassOf(claim)) return 'storageClassName does not match';
   if (!hasSameAttributes(volume, claim)) return 'volumeAttributesClassName does not match';

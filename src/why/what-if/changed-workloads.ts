@@ -1,5 +1,5 @@
 /** Computes the pods that a new or changed workload would create and terminate. Pure; the objects are those after the change. */
-import { amountOf } from '../../controllers/amounts.ts';
+
 import { podFor, verdictOn } from '../../controllers/daemonset/nodes.ts';
 import { isRecreate, limitsOf } from '../../controllers/deployment/limits.ts';
 import { hashLabel, sameTemplate, templateHash } from '../../controllers/deployment/template.ts';
@@ -7,9 +7,11 @@ import { podFromTemplate } from '../../controllers/owned-pods.ts';
 import { controllerOf } from '../../controllers/ownership.ts';
 import { isActive } from '../../controllers/pod-state.ts';
 import { claimsOf, ordinalOf, podOf } from '../../controllers/statefulset/identity.ts';
+import { maxUnavailableOf } from '../../controllers/statefulset/plan.ts';
 import type { DaemonSet, Job, StatefulSet } from '../../machinery/kind-types.ts';
 import * as r from '../../machinery/resources.ts';
 import type { Deployment, KubeObject, Node, Pod, PodTemplateSpec, ReplicaSet } from '../../machinery/types.ts';
+import { amountOf } from '../../machinery/workloads/amounts.ts';
 import type { PlannedPod } from './new-pods.ts';
 
 export interface Replacement {
@@ -106,7 +108,7 @@ function ofStatefulSet(before: StatefulSet | undefined, set: StatefulSet, { pods
   const ending = [...there].flatMap(([one, pod]) =>
     one === undefined || !ordinals.includes(one) || replaced.includes(one) ? [pod] : [],
   );
-  return { ending, coming, down: Math.min(1, replaced.length) };
+  return { ending, coming, down: Math.min(maxUnavailableOf(set), replaced.length) };
 }
 
 function ofDaemonSet(before: DaemonSet | undefined, set: DaemonSet, { nodes, pods }: NamespaceObjects): Replacement {

@@ -69,7 +69,9 @@ export async function explainCronJob(job: CronJob, sources: Sources): Promise<Ex
   const { nowMs } = sources;
   const last = lastScheduleTime ? `it last ran ${sinceText(lastScheduleTime as string, nowMs)} ago` : 'it has not run yet';
   if (suspend) return { state: 'suspended', why: ['it is suspended', last], fixes: ['set spec.suspend to false'] };
-  const nextMs = parseSchedule(schedule, timeZone, lastScheduledMs(job)).next(nowMs);
+  const times = parseSchedule(schedule, timeZone, lastScheduledMs(job));
+  if (times.problem) return { state: 'waiting', why: [times.problem.message, last], fixes: ['correct its schedule or timeZone'] };
+  const nextMs = times.next(nowMs);
   const next =
     nextMs === undefined
       ? `its schedule "${schedule}" never fires again`

@@ -2,6 +2,7 @@
 
 import { verdictOn } from '../../controllers/daemonset/nodes.ts';
 import { revisionLabel } from '../../controllers/revisions.ts';
+import { maxUnavailableOf } from '../../controllers/statefulset/plan.ts';
 import type { Condition } from '../../machinery/conditions.ts';
 import { conditionOf } from '../../machinery/conditions.ts';
 import type { DaemonSet, ReplicationController, StatefulSet } from '../../machinery/kind-types.ts';
@@ -112,7 +113,11 @@ export async function explainStatefulSet(set: StatefulSet, sources: Sources): Pr
   const areOld = pods?.some(({ metadata }) => !metadata.deletionTimestamp && metadata.labels?.[revisionLabel] !== updateRevision);
   if (updateRevision !== currentRevision || areOld) {
     const partition = updateStrategy?.rollingUpdate?.partition ?? 0;
-    let rule = 'one at a time from the highest ordinal, each after the previous one is ready';
+    const limit = maxUnavailableOf(set);
+    let rule =
+      limit > 1
+        ? `up to ${limit} at a time from the highest ordinal (maxUnavailable)`
+        : 'one at a time from the highest ordinal, each after the previous one is ready';
     if (updateStrategy?.type === 'OnDelete') {
       rule = onDelete;
       fixes.push(oldOnesDeleted);

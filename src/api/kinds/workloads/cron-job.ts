@@ -5,6 +5,7 @@ import type { KindDefinition } from '../../../machinery/kind.ts';
 import type { CronJob } from '../../../machinery/kind-types.ts';
 import { formatLabelSelector } from '../../../machinery/selectors.ts';
 import type { FieldError } from '../../../machinery/status.ts';
+import { isTimeZone, parseCron } from '../../../machinery/workloads/cron-schedule.ts';
 import {
   ageColumn,
   booleanColumn,
@@ -17,7 +18,6 @@ import {
 } from '../../objects/columns.ts';
 import { checkNotNegative, checkOneOf, invalidValue, required, unsupported } from '../../objects/field-errors.ts';
 import { oldVersion } from '../old-versions.ts';
-import { scheduleProblem } from './cron-schedule.ts';
 import { jobWarnings, setJobSpecDefaults, validateJobSpec } from './job-template.ts';
 
 type Spec = NonNullable<CronJob['spec']>;
@@ -86,8 +86,8 @@ function validateSpec(spec: Spec): FieldError[] {
     const detail = 'cannot use TZ or CRON_TZ in schedule, use timeZone field instead';
     errors.push(invalidValue('spec.schedule', schedule, detail));
   } else {
-    const problem = scheduleProblem(schedule);
-    if (problem) errors.push(invalidValue('spec.schedule', schedule, problem));
+    const parsed = parseCron(schedule);
+    if (typeof parsed === 'string') errors.push(invalidValue('spec.schedule', schedule, parsed));
   }
   if (timeZone != null) errors.push(...validateTimeZone(timeZone));
   errors.push(
@@ -111,11 +111,5 @@ function validateTimeZone(timeZone: string): FieldError[] {
   if (timeZone.toLowerCase() === 'local') {
     return [invalidValue(path, timeZone, 'timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones')];
   }
-  try {
-    new Intl.DateTimeFormat('en', { timeZone });
-    return [];
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    return [invalidValue(path, timeZone, `unknown time zone ${timeZone}`)];
-  }
+  return isTimeZone(timeZone) ? [] : [invalidValue(path, timeZone, `unknown time zone ${timeZone}`)];
 }

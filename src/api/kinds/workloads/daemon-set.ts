@@ -5,6 +5,7 @@ import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
+import { numberIn } from '../../../machinery/workloads/amounts.ts';
 import {
   ageColumn,
   column,
@@ -18,7 +19,7 @@ import { checkImmutable, checkNotNegative, invalidValue, required, unsupported }
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
 import { workloadWarnings } from '../pods/pod-warnings.ts';
-import { amountOf, validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
+import { validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
 import { validateCollisions, validateWorkloadSelector } from './replica-set.ts';
 
 type Spec = NonNullable<DaemonSet['spec']>;
@@ -120,8 +121,8 @@ function validateStrategy({ updateStrategy }: Spec): FieldError[] {
     ...validateNotMoreThanAll(maxUnavailable, `${at}.maxUnavailable`),
     ...validateNotMoreThanAll(maxSurge, `${at}.maxSurge`),
   ];
-  const unavailable = amountOf(maxUnavailable) !== 0;
-  const surge = amountOf(maxSurge) !== 0;
+  const unavailable = numberIn(maxUnavailable) !== 0;
+  const surge = numberIn(maxSurge) !== 0;
   if (unavailable && surge) {
     errors.push(invalidValue(`${at}.maxSurge`, maxSurge, 'may not be set when maxUnavailable is non-zero'));
   } else if (!unavailable && !surge) {

@@ -3,6 +3,7 @@ import type { KindDefinition } from '../../../machinery/kind.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { Deployment, KubeObject, LabelSelector } from '../../../machinery/types.ts';
+import { numberIn } from '../../../machinery/workloads/amounts.ts';
 import { ageColumn, column, nameColumn, selectorColumn, templateColumns } from '../../objects/columns.ts';
 import {
   checkImmutable,
@@ -15,7 +16,7 @@ import {
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
 import { workloadWarnings } from '../pods/pod-warnings.ts';
-import { amountOf, validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
+import { validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
 import { notMoreThan, validateCollisions, validateWorkloadSelector } from './replica-set.ts';
 import { replicasScale } from './scale.ts';
 
@@ -126,7 +127,7 @@ function validateRollingUpdate(
     ...validateCountOrPercent(maxUnavailable, `${path}.maxUnavailable`),
     ...validateCountOrPercent(maxSurge, `${path}.maxSurge`),
   ];
-  if (amountOf(maxUnavailable) === 0 && amountOf(maxSurge) === 0) {
+  if (numberIn(maxUnavailable) === 0 && numberIn(maxSurge) === 0) {
     errors.push(invalidValue(`${path}.maxUnavailable`, maxUnavailable, 'may not be 0 when `maxSurge` is 0'));
   }
   return [...errors, ...validateNotMoreThanAll(maxUnavailable, `${path}.maxUnavailable`)];

@@ -5,6 +5,7 @@
 import type { JobSpec } from '../../../machinery/kind-types.ts';
 import { isQualifiedName } from '../../../machinery/names.ts';
 import { type FieldError, omitted } from '../../../machinery/status.ts';
+import { countIndexes } from '../../../machinery/workloads/job-indexes.ts';
 import {
   checkCount,
   checkNotNegative,
@@ -15,7 +16,6 @@ import {
   required,
   unsupported,
 } from '../../objects/field-errors.ts';
-import { countIndexes } from './job-indexes.ts';
 
 type FailureRule = NonNullable<JobSpec['podFailurePolicy']>['rules'][number];
 type ExitCodes = NonNullable<FailureRule['onExitCodes']>;

@@ -6,6 +6,7 @@
 import type { Job } from '../../../machinery/kind-types.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import { type FieldError, omitted } from '../../../machinery/status.ts';
+import { countIndexes, firstShared } from '../../../machinery/workloads/job-indexes.ts';
 import {
   checkNotNegative,
   duplicate,
@@ -14,7 +15,6 @@ import {
   invalidValue,
   required,
 } from '../../objects/field-errors.ts';
-import { countIndexes, firstShared } from './job-indexes.ts';
 
 type Status = NonNullable<Job['status']>;
 

@@ -7,13 +7,14 @@ import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import { sameJson } from '../../../machinery/same-json.ts';
 import type { FieldError } from '../../../machinery/status.ts';
 import type { LabelSelector } from '../../../machinery/types.ts';
+import { numberIn } from '../../../machinery/workloads/amounts.ts';
 import { type ClaimSpec, setClaimSpecDefaults, validateClaimSpec } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, templateColumns } from '../../objects/columns.ts';
 import { checkNotNegative, checkOneOf, invalidValue, invalidWhen, notPermitted, required } from '../../objects/field-errors.ts';
 import { fromFirstWorkload, oldVersion } from '../old-versions.ts';
 import { validatePodTemplate } from '../pods/pod-spec-validation.ts';
 import { storageWarnings, workloadWarnings } from '../pods/pod-warnings.ts';
-import { amountOf, validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
+import { validateCountOrPercent, validateNotMoreThanAll } from './count-or-percent.ts';
 import { notMoreThan, validateCollisions, validateWorkloadSelector } from './replica-set.ts';
 import { replicasScale } from './scale.ts';
 
@@ -165,7 +166,7 @@ function validateStrategy({ updateStrategy }: Spec): FieldError[] {
 function validateUnavailable(amount: string | number | undefined, path: string): FieldError[] {
   if (amount == null) return [];
   const errors = validateCountOrPercent(amount, path);
-  if (amountOf(amount) === 0) errors.push(invalidValue(path, amount, 'cannot be 0'));
+  if (numberIn(amount) === 0) errors.push(invalidValue(path, amount, 'cannot be 0'));
   return [...errors, ...validateNotMoreThanAll(amount, path)];
 }
 

@@ -314,4 +314,34 @@ test('a job does not replace itself while the cache does not yet show that its t
     );
   }));
 
+test('unusual schedules that the API accepts mean what they do in Kubernetes', () => {
+  const firstRuns = {
+    '*/90 * * * *': '01-01T01:00',
+    '0 */48 * * *': '01-02T00:00',
+    '0 0 */60 * *': '02-01T00:00',
+    '0 0 * * */14': '01-04T00:00',
+    '0 3 * * sun-sun': '01-04T03:00',
+    '0 3, * * *': '01-01T03:00',
+    '0 0 *,5 * mon': '01-05T00:00',
+    '0 0 1-31 * mon': '01-02T00:00',
+    '0 0 ? * 1/3': '01-05T00:00',
+  };
+  for (const [schedule, time] of Object.entries(firstRuns)) {
+    assert.equal(times(schedule, undefined, '2026-01-01T00:00:00Z', 1), [`2026-${time}`], schedule);
+  }
+});
+
+test('a CronJob that cannot run says why in an Event', () =>
+  withCluster(async (cluster) => {
+    const specs = {
+      InvalidSchedule: { schedule: '0 0 31 2 *' },
+      UnparseableSchedule: { schedule: 'daily' },
+      UnknownTimeZone: { timeZone: 'Mars/Olympus' },
+    };
+    for (const [reason, spec] of Object.entries(specs)) {
+      await cluster.client.create(r.cronJobs, cronJobNamed(reason.toLowerCase(), spec));
+      await cluster.clock.until(() => cluster.events(reason).length === 1, reason);
+    }
+  }));
+
 test.run();

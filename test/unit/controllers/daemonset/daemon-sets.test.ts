@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { nodeOf, podFor } from '../../../../src/controllers/daemonset/nodes.ts';
 import { planPods, planStatus } from '../../../../src/controllers/daemonset/plan.ts';
+import { revisionOfPod } from '../../../../src/controllers/revisions.ts';
 import type { DaemonSet } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { Node, Pod } from '../../../../src/machinery/types.ts';
@@ -10,6 +11,8 @@ import { test } from '../../../support/uvu.ts';
 import { Cluster, isReady, nodeNamed } from '../cluster.ts';
 
 type Spec = NonNullable<DaemonSet['spec']>;
+
+const history = { proven: new Set(['old']), assigned: new Map() };
 
 function daemonSetNamed(name: string, more: Partial<Spec> = {}): DaemonSet {
   return {
@@ -130,7 +133,7 @@ test('with two that may be unavailable, two are replaced at a time', () => {
     const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };
     return { metadata: { ...metadata, name, uid: name }, spec, status } as Pod;
   });
-  assert.is(planPods({ daemonSet, nodes, pods, hash: 'new', nowMs: 0 }).delete.length, 2);
+  assert.is(planPods({ daemonSet, nodes, pods, hash: 'new', nowMs: 0, ...history }).delete.length, 2);
 });
 
 test('pods tolerate node condition taints, and with the host network also an unavailable pod network', () => {
@@ -161,7 +164,7 @@ test('a pod that fails is replaced, each time later', () =>
     await clock.until(() => readyOn(cluster).length === 3, 'on three');
     const startedMs: number[] = [];
     for (let round = 0; round < 4; round++) {
-      const { metadata } = cluster.pods().find(({ spec }) => spec?.nodeName === 'one') as Pod;
+      const { metadata } = cluster.readyPods().find(({ spec }) => spec?.nodeName === 'one') as Pod;
       const status = { phase: 'Failed', conditions: [] };
       await client.patch(r.pods, metadata.name, 'merge', { status }, { namespace: 'default', subresource: 'status' });
       const failedMs = clock.monotonicMs();
@@ -212,7 +215,8 @@ test('from any start, repeated planning ends with one pod on each node, and neve
         ).size;
       for (let round = 0; ; round++) {
         assert.ok(round < 40, 'comes to rest');
-        const input = { daemonSet, nodes, pods, hash: 'b', nowMs: 0 };
+        const proven = new Set(pods.filter(isReady).map(revisionOfPod));
+        const input = { daemonSet, nodes, pods, hash: 'b', nowMs: 0, ...history, proven };
         const plan = planPods(input);
         assert.is(new Set(plan.delete).size, plan.delete.length, 'none is deleted twice');
         const left = pods.filter((pod) => !plan.delete.includes(pod));
@@ -224,7 +228,7 @@ test('from any start, repeated planning ends with one pod on each node, and neve
           return;
         }
         pods = left.map((pod) => (pod.status?.phase === 'Failed' ? pod : { ...pod, status: podOn('n0', 'b', true).status! }));
-        for (const node of plan.create) pods.push(podOn(node, 'b', false));
+        for (const { node, hash } of plan.create) pods.push(podOn(node, hash, false));
       }
     }),
     { seed: 17, numRuns: 300 },
@@ -250,7 +254,7 @@ test('one that is being deleted makes no new revision for a released one', () =>
 test('the pod of an abandoned rollout counts against maxSurge until it is deleted', () => {
   const updateStrategy = { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } } as const;
   const daemonSet = daemonSetNamed('d', { updateStrategy });
-  const input = { daemonSet, nodes: [nodeNamed('one')], hash: 'third', nowMs: 0 };
+  const input = { daemonSet, nodes: [nodeNamed('one')], hash: 'third', nowMs: 0, ...history };
   const pods = ['first', 'second'].map((hash) => podFor(daemonSet, 'one', hash) as Pod);
 
   const plan = planPods({ ...input, pods });
@@ -258,7 +262,43 @@ test('the pod of an abandoned rollout counts against maxSurge until it is delete
   assert.is(plan.delete.length, 1);
 
   const remaining = pods.filter((pod) => !plan.delete.includes(pod));
-  assert.equal(planPods({ ...input, pods: remaining }).create, ['one']);
+  assert.equal(planPods({ ...input, pods: remaining }).create, [{ node: 'one', hash: 'third' }]);
+});
+
+/** A rollout to `new` with a surge of one. Each pod is `NODE HASH STATE...`. Only `old` has ever been available. */
+function surgeOf(...described: string[]) {
+  const daemonSet = daemonSetNamed('d', { updateStrategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } } });
+  const pods = described.map((name) => {
+    const [node = '', hash = '', ...states] = name.split(' ');
+    const { metadata, spec } = podFor(daemonSet, node, hash);
+    const deletionTimestamp = states.includes('deleted') ? '2026-01-01T00:00:00Z' : undefined;
+    const conditions = [{ type: 'Ready', status: states.includes('ready') ? 'True' : 'False' }];
+    const status = { phase: states.includes('ended') ? 'Failed' : 'Running', conditions };
+    return { metadata: { ...metadata, name, deletionTimestamp }, spec, status } as Pod;
+  });
+  const nodes = [...new Set(pods.map(nodeOf))].map((name) => nodeNamed(name!));
+  return { daemonSet, nodes, pods, hash: 'new', nowMs: 0, ...history };
+}
+
+const surges: [what: string, pods: string[], actions: string[]][] = [
+  ['broken pods get successors outside the limit', ['a bad', 'b bad'], ['create a new', 'create b new']],
+  ['an unready pod makes room for its successor', ['a bad', 'a new'], ['delete a bad']],
+  ['a stalled rollout reaches no further node', ['a new', 'b old', 'c old ready'], []],
+  ['a terminating pod delays its successor', ['a new deleted'], []],
+  ['an ended pod with a finalizer does not', ['a new deleted ended'], ['create a new']],
+  ['a pod returns with its working template', ['a new', 'b old deleted ended'], ['create b old']],
+];
+for (const [what, pods, actions] of surges) {
+  test(`a surge: ${what}`, () => {
+    const plan = planPods(surgeOf(...pods));
+    const created = plan.create.map(({ node, hash }) => `create ${node} ${hash}`);
+    assert.equal([...created, ...plan.delete.map(({ metadata }) => `delete ${metadata.name}`)], actions);
+  });
+}
+
+test('a node counts as updated only when its old pod is gone', () => {
+  const status = planStatus(surgeOf('a new', 'a old ready', 'b new ready', 'b old ready deleted', 'c new ready'));
+  assert.equal([status.updatedNumberScheduled, status.numberAvailable], [1, 3]);
 });
 
 test.run();

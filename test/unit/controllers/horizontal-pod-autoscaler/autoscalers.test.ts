@@ -86,7 +86,7 @@ const behaviors: [
   history: { recommendations?: TimedValues; changes?: TimedValues },
   is: unknown[],
 ][] = [
-  ['four pods more at once', undefined, 1, 9, {}, [5, 'ScaleUpLimit']],
+  ['four pods more at once', {}, 1, 9, {}, [5, 'ScaleUpLimit']],
   ['or twice as many', undefined, 10, 50, {}, [20, 'ScaleUpLimit']],
   ['never more than the most', undefined, 20, 90, {}, [30, 'TooManyReplicas']],
   ['never fewer than the least', undefined, 5, 1, {}, [2, 'TooFewReplicas']],
@@ -246,7 +246,7 @@ test('a deployment under load grows within 30 s, and shrinks after five minutes 
     await cluster.clock.advance(30_000);
     assert.is(cluster.deployment('web').spec?.replicas, 8);
     const why = 'cpu resource utilization (percentage of request) above target';
-    assert.equal(cluster.events('SuccessfulRescale'), [`New size: 6; reason: ${why}`, `New size: 8; reason: ${why}`]);
+    assert.equal(cluster.events('SuccessfulRescale'), [`New size: 4; reason: ${why}`, `New size: 8; reason: ${why}`]);
     load = 50;
     await cluster.clock.advance(280_000);
     assert.is(cluster.deployment('web').spec?.replicas, 8);
@@ -323,15 +323,15 @@ const words: [why: string, spec: object, request: object | undefined, type: stri
   ],
   [
     'nobody knows the kind',
-    { scaleTargetRef: { kind: 'Deployment', name: 'web' } },
+    { scaleTargetRef: { kind: 'Unknown', name: 'web' } },
     undefined,
     'AbleToScale',
     [
       'False',
       'FailedGetScale',
-      'the HPA controller was unable to get the target\'s current scale: no matches for kind "Deployment" in group ""',
+      'the HPA controller was unable to get the target\'s current scale: no matches for kind "Unknown" in group ""',
     ],
-    ['FailedGetScale', 'no matches for kind "Deployment" in group ""'],
+    ['FailedGetScale', 'no matches for kind "Unknown" in group ""'],
   ],
   [
     'nobody serves the metric',
@@ -488,5 +488,12 @@ test('the load of one container, and a tolerance of its own', () => {
     },
   );
 });
+
+for (const apiVersion of [undefined, 'extensions/v1beta1']) {
+  test(`a target with the apiVersion ${apiVersion} is scaled`, () =>
+    withAutoscaler({ scaleTargetRef: { apiVersion, kind: 'Deployment', name: 'web' }, minReplicas: 3 }, async (cluster) => {
+      await cluster.clock.until(() => cluster.deployment('web').spec?.replicas === 3, 'the minimum');
+    }));
+}
 
 test.run();

@@ -2,12 +2,13 @@
 
 import * as assert from 'uvu/assert';
 import { validateJobStatus } from '../../../../src/api/kinds/workloads/job-status.ts';
-import { formatIndexes, parseIndexes } from '../../../../src/controllers/job/indexes.ts';
 import { planJob } from '../../../../src/controllers/job/plan.ts';
+import { podOf } from '../../../../src/controllers/job/pods.ts';
 import type { Job, JobSpec } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import { conflict, serviceUnavailable } from '../../../../src/machinery/status.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
+import { formatIndexes, parseIndexes } from '../../../../src/machinery/workloads/job-indexes.ts';
 import { test } from '../../../support/uvu.ts';
 import { Cluster } from '../cluster.ts';
 
@@ -394,5 +395,43 @@ test('a Job that ended in the future is kept for its whole TTL', () =>
     assert.ok(job(cluster));
     await clock.until(() => job(cluster) === undefined, 'gone', 20_000);
   }));
+
+const perIndex = { completionMode: 'Indexed', completions: 2, parallelism: 2, backoffLimitPerIndex: 1 };
+
+function podAt(owner: Job, index: number, phase: string): Pod {
+  const { metadata, spec } = podOf(owner, { index, failures: 0 });
+  const status = { phase, conditions: [{ type: 'DisruptionTarget', status: 'True' }] };
+  return { metadata: { ...metadata, name: `p${index}`, uid: `p${index}` }, spec, status } as Pod;
+}
+
+/** The plan once the status has settled, while the pods stay as they are. */
+function settledPlan(owner: Job, ...phases: string[]) {
+  const input = { job: owner, pods: phases.map((phase, index) => podAt(owner, index, phase)), nowMs: 0 };
+  for (let round = 0; round < 3; round++) owner.status = planJob(input).status;
+  return planJob(input);
+}
+
+test('a Job that is being deleted releases the failed pods that wait for successors', () => {
+  const owner = jobNamed('j', perIndex);
+  assert.is(settledPlan(owner, 'Failed', 'Failed').release.length, 0);
+  owner.metadata.deletionTimestamp = '2026-01-01T00:00:00Z';
+  assert.is(settledPlan(owner, 'Failed', 'Failed').release.length, 2);
+});
+
+test("a pod whose failure is ignored also keeps its index's failure count for its successor", () => {
+  const podFailurePolicy = { rules: [{ action: 'Ignore', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] }] };
+  assert.equal(settledPlan(jobNamed('j', { ...perIndex, podFailurePolicy }), 'Failed').release, []);
+});
+
+test('a failing Job counts its remaining pods as failed at once', () => {
+  const owner = jobNamed('j', { ...perIndex, backoffLimit: 0, podReplacementPolicy: 'Failed' });
+  assert.equal(settledPlan(owner, 'Failed', 'Running').status.uncountedTerminatedPods, { failed: ['p0', 'p1'] });
+});
+
+test('a Job that succeeds early does not count its remaining pods', () => {
+  const owner = jobNamed('j', { ...perIndex, successPolicy: { rules: [{ succeededCount: 1 }] } });
+  const plan = settledPlan(owner, 'Succeeded', 'Running');
+  assert.equal([plan.delete.length, plan.withdraw.length], [0, 1]);
+});
 
 test.run();

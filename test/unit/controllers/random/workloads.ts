@@ -3,11 +3,11 @@
  * Limits cover all specs since the last convergence, because a change inherits what the previous one began.
  */
 
-import { amountOf } from '../../../../src/controllers/amounts.ts';
 import { isActive } from '../../../../src/controllers/pod-state.ts';
 import { isReady } from '../../../../src/machinery/conditions.ts';
 import * as r from '../../../../src/machinery/resources.ts';
 import type { KubeObject, Pod, PodTemplateSpec } from '../../../../src/machinery/types.ts';
+import { amountOf } from '../../../../src/machinery/workloads/amounts.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Choices } from './choices.ts';
 

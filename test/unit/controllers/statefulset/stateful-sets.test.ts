@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import { planPods, planStatus, rangeOf } from '../../../../src/controllers/statefulset/plan.ts';
 import type { StatefulSet } from '../../../../src/machinery/kind-types.ts';
 import * as r from '../../../../src/machinery/resources.ts';
+import { serviceUnavailable } from '../../../../src/machinery/status.ts';
 import { defaultClassAnnotation } from '../../../../src/machinery/storage-classes.ts';
 import type { Pod } from '../../../../src/machinery/types.ts';
 import { localClassName, localProvisioner } from '../../../../src/machinery/volumes/local.ts';
@@ -274,6 +275,8 @@ test('nor when a user deletes a Node of which only the agent is down', () =>
     await clock.until(() => client.find(r.pods, 'db-0', 'default')?.metadata.uid !== metadata.uid, 'replaced');
   }));
 
+const history = { proven: new Set(['db-a']), assigned: new Map() };
+
 interface Step {
   replicas: number;
   start: number;
@@ -311,7 +314,7 @@ test('from any start, repeated planning ends with the desired pods, and never ha
         for (let round = 0; ; round++) {
           assert.ok(round < 60, 'comes to rest');
           const input = { set: owner, pods, currentRevision: 'db-a', updateRevision: wanted.revision, nowMs: 0 };
-          const plan = planPods(input);
+          const plan = planPods({ ...input, ...history });
           const healthyBefore = pods.filter(isReady).length;
           const healthyTaken = plan.delete.filter((each) => isReady(each) && inRange(owner, each)).length;
           if (healthyTaken > 0) {
@@ -361,16 +364,31 @@ const stepTable: [
     'db-3',
   ],
   [
-    'without such a limit one that is missing holds up only those below it',
+    'the default limit is one',
     { replicas: 4, podManagementPolicy: 'Parallel' },
     [0, 1, 2, 3].map((number) => [number, number === 1 ? 'db-b' : 'db-a', number !== 1]),
-    'db-3',
+    '',
   ],
   [
-    'as it does in its turn',
-    { replicas: 4, podManagementPolicy: 'Parallel' },
-    [0, 1, 2, 3].map((number) => [number, number > 0 ? 'db-b' : 'db-a', number !== 1]),
+    'a percentage is rounded down',
+    { replicas: 3, updateStrategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: '50%' } } },
+    [0, 1, 2].map((number) => [number, 'db-a', true]),
+    'db-2',
+  ],
+  [
+    'an updated pod below a raised partition is not downgraded when it is unready',
+    { replicas: 2, updateStrategy: { type: 'RollingUpdate', rollingUpdate: { partition: 2 } } },
+    [
+      [0, 'db-a', true],
+      [1, 'db-b', false],
+    ],
     '',
+  ],
+  [
+    'all pods of a template that never worked are replaced together, since they may need a quorum',
+    { replicas: 3, podManagementPolicy: 'Parallel' },
+    [0, 1, 2].map((number) => [number, 'db-c', false]),
+    'db-0 db-1 db-2',
   ],
   ['nothing is replaced OnDelete', { replicas: 1, updateStrategy: { type: 'OnDelete' } }, [[0, 'db-a', true]], ''],
   [
@@ -404,6 +422,7 @@ for (const [what, spec, pods, deleted] of stepTable) {
     const plan = planPods({
       set: setNamed('db', 1, spec),
       pods: pods.map(([number, revision, ready]) => podWith(number, revision, 'Running', ready)),
+      ...history,
       ...{ currentRevision: 'db-a', updateRevision: 'db-b', nowMs: 0 },
     });
     assert.is(plan.delete.map(({ metadata }) => metadata.name).join(' '), deleted);
@@ -550,6 +569,62 @@ test('a pod that waits for a deleted PVC gets a new one', () =>
     );
     await client.delete(r.persistentVolumeClaims, 'data-db-0', { namespace: 'default' });
     await clock.until(() => client.find(r.persistentVolumeClaims, 'data-db-0', 'default') !== undefined, 'made again');
+  }));
+
+for (const podManagementPolicy of ['OrderedReady', 'Parallel']) {
+  const withStalledRollout = (disturb: (cluster: Cluster) => Promise<void>) =>
+    withCluster(async (cluster) => {
+      const { client, clock } = cluster;
+      cluster.brokenImages.add('db:broken');
+      await client.create(r.statefulSets, setNamed('db', 3, { podManagementPolicy, updateStrategy: { type: 'RollingUpdate' } }));
+      await clock.until(allReady(cluster, 3), 'three pods');
+      await change(cluster, useImage('db:broken'));
+      await clock.until(() => images(cluster)['db-2'] === 'db:broken', 'stalled');
+
+      await disturb(cluster);
+      await clock.advance(90_000);
+      assert.equal(images(cluster), { 'db-0': 'db:1', 'db-1': 'db:1', 'db-2': 'db:broken' });
+    });
+
+  test(`${podManagementPolicy}: a stalled rollout keeps unready pods, also under a leader that never saw them ready`, () =>
+    withStalledRollout(async (cluster) => {
+      const status = { conditions: [{ type: 'Ready', status: 'False' }] };
+      for (const name of ['db-0', 'db-1']) {
+        await cluster.client.patch(r.pods, name, 'merge', { status }, { namespace: 'default', subresource: 'status' });
+      }
+      cluster.changeLeader();
+    }));
+
+  test(`${podManagementPolicy}: in a stalled rollout, deleted pods return with their own template`, () =>
+    withStalledRollout(async (cluster) => {
+      const options = { namespace: 'default', gracePeriodSeconds: 0 };
+      await Promise.all(names(cluster).map((name) => cluster.client.delete(r.pods, name, options)));
+    }));
+}
+
+test('a terminating pod counts as ready while it is, but not as updated', () => {
+  const pod = podWith(0, 'db-a', 'Running', true);
+  pod.metadata.deletionTimestamp = '2026-01-01T00:00:00Z';
+  const status = planStatus({ set: setNamed('db', 1), pods: [pod], currentRevision: 'db-a', updateRevision: 'db-a', nowMs: 0 });
+  assert.equal([status.readyReplicas, status.updatedReplicas], [1, 0]);
+});
+
+test('a negative revisionHistoryLimit keeps all revisions', () =>
+  withCluster(async (cluster) => {
+    await cluster.client.create(r.statefulSets, setNamed('db', 0, { revisionHistoryLimit: -1 }));
+    await cluster.clock.advance(1_000);
+    await change(cluster, useImage('db:2'));
+    await cluster.clock.advance(1_000);
+    assert.is(cluster.client.all(r.controllerRevisions).length, 2);
+  }));
+
+test('a revision that cannot be created is reported in an Event', () =>
+  withCluster(async (cluster) => {
+    cluster.client.intercept = ({ verb, resource }) => {
+      if (verb === 'create' && resource === 'controllerrevisions') throw serviceUnavailable('the webhook is down');
+    };
+    await cluster.client.create(r.statefulSets, setNamed('db', 1));
+    await cluster.clock.until(() => cluster.events('FailedCreate').length > 0, 'an Event');
   }));
 
 test.run();

@@ -1,4 +1,9 @@
-/** The syntax of a CronJob's schedule: five fields, or a name such as `@daily`. */
+/** The syntax of a CronJob's schedule: five fields, or a name such as `@daily`. Validation and the controller both use it. */
+import { durationMs } from '../duration.ts';
+
+/** `*` differs from a list of all values: if both day fields are lists, a match of either suffices. */
+export type CronField = '*' | number[];
+export type CronSchedule = { fields: CronField[] } | { everyMs: number };
 
 interface FieldRange {
   min: number;
@@ -15,38 +20,67 @@ const fields: FieldRange[] = [
   { min: 1, max: 12, names: months },
   { min: 0, max: 6, names: days },
 ];
-const named = new Set(['@yearly', '@annually', '@monthly', '@weekly', '@daily', '@midnight', '@hourly']);
+const named = new Map([
+  ['@yearly', '0 0 1 1 *'],
+  ['@annually', '0 0 1 1 *'],
+  ['@monthly', '0 0 1 * *'],
+  ['@weekly', '0 0 * * 0'],
+  ['@daily', '0 0 * * *'],
+  ['@midnight', '0 0 * * *'],
+  ['@hourly', '0 * * * *'],
+]);
 const every = /^@every (\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+$/;
 
-/** Why a schedule is invalid; undefined when it is valid. */
-export function scheduleProblem(schedule: string): string | undefined {
+/** The schedule, or why it is invalid. */
+export function parseCron(text: string): CronSchedule | string {
+  const schedule = named.get(text) ?? text;
+  if (every.test(schedule)) return { everyMs: Math.max(1, Math.floor(durationMs(schedule) / 1000)) * 1000 };
   if (schedule.startsWith('@')) {
-    if (named.has(schedule) || every.test(schedule)) return undefined;
     return schedule.startsWith('@every ')
       ? `failed to parse duration ${schedule}: time: invalid duration ${JSON.stringify(schedule.slice(7))}`
       : `unrecognized descriptor: ${schedule}`;
   }
+
   const parts = schedule.split(/\s+/).filter((part) => part !== '');
   if (parts.length === 0) return 'empty spec string';
   if (parts.length !== fields.length) {
     return `expected exactly ${fields.length} fields, found ${parts.length}: [${parts.join(' ')}]`;
   }
+
+  const parsed: CronField[] = [];
   for (const [index, range] of fields.entries()) {
-    for (const term of (parts[index] as string).split(',').filter((one) => one !== '')) {
-      const problem = termProblem(term, range);
-      if (problem) return problem;
+    const terms = (parts[index] as string).split(',').filter((term) => term !== '');
+    const values = new Set<number>();
+    for (const term of terms) {
+      const found = parseTerm(term, range);
+      if (typeof found === 'string') return found;
+      for (const value of found) values.add(value);
     }
+    parsed.push(terms.some(isWildcard) ? '*' : [...values]);
   }
-  return undefined;
+  return { fields: parsed };
 }
 
+export function isTimeZone(timeZone: string): boolean {
+  try {
+    new Intl.DateTimeFormat('en', { timeZone });
+    return true;
+  } catch (error) {
+    if (error instanceof RangeError) return false;
+    throw error;
+  }
+}
+
+const isWildcard = (term: string) => /^[*?](\/0*1)?$/.test(term);
+
 /** A term is `*`, `5` or `1-5`, each with an optional `/step`. */
-function termProblem(term: string, range: FieldRange): string | undefined {
+function parseTerm(term: string, range: FieldRange): number[] | string {
   const [span = '', step, ...more] = term.split('/');
   if (more.length > 0) return `too many slashes: ${term}`;
   if (step !== undefined && !/^\d+$/.test(step)) return notNumber(step);
   if (step !== undefined && Number(step) === 0) return `step of range should be a positive number: ${term}`;
-  if (span === '*' || span === '?') return undefined;
+  if (span === '*' || span === '?') return valuesBetween(range.min, range.max, step);
+
   const [from = '', to, ...rest] = span.split('-');
   if (rest.length > 0) return `too many hyphens: ${term}`;
   const low = numberOf(from, range);
@@ -55,7 +89,14 @@ function termProblem(term: string, range: FieldRange): string | undefined {
   if (high === undefined) return notNumber(to ?? '');
   if (low < range.min) return `beginning of range (${low}) below minimum (${range.min}): ${term}`;
   if (high > range.max) return `end of range (${high}) above maximum (${range.max}): ${term}`;
-  return low > high ? `beginning of range (${low}) beyond end of range (${high}): ${term}` : undefined;
+  if (low > high) return `beginning of range (${low}) beyond end of range (${high}): ${term}`;
+  return valuesBetween(low, high, step);
+}
+
+function valuesBetween(low: number, high: number, step = '1'): number[] {
+  const values: number[] = [];
+  for (let value = low; value <= high; value += Number(step)) values.push(value);
+  return values;
 }
 
 function numberOf(text: string, { names, min }: FieldRange): number | undefined {

@@ -21,11 +21,7 @@ export function countIndexes(text: string, completions: number): number | string
 
 /** The first index in both texts. `countIndexes` reports malformed parts. */
 export function firstShared(one: string, other: string, completions: number): number | undefined {
-  const valid = (text: string) =>
-    partsOf(text)
-      .map((part) => parseInterval(part, completions))
-      .filter((interval) => typeof interval !== 'string');
-  const [left, right] = [valid(one), valid(other)];
+  const [left, right] = [validIntervals(one, completions), validIntervals(other, completions)];
   // Both lists are sorted, so one pass suffices, however long they are.
   for (let [i, j] = [0, 0]; i < left.length && j < right.length; ) {
     const [a, b] = [left[i] as Interval, right[j] as Interval];
@@ -34,6 +30,35 @@ export function firstShared(one: string, other: string, completions: number): nu
     else j++;
   }
   return undefined;
+}
+
+/** Indexes from `end` on are ignored, since a Job can shrink. */
+export function parseIndexes(text: string | undefined, end: number): Set<number> {
+  const indexes = new Set<number>();
+  for (const { first, last } of validIntervals(text ?? '', Number.POSITIVE_INFINITY)) {
+    for (let index = first; index <= last && index < end; index++) indexes.add(index);
+  }
+  return indexes;
+}
+
+export function formatIndexes(indexes: ReadonlySet<number>): string {
+  const sorted = [...indexes].sort((a, b) => a - b);
+  const parts: string[] = [];
+  for (let start = 0; start < sorted.length; ) {
+    let end = start;
+    while (sorted[end + 1] === (sorted[end] as number) + 1) end++;
+    // Two adjacent numbers are written as `1,2` and not as a range, as in Kubernetes.
+    const [first, last] = [sorted[start], sorted[end]];
+    parts.push(end === start ? `${first}` : end === start + 1 ? `${first},${last}` : `${first}-${last}`);
+    start = end + 1;
+  }
+  return parts.join();
+}
+
+function validIntervals(text: string, completions: number): Interval[] {
+  return partsOf(text)
+    .map((part) => parseInterval(part, completions))
+    .filter((interval) => typeof interval !== 'string');
 }
 
 const partsOf = (text: string) => (text === '' ? [] : text.split(','));
