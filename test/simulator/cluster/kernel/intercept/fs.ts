@@ -108,7 +108,9 @@ replace(
   isSimulated,
 );
 // The daemon runs flock for its lock, which the simulator does not need, and fallocate for its reserve.
-replace(childProcess, 'spawnSync', (_, command: string, [, bytes, file]: string[]) => {
+replace(childProcess, 'spawnSync', (_, program: string, args: string[]) => {
+  const wrapper = args.findIndex((arg) => arg.endsWith('close-descriptors.pl'));
+  const [command, , bytes, file] = wrapper < 0 ? [program, ...args] : args.slice(wrapper + 2);
   if (command === 'fallocate') operations.truncate(file!, Number(bytes));
   else if (command !== 'flock') throw new Error(`${command} is not simulated`);
   return { status: 0 };
