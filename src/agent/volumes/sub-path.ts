@@ -78,8 +78,9 @@ async function resolved(root: string, path: string, origin: string | undefined):
     } catch (error) {
       if (errorCode(error) !== 'ENOENT') throw error;
       if (origin === undefined) throw new AgentError('ContainerConfig', `failed to find subPath "${path}" in its volume`);
-      await makeLike(origin, relative(root, real), part);
-      real = next;
+      // Another pod may have created it meanwhile, even as a symlink.
+      await makeLike(origin, relative(root, real), part).catch(ignoring('EEXIST'));
+      real = await userFiles.realpath(next);
     }
     const within = relative(root, real);
     if (within === '..' || within.startsWith('../'))

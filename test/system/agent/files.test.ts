@@ -26,6 +26,7 @@ import { LineCutter, LogFormatter, parseLogLine } from '../../../src/agent/serve
 import { logEnd, readLog } from '../../../src/agent/server/log-file.ts';
 import { writeVolume } from '../../../src/agent/volumes/atomic-writer.ts';
 import { volumeFiles } from '../../../src/agent/volumes/payload.ts';
+import { bindSubPath } from '../../../src/agent/volumes/sub-path.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
 import { unmountBelow } from '../../../src/host/linux/file-systems/mounts.ts';
 import { userFiles } from '../../../src/host/linux/file-systems/user-files.ts';
@@ -243,6 +244,20 @@ test('a subPath that has become a symlink since its check is not mounted', async
   await unmountBelow(target, real);
   await real.close();
   assert.equal([code, seen], ['ELOOP', []]);
+});
+
+test('pods that start together share a subPath that is still missing', async () => {
+  const [volume, targets] = [join(dir, 'volume'), join(dir, 'targets')];
+  mkdirSync(volume);
+  const binds = ['a', 'b', 'c'].map((pod) => ({ volume, origin: volume, subPath: 'new/part', target: join(targets, pod) }));
+  const real = await createExecutor({ logger: silentLogger });
+  const codes = await Promise.all(binds.map((bind) => bindSubPath(bind).catch(errorCode)));
+  writeFileSync(join(volume, 'new/part/file'), '');
+  const seen = readdirSync(targets).flatMap((pod) => readdirSync(join(targets, pod)));
+  await unmountBelow(targets, real);
+  await real.close();
+  assert.equal(codes, [undefined, undefined, undefined]);
+  assert.equal(seen, ['file', 'file', 'file']);
 });
 
 test('the files of a volume get their group, and none outside, though a container exchanges them meanwhile', async () => {
