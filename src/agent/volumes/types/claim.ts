@@ -107,7 +107,11 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       const path = hostPath?.path ?? local?.path ?? '';
       if (hostPath) await checkHostPath(path, hostPath.type ?? '');
       else await checkLocalPath(path, isBlock(volume));
-      if (local && group && !isBlock(volume)) await applyFsGroup(executor, path, group);
+      if (local && group && !isBlock(volume)) {
+        // A cache may have answered the check. The change of the group would then block without naming the mount.
+        await userFiles.probe(path);
+        await applyFsGroup(executor, path, group);
+      }
       await mkdir(dirname(dir), { recursive: true });
       await symlink(path, dir);
     },
