@@ -171,7 +171,9 @@ class Lane {
     if (nowMs - this.#sample.sinceMs < periodMs) return;
 
     const rate = this.#sample.bytes / (nowMs - this.#sample.sinceMs);
-    this.#bytesPerMs = (3 * (this.#bytesPerMs ?? rate) + rate) / 4;
+    const average = this.#bytesPerMs ?? rate;
+    // Equal pieces are only compared. Their rate would dominate the average long after copying has begun.
+    this.#bytesPerMs = rate < average / 2 ? rate : (3 * average + rate) / 4;
     this.#sample = { sinceMs: nowMs, bytes: 0 };
   }
 

@@ -129,6 +129,27 @@ test('volumes with one replica come first, the smallest among them, and the time
   assert.ok(Math.abs(secondsLeft! / seconds - 1) < 0.5, `${secondsLeft} s for ${seconds} s`);
 });
 
+test('the time left follows a resync that turns from comparing to copying over a slow link', async () => {
+  const world = new World();
+  world.link.bytesPerSecond = 5 * mebibyte;
+  let equalBytes = 200 * mebibyte;
+  const resync = world.resyncs.add({
+    node: 'b',
+    bytes: 400 * mebibyte,
+    redundancy: () => 1,
+    followerLoad: () => 0,
+    step() {
+      equalBytes -= mebibyte;
+      return { bytes: mebibyte, done: world.link.carry(equalBytes >= 0 ? 0 : mebibyte) };
+    },
+  });
+
+  await world.wait(8);
+  const { secondsLeft } = resync.progress();
+  const seconds = await world.run(resync.finished);
+  assert.ok(Math.abs(secondsLeft! / seconds - 1) < 0.5, `${secondsLeft} s for ${seconds} s`);
+});
+
 test('a resync leaves a busy volume more than half of its commits, and still finishes', async () => {
   const { world, volumes } = await onSlowLink(0, 30);
   const [database, other] = volumes as [SizedVolume, SizedVolume];
