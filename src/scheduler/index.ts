@@ -37,7 +37,7 @@ import { replicaSites } from './replica-sites.ts';
 import { schedule } from './schedule.ts';
 import type { ClusterChange, DefaultSpread } from './types.ts';
 import { VolumeBinder } from './volume-binder.ts';
-import { differ, filtersAffectedBy, isOpen, nodeChanges } from './wake-ups.ts';
+import { differ, filtersAffectedBy, isOpen, mayRepelPods, nodeChanges } from './wake-ups.ts';
 
 export interface StartSchedulerOptions {
   readonly client: Client;
@@ -185,6 +185,7 @@ class Scheduler {
   }
 
   nodeChanged({ type, object, previous }: Change<Node>): void {
+    if (type === 'deleted' || (previous && mayRepelPods(object, previous))) this.#wakeNominees(object.metadata.name);
     if (type === 'deleted') {
       this.#cache.removeNode(object.metadata.name);
       this.#changed('node-gone');
@@ -195,6 +196,12 @@ class Scheduler {
       if (this.#runs && isOpen(object) && !(previous && isOpen(previous))) this.#rebalancer?.nodeCame(object.metadata.name);
     }
     this.#wake?.();
+  }
+
+  /** They must look for another node now, not once their victims have stopped. */
+  #wakeNominees(nodeName: string): void {
+    if (this.#pending.size === 0) return;
+    for (const { pod } of this.#cache.snapshot().nominated.get(nodeName) ?? []) this.#pending.wakePod(keyOf(pod));
   }
 
   namespaceChanged({ type, object, previous }: Change<Namespace>): void {

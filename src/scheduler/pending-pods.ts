@@ -110,6 +110,12 @@ export class PendingPods {
     if (overlap(this.#parkedBy, relieved)) this.#releaseWhere(helps);
   }
 
+  /** A change concerns only this pod. */
+  wakePod(key: string): void {
+    const state = this.#entries.get(key)?.state;
+    if (state?.in === 'parked') this.#release(key, state.retryAtMs);
+  }
+
   /** A change may let pods pass any filter. */
   wakeAll(): void {
     this.#releaseWhere(() => true);

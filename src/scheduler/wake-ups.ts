@@ -21,6 +21,12 @@ export function nodeChanges(next: Node, previous: Node): ClusterChange[] {
   return changes;
 }
 
+/** Whether a pod that was suitable for the node may no longer be. */
+export function mayRepelPods(next: Node, previous: Node): boolean {
+  const fieldsOf = ({ metadata, spec }: Node) => [metadata.labels, spec?.taints, spec?.unschedulable];
+  return differ(fieldsOf(previous), fieldsOf(next));
+}
+
 /** The taint is removed shortly after `unschedulable`. Pods tried in between would fail again and back off longer. */
 function isCordoned({ spec }: Node): boolean {
   return spec?.unschedulable === true || (spec?.taints?.some(({ key }) => key === cordonTaint.key) ?? false);

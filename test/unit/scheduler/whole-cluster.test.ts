@@ -43,6 +43,29 @@ test('a pod of a higher class preempts another; anti-affine replicas wait for a 
     await clock.until(() => pod('apart')?.spec?.nodeName === 'four', 'the new node takes it');
   }));
 
+test('a pod whose nominated node is cordoned preempts elsewhere, without waiting for its first victim', () =>
+  withWholeCluster(async ({ client, clock, pods }) => {
+    const nominated = () => pods.get('default', 'urgent')?.status?.nominatedNodeName;
+    await client.create(r.priorityClasses, { metadata: { name: 'high' }, value: 1_000 });
+    for (const nodeName of ['one', 'two', 'three']) {
+      const pod = podOf(`low-${nodeName}`, '3', { nodeName });
+      await client.create(
+        r.pods,
+        { ...pod, metadata: { ...pod.metadata, finalizers: ['example.com/slow'] } },
+        { namespace: 'default' },
+      );
+    }
+    await client.create(r.pods, podOf('urgent', '3', { priorityClassName: 'high' }), { namespace: 'default' });
+    await clock.advance(30_000);
+    const first = nominated();
+    assert.ok(first);
+
+    await client.patch(r.nodes, first, 'merge', { spec: { unschedulable: true } });
+    await clock.advance(15_000);
+    assert.ok(nominated());
+    assert.is.not(nominated(), first);
+  }));
+
 test('after a node has returned, pods move there one at a time, as their budget allows', () =>
   withWholeCluster(
     async ({ client, clock, pods }) => {
