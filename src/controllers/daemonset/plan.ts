@@ -100,7 +100,9 @@ function planRollout(input: RolloutInput, nodePods: readonly NodePods[], plan: D
 
   for (const entry of vacant) {
     const { node, present, revision = hash } = entry;
-    if (present.length === 0) plan.create.push({ node, hash: admitted.has(entry) ? hash : revision });
+    // A surge lets two pods share a node, so the successor need not wait for a terminating pod.
+    const isFree = surge > 0 ? present.every(({ metadata }) => metadata.deletionTimestamp) : present.length === 0;
+    if (isFree) plan.create.push({ node, hash: admitted.has(entry) ? hash : revision });
   }
   for (const { node, old } of outdated.filter((entry) => admitted.has(entry))) {
     plan.assigned.set(node, hash);

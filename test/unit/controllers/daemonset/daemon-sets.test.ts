@@ -136,6 +136,18 @@ test('with two that may be unavailable, two are replaced at a time', () => {
   assert.is(planPods({ daemonSet, nodes, pods, hash: 'new', nowMs: 0, ...history }).delete.length, 2);
 });
 
+test('only with a surge does a deleted pod get its successor while it is still terminating', () => {
+  const createdWith = (rollingUpdate: object) => {
+    const daemonSet = daemonSetNamed('d', { updateStrategy: { type: 'RollingUpdate', rollingUpdate } });
+    const { metadata, spec } = podFor(daemonSet, 'a', 'new');
+    const deleted = { ...metadata, name: 'd-1', uid: 'd-1', deletionTimestamp: '2030-01-01T00:00:00Z' };
+    const pods = [{ metadata: deleted, spec, status: { phase: 'Running' } } as Pod];
+    return planPods({ daemonSet, nodes: [nodeNamed('a')], pods, hash: 'new', nowMs: 0, ...history }).create;
+  };
+  assert.equal(createdWith({ maxUnavailable: 0, maxSurge: 1 }), [{ node: 'a', hash: 'new' }]);
+  assert.equal(createdWith({ maxUnavailable: 1, maxSurge: 0 }), []);
+});
+
 test('pods tolerate node condition taints, and with the host network also an unavailable pod network', () => {
   const daemonSet = daemonSetNamed('d');
   const keys = () => podFor(daemonSet, 'a', 'x').spec?.tolerations?.map(({ key, effect }) => `${key?.split('/')[1]}:${effect}`);
@@ -284,8 +296,7 @@ const surges: [what: string, pods: string[], actions: string[]][] = [
   ['broken pods get successors outside the limit', ['a bad', 'b bad'], ['create a new', 'create b new']],
   ['an unready pod makes room for its successor', ['a bad', 'a new'], ['delete a bad']],
   ['a stalled rollout reaches no further node', ['a new', 'b old', 'c old ready'], []],
-  ['a terminating pod delays its successor', ['a new deleted'], []],
-  ['an ended pod with a finalizer does not', ['a new deleted ended'], ['create a new']],
+  ['an ended pod with a finalizer gets a successor', ['a new deleted ended'], ['create a new']],
   ['a pod returns with its working template', ['a new', 'b old deleted ended'], ['create b old']],
 ];
 for (const [what, pods, actions] of surges) {
