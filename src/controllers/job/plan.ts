@@ -199,8 +199,11 @@ function planPods(input: JobInput, present: Present, plan: JobPlan): void {
     return;
   }
   const byIndex = perIndex ? Map.groupBy(input.pods, (pod) => indexOf(job, pod)) : undefined;
-  for (let index = 0; index < (completions ?? 0) && plan.create.length < missing; index++) {
+  // An index that backs off keeps its place, so that indexes start in order.
+  let places = missing;
+  for (let index = 0; index < (completions ?? 0) && places > 0; index++) {
     if (taken.has(index) || counts.completed.has(index) || counts.failedIndexes.has(index)) continue;
+    places--;
     const waitMs = delayMs(input, byIndex?.get(index) ?? []);
     if (waitMs > 0) again(plan, waitMs);
     else plan.create.push({ index, ...(perIndex ? { failures: counts.failures.get(index) ?? 0 } : {}) });

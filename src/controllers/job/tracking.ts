@@ -82,6 +82,9 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
         note('succeeded', uid);
       } else if (index === undefined || storedCompleted.has(index) || failedIndexes.has(index)) release.push(pod);
       else completed.add(index);
+    } else if (job.metadata.deletionTimestamp && pod.metadata.deletionTimestamp) {
+      // A pod that is deleted with its job has not failed.
+      release.push(pod);
     } else if (hasFailed(job, pod) || isFailing) {
       noteFailure(uid, pod, index);
     } else if (ending) {

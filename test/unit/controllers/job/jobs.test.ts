@@ -418,6 +418,20 @@ test('a Job that is being deleted releases the failed pods that wait for success
   assert.is(settledPlan(owner, 'Failed', 'Failed').release.length, 2);
 });
 
+test('a Job does not fail because its pods are deleted with it', () => {
+  const job = jobNamed('j', { ...perIndex, backoffLimit: 0 });
+  const pod = podAt(job, 0, 'Running');
+  for (const { metadata } of [job, pod]) metadata.deletionTimestamp = '2026-01-01T00:00:00Z';
+
+  const { release, status } = planJob({ job, pods: [pod], nowMs: 0 });
+  assert.equal([release, status.uncountedTerminatedPods, status.conditions], [[pod], {}, undefined]);
+});
+
+test('a later index does not overtake one that backs off', () => {
+  const owner = jobNamed('j', { ...perIndex, parallelism: 1 });
+  assert.equal(settledPlan(owner, 'Failed').create, []);
+});
+
 test("a pod whose failure is ignored also keeps its index's failure count for its successor", () => {
   const podFailurePolicy = { rules: [{ action: 'Ignore', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] }] };
   assert.equal(settledPlan(jobNamed('j', { ...perIndex, podFailurePolicy }), 'Failed').release, []);
