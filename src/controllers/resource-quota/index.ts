@@ -87,7 +87,11 @@ export function resourceQuotaController(context: ControllerContext): Controller 
       controller.queue.took(key, readMs);
       const plan = planQuota(quota, (of) => found.get(textOf(of)), clock.wallMs());
       controller.queue.addAfter(key, plan.recountInMs);
-      if (!sameStatus(plan.status, quota.status)) {
+      if (sameStatus(plan.status, quota.status)) {
+        // Without a write, no conflict shows that admission has added usage meanwhile.
+        const current = await client.get(r.resourceQuotas, name, { namespace, signal });
+        if (!sameStatus(plan.status, current.status)) recount(quota);
+      } else {
         await client.update(r.resourceQuotas, { ...quota, status: plan.status }, { subresource: 'status', signal });
       }
       if (unread) throw unread;

@@ -36,6 +36,28 @@ test('what is deleted or over is given back', () =>
     await check(async () => (await used())?.configmaps === made, 'a deleted config map is given back');
   }));
 
+test('usage is given back although a successor is admitted in the middle of the count', () =>
+  withControllers(async ({ client, make, run, check }) => {
+    await make('ResourceQuota', quota({ pods: '3' }));
+    const used = async () => (await client.get<ResourceQuota>(r.resourceQuotas, 'q', { namespace })).status?.used?.pods;
+    await check(async () => (await used()) === '0', 'counted');
+    await run(podOf('first'));
+
+    const list = client.list.bind(client);
+    let isReplaced = false;
+    client.list = async (resource, options) => {
+      if (resource.resource === 'pods' && !isReplaced) {
+        isReplaced = true;
+        await run(podOf('successor'));
+      }
+      return list(resource, options);
+    };
+    await client.delete(r.pods, 'first', { namespace });
+    let seconds = 0;
+    await check(async () => ++seconds > 5 && isReplaced, 'the count has run');
+    assert.is(await used(), '1');
+  }));
+
 test('the quota of a failed PVC expansion is released when the storage reports the failure', () =>
   withControllers(async ({ client, make, check }) => {
     await make('StorageClass', { metadata: { name: 'growing' }, provisioner: 'example.com/disks', allowVolumeExpansion: true });
