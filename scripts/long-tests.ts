@@ -56,6 +56,7 @@ export const longTests: Record<string, LongTest> = {
   'random-workloads': { command: nodeScript(randomMain, 'workloads') },
   'api-compare': { command: nodeScript('scripts/api-compare.ts') },
   differential: { setup: [install()], command: nodeScript('test/long/differential/main.ts') },
+  controllers: { command: nodeScript('test/long/controllers/main.ts') },
 };
 
 /** The name of the long test whose directory is or contains `path`. */

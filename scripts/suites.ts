@@ -42,7 +42,7 @@ const checks = Object.entries({
 /** A hint: suites start in this order, then the unlisted ones. System suites that mostly wait come first, then the longest. */
 const order = [
   ...['network', 'agent', 'vm', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster', 'chaos']
-    .concat('sites', 'joining', 'network-probe', 'compose', 'gitops', 'differential', 'kubelet')
+    .concat('sites', 'joining', 'network-probe', 'compose', 'gitops', 'differential', 'controllers', 'kubelet')
     .concat('tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery')
     .map((name) => `test/system/${name}`),
   'test/simulator/raft',

@@ -63,6 +63,7 @@ export const checklist: readonly Step[] = [
     2: "'^[J-Q]'",
     3: "'^[R-Z]'",
   }),
+  { name: 'controllers', command: long('controllers --seed $SEED') },
   { name: 'kubelet', command: 'KUBELET_SEED=$SEED KUBELET_ROUNDS=30 npm run test:system -- test/system/kubelet' },
   { name: 'network-faults', command: long('network-faults --seed $SEED') },
   { name: 'firewalls', command: long('firewalls') },

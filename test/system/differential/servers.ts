@@ -13,6 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { decodeProtobuf, protobufType } from '../../../src/api/protobuf/decoding.ts';
 import { readJson } from '../../../src/machinery/bodies/exact-json.ts';
+import { createHttpClient, type HttpClient } from '../../../src/machinery/client/http-client.ts';
 import { condaPrograms } from '../../support/conda.ts';
 import { freePort } from '../../support/free-port.ts';
 import { testCa } from '../../unit/api/certificates.ts';
@@ -49,8 +50,11 @@ export interface Kubernetes extends Server {
   /** Writes the kubeconfig of an administrator, and returns its path. The requests of the user `audited` are recorded. */
   kubeconfig(user: 'admin' | 'audited'): string;
   auditedVerbs(): string[];
+  /** An administrator's client, which the caller must close. */
+  client(): HttpClient;
   /** Starts kube-controller-manager with these controllers. */
-  startControllers(names: readonly string[]): void;
+  startControllers(names: readonly string[], options?: readonly string[]): void;
+  startScheduler(options: readonly string[]): void;
 }
 
 const auditPolicy = { apiVersion: 'audit.k8s.io/v1', kind: 'Policy', rules: [{ level: 'Metadata', users: ['audited'] }] };
@@ -106,7 +110,7 @@ export async function startKontiki(): Promise<Server> {
   return { ask: asker(it.port, it.agents.admin, {}), close: it.close };
 }
 
-/** kube-apiserver and etcd, on loopback. Nothing that the test stores names a server that they could call. */
+/** kube-apiserver and etcd, on loopback. What a test stores there may name no server but the test's own. */
 export async function startKubernetes(): Promise<Kubernetes> {
   const [kubernetes, etcd] = [await condaPrograms('kubernetes-server=1.34.3'), await condaPrograms('etcd=3.4.16')];
   const cwd = mkdtempSync(join(tmpdir(), 'kontiki-differential-'));
@@ -166,24 +170,24 @@ export async function startKubernetes(): Promise<Kubernetes> {
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line).verb);
-  const startControllers = (names: readonly string[]) => {
-    const options = '--leader-elect=false --secure-port=0 --root-ca-file=ca --service-account-private-key-file=signing'.split(
-      ' ',
-    );
-    const child = start(
-      join(kubernetes, 'kube-controller-manager'),
-      `--kubeconfig=${kubeconfig('admin')}`,
-      `--controllers=${names.join()}`,
-      ...options,
-    );
+  const startComponent = (program: string, options: readonly string[]) => {
+    const common = [`--kubeconfig=${kubeconfig('admin')}`, '--leader-elect=false', '--secure-port=0'];
+    const child = start(join(kubernetes, program), ...common, ...options);
     processes.push(child);
     ended.push(once(child, 'exit'));
   };
+  const startControllers = (names: readonly string[], options: readonly string[] = []) => {
+    const keys = ['--root-ca-file=ca', '--service-account-private-key-file=signing'];
+    startComponent('kube-controller-manager', [`--controllers=${names.join()}`, ...keys, ...options]);
+  };
+  const startScheduler = (options: readonly string[]) => startComponent('kube-scheduler', options);
+  const credentials = async () => ({ headers: { authorization: `Bearer admin-${token}` } });
+  const newClient = () => createHttpClient({ url: `https://127.0.0.1:${port}`, ca: ca.ca, credentials });
 
   const untilMs = Date.now() + startTimeoutMs;
   for (;;) {
     const last = await ask({ method: 'GET', path: '/readyz' });
-    if (last.code === 200) return { ask, close, kubeconfig, auditedVerbs, startControllers };
+    if (last.code === 200) return { ask, close, kubeconfig, auditedVerbs, client: newClient, startControllers, startScheduler };
     if (Date.now() > untilMs || processes.some(({ exitCode }) => exitCode !== null)) {
       const output = readFileSync(join(cwd, 'log'), 'utf8').slice(-3_000);
       await close();
