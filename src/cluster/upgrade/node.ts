@@ -221,7 +221,11 @@ export class NodeUpgrade extends Reconciler {
         break;
       } catch (error) {
         signal.throwIfAborted();
-        if (attempt === downloadsMax) throw error;
+        if (attempt === downloadsMax) {
+          // It may have filled the disk, and no later upgrade resumes it.
+          await program.discardNext();
+          throw error;
+        }
         logger.debug({ error: errorMessage(error) }, 'download of the new binary was interrupted; resuming');
         await delay(clock, retryMs, signal);
       }

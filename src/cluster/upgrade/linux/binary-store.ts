@@ -3,6 +3,7 @@
 import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { errorMessage } from '../../../lib/errors.ts';
 import { digestOf } from '../../../lib/files/file-digest.ts';
 import { sync } from '../../../lib/files/sync.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -44,7 +45,11 @@ export class BinaryStore {
     const has = await sizeOf(`${path}${partial}`);
     if (has !== from) return has;
     if (has + content.length > bytesMax) throw refusal(`the binary exceeds ${bytesMax} bytes`);
-    await appendFile(`${path}${partial}`, content, { mode: 0o600 });
+    await appendFile(`${path}${partial}`, content, { mode: 0o600 }).catch(async (error: unknown) => {
+      // Otherwise the disk of the cluster's state would stay full.
+      await rm(`${path}${partial}`, { force: true });
+      throw refusal(`cannot store the binary in ${this.#dir}: ${errorMessage(error)}`);
+    });
     return has + content.length;
   }
 

@@ -1,6 +1,6 @@
 /** A node fetches a new binary from the node that stores it, and installs it only if it is intact and runs. */
 import { hash } from 'node:crypto';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -155,6 +155,23 @@ test('what is damaged, or does not run here, is refused, and the daemon runs on'
     await part.reconcile(signal);
     assert.is(seen.fetches, 2, 'it does not try again');
   }
+});
+
+test('a download that fails for good leaves no file', async () => {
+  const content = programOf('2');
+  const { part, seen, binaryPath } = await node(content, { bytes: content.length + 1 });
+  await part.reconcile(signal);
+  assert.match(seen.facts?.failed?.detail ?? '', /incomplete download/);
+  assert.not(existsSync(`${binaryPath}.next`));
+});
+
+test('an upload that fills the disk leaves no file', async () => {
+  const directory = mkdtempSync(join(dir, 'full-'));
+  const sha256 = 'a'.repeat(64);
+  symlinkSync('/dev/full', join(directory, `${sha256}.part`));
+
+  const error = await new BinaryStore(directory, systemClock).add({ sha256, from: 0, data: 'AAAA' }).catch((cause) => cause);
+  assert.equal([error.code, readdirSync(directory)], ['UpgradeRefused', []]);
 });
 
 /** A node that has just restarted with version 2. */
