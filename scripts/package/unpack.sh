@@ -19,6 +19,7 @@ usable() (
   mkdir -p "$1" && printf '#!/bin/sh\n' >"$try" && chmod +x "$try" && "$try"
 ) 2>/dev/null
 archive() { tail -n +@FIRST_LINE@ "$0"; }
+verify() { [ "$(archive | sha256sum)" = '@DIGEST@  -' ] || fail "$0 is corrupt (checksum mismatch); download it again"; }
 # Not every sync can be limited to one file system.
 flush() { if sync -f /proc 2>/dev/null; then sync -f "$1"; else sync; fi; }
 matches() { echo "${1##*/}" | grep -Eq "$2"; }
@@ -52,7 +53,7 @@ extract() {
 }
 # Concurrent first starts all unpack, and one wins: not every host has a locking tool.
 unpack() {
-  [ "$(archive | sha256sum)" = '@DIGEST@  -' ] || fail "$0 is corrupt (checksum mismatch); download it again"
+  verify
   new=$1/@NAME@.new.$$
   trap 'rm -rf "$new"; [ -z "$created" ] || rmdir "${new%/*}" 2>/dev/null' EXIT
   trap 'exit 1' HUP INT TERM
@@ -87,5 +88,8 @@ if ! whole "$cache"; then
   usable "$cache" || fail "$cache is full, read-only or mounted noexec; free space, or set KONTIKI_CACHE"
   # /proc names running programs by their real paths.
   unpack "$(CDPATH='' cd -P -- "$cache" && pwd)"
+elif [ "${0##*.} ${1:-}" = 'next --version' ]; then
+  # A daemon is about to install this file, and the cache may have come from another copy.
+  verify
 fi
 KONTIKI_FILE=$0 KONTIKI_BUILD=@NAME@ exec "$cache/@NAME@/kontiki" "$@"

@@ -64,6 +64,13 @@ for (const [tools, start] of [
     }
   });
 
+  test(`${tools}: an upgrade refuses a truncated copy of a build that is already unpacked`, () => {
+    const [whole, message, code] = run(`cp v1 kontiki.next; start kontiki.next --version
+      truncate -s -1 kontiki.next; start kontiki.next --version || echo $?`);
+    assert.equal([whole, code], ['1', '1']);
+    assert.match(message ?? '', 'checksum mismatch');
+  });
+
   test(`${tools}: files that belong to a user are replaced by root's`, () => {
     const lines = run(`start v1; chown -R 1000:1000 disk/cache/*; start v1; chown 1000 disk/cache/*/dist; start v1
       find disk ! -user 0 -o ! -group 0`);
