@@ -16,7 +16,7 @@ export interface Happening {
 /** Events are merged after this many different messages with one reason within `similarMs`. */
 const similarMax = 10;
 const similarMs = 600_000;
-/** How many events about an object are allowed at once, and the time until another is allowed. */
+/** How many events of one type about an object are allowed at once, and the time until another is allowed. */
 const burst = 25;
 const refillMs = 300_000;
 /** The maximum number of objects and reasons tracked. */
@@ -43,7 +43,8 @@ export class EventCorrelator {
 
   /** Returns the event to create or update, with its content. Undefined: there were too many events about this object recently. */
   correlate({ object, type, reason, message, fieldPath }: Happening): { key: string; message: string } | undefined {
-    if (!this.#take(object)) return undefined;
+    // Each type has its own limit. Otherwise creating 25 pods would suppress the warning about the next one.
+    if (!this.#take(`${object} ${type}`)) return undefined;
     const nowMs = this.#clock.monotonicMs();
     const kind = JSON.stringify([object, type, reason]);
     const known = this.#similar.get(kind);
@@ -56,11 +57,11 @@ export class EventCorrelator {
     return { key: kind, message: `(combined from similar events): ${message}` };
   }
 
-  #take(object: string): boolean {
+  #take(key: string): boolean {
     const nowMs = this.#clock.monotonicMs();
-    const { left, atMs } = this.#tokens.get(object) ?? { left: burst, atMs: nowMs };
+    const { left, atMs } = this.#tokens.get(key) ?? { left: burst, atMs: nowMs };
     const now = Math.min(burst, left + (nowMs - atMs) / refillMs);
-    remember(this.#tokens, object, { left: now < 1 ? now : now - 1, atMs: nowMs });
+    remember(this.#tokens, key, { left: now < 1 ? now : now - 1, atMs: nowMs });
     return now >= 1;
   }
 }

@@ -117,6 +117,15 @@ test('endless events about one object are rate-limited, and others still get thr
   assert.equal(counts(), [26, 1]);
 });
 
+test('normal events that reach the limit do not suppress a warning', async () => {
+  const { client, recorder } = setUp();
+  for (let time = 0; time < 30; time++) recorder.record(pod, 'Normal', 'SuccessfulCreate', 'created');
+  recorder.record(pod, 'Warning', 'FailedCreate', 'exceeded quota');
+  await recorder.flush();
+  const stored = client.all(events, 'n').map(({ reason, count }) => `${reason} x${count}`);
+  assert.equal(stored.sort(), ['FailedCreate x1', 'SuccessfulCreate x25']);
+});
+
 test('events that overflow the queue are dropped; two log lines report that, however many they were', async () => {
   const logged: unknown[] = [];
   const logger = { ...silentLogger, warn: (fields: Record<string, unknown>) => logged.push(fields) };
