@@ -139,6 +139,23 @@ const divergences: Divergence[] = [
     },
   },
   {
+    row: 'Deployment that is scaled down during a rollout',
+    ...onBothSides(/^(Pod web|deleted web|ReplicaSet) /),
+    onlyIf: (context, { kontiki, kubernetes }) => {
+      const lost = (lines: string[]) => lines.filter((line) => line.includes(' Ready Terminating ')).length;
+      return /patch Deployment .*"replicas"/.test(context.steps.at(-1) ?? '') && lost(kontiki) < lost(kubernetes);
+    },
+  },
+  {
+    row: 'dependent without `blockOwnerDeletion`, whose owner is deleted in the foreground but has another finalizer',
+    ...onBothSides(/^ConfigMap /),
+    onlyIf: (context) =>
+      all(context, 'ConfigMap').some(({ metadata: { name, deletionTimestamp } }) => {
+        const hasSuchDependent = context.steps.some((step) => step.includes(`["${name}",false]`));
+        return deletionTimestamp && hasSuchDependent && context.steps.at(-1)?.endsWith(' Foreground');
+      }),
+  },
+  {
     row: 'PV that is reserved for a PVC but has other access modes',
     ...onBothSides(/^PersistentVolume(Claim)? /),
     onlyIf: (context, { kontiki }) =>

@@ -81,7 +81,8 @@ async function waitForGarbageCollector(client: Client): Promise<void> {
 
 async function serveMetrics(stages: ReadonlyMap<string, Stage>): Promise<Server> {
   const identity = await (await testCa()).issue('CN=metrics');
-  const server = createServer(identity, ({ url = '' }, response) => {
+  // On a busy host, new TLS handshakes make kube-apiserver's availability checks time out.
+  const server = createServer({ ...identity, keepAliveTimeout: 600_000 }, ({ url = '' }, response) => {
     const [, , group = '', version, , namespace] = url.split(/[/?]/);
     const stage = stages.get(namespace ?? '');
     const discovery = { kind: 'APIResourceList', apiVersion: 'v1', groupVersion: `${group}/${version}`, resources: [] };

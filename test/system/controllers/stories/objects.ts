@@ -29,11 +29,14 @@ export function node(id: string, index: number, { labels, ...spec }: Json = {}):
 
 export const nodes = (id: string, count: number, options?: Json) => times(count, (index) => node(id, index, options));
 
+/** No grace period ends during a story, however slow the host is. */
+const terminationGracePeriodSeconds = 3600;
+
 export function template(id: string, { app = 'web', labels, finalizers, cpu = '100m', ports, ...spec }: Json = {}): Json {
   const containers = [{ name: 'main', image: 'example:1', imagePullPolicy: 'Never', ports, resources: { requests: { cpu } } }];
   return {
     metadata: { finalizers, labels: { app, version: 'v1', ...labels } },
-    spec: { nodeSelector: { story: id }, containers, ...spec },
+    spec: { nodeSelector: { story: id }, terminationGracePeriodSeconds, containers, ...spec },
   };
 }
 
