@@ -150,7 +150,10 @@ const daemonSet: Workload = {
     const nodes = nodesOf(cluster);
     const { maxSurge, maxUnavailable } = spec.updateStrategy.rollingUpdate;
     const [surge, missing] = [maxSurge, maxUnavailable].map((value) => amountOf(value, nodes, Math.ceil)) as [number, number];
-    return { most: nodes + surge, leastReady: nodes - missing };
+    // By the API reference of `maxSurge`, an unavailable old pod gets its successor outside the limit.
+    const isOld = (pod: Pod) => pod.spec?.containers[0]?.image !== spec.template.spec.containers[0].image;
+    const exempt = surge > 0 ? activeOf(cluster).filter((pod) => isOld(pod) && !isReady(pod)).length : 0;
+    return { most: nodes + surge + exempt, leastReady: nodes - missing };
   },
   isDone: (object: Any, cluster) => {
     const pods = cluster.pods();
