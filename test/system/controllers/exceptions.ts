@@ -181,9 +181,14 @@ const divergences: Divergence[] = [
   {
     row: 'deleted PVC that only finished pods use',
     kontiki: /^PersistentVolume \S+ Released/,
-    kubernetes: /^(PersistentVolume \S+ Bound|PersistentVolumeClaim .* Terminating$)/,
-    onlyIf: (context) =>
-      all(context, 'Pod').some((pod) => isFinished(pod) && pod.spec.volumes.some((each: Json) => each.persistentVolumeClaim)),
+    // A pod that is deleted in the foreground waits for the PVC that it owns.
+    kubernetes: /^(PersistentVolume \S+ Bound|PersistentVolumeClaim .* Terminating$|Pod .* Failed Terminating )/,
+    onlyIf: (context, { kubernetes }) => {
+      const hasClaim = ({ spec }: Json) => spec.volumes.some((each: Json) => each.persistentVolumeClaim);
+      const isUsed = all(context, 'Pod').some((pod) => isFinished(pod) && hasClaim(pod));
+      const has = (kind: string) => kubernetes.some((line) => line.startsWith(`${kind} `));
+      return has('PersistentVolumeClaim') && (isUsed || has('Pod'));
+    },
   },
   {
     row: 'zone and region labels of a PersistentVolume',
