@@ -14,6 +14,20 @@ import { Cluster, statusOf, text, until } from '../../consensus/cluster.ts';
 const dir = mkdtempSync(join(tmpdir(), 'witness-'));
 const file = join(dir, 'snapshot');
 const limits = { bytesMin: 1 << 20, bytesMax: 1 << 20, entriesMax: 10 };
+
+/** A download runs in the background, and can outlast its test. */
+const writes: Promise<number>[] = [];
+const trackedFiles: typeof snapshotFiles = {
+  ...snapshotFiles,
+  write(path, snapshot) {
+    const written = snapshotFiles.write(path, snapshot);
+    writes.push(written);
+    return written;
+  },
+};
+test.after.each(async () => {
+  await Promise.allSettled(writes.splice(0));
+});
 test.after(() => rmSync(dir, { recursive: true }));
 
 async function* chunks(...parts: string[]): AsyncGenerator<Uint8Array> {
@@ -25,7 +39,7 @@ const entries = (from: number, to: number): Entry[] =>
 
 const kept = (download: OpaqueSnapshotOptions['download']) => {
   rmSync(file, { force: true });
-  return new OpaqueSnapshot({ file, download, snapshotFiles, host: linuxHost(), logger: silentLogger, limits });
+  return new OpaqueSnapshot({ file, download, snapshotFiles: trackedFiles, host: linuxHost(), logger: silentLogger, limits });
 };
 
 async function contentOf(snapshot: OpaqueSnapshot): Promise<string> {
