@@ -81,7 +81,7 @@ async function waitForGarbageCollector(client: Client): Promise<void> {
 
 async function serveMetrics(stages: ReadonlyMap<string, Stage>): Promise<Server> {
   const identity = await (await testCa()).issue('CN=metrics');
-  // On a busy host, new TLS handshakes make kube-apiserver's availability checks time out.
+  // kube-apiserver stops using a metrics API whose check is slow, so a busy host must not need new TLS handshakes.
   const server = createServer({ ...identity, keepAliveTimeout: 600_000 }, ({ url = '' }, response) => {
     const [, , group = '', version, , namespace] = url.split(/[/?]/);
     const stage = stages.get(namespace ?? '');
