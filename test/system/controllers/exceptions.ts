@@ -32,6 +32,7 @@ const one = (context: Context, kind: string) => all(context, kind)[0];
 const versionOf = (workload: Json): string => workload.spec.template.metadata.labels.version;
 const isOrdered = (set: Json) => set.spec.podManagementPolicy !== 'Parallel';
 const isRolling = (workload: Json) => workload?.spec.updateStrategy.type === 'RollingUpdate';
+const withoutOwners = (lines: string[]) => lines.map((line) => line.replace(/ of-\w+/g, '')).join();
 const sides = ['kontiki', 'kubernetes'] as const;
 
 /** The story tells this, not the controller's own record. */
@@ -104,7 +105,6 @@ const divergences: Divergence[] = [
     ...onBothSides(/^PersistentVolumeClaim data-web-/),
     onlyIf: (context, { kontiki, kubernetes }) => {
       const set = one(context, 'StatefulSet');
-      const withoutOwners = (lines: string[]) => lines.map((line) => line.replace(/ of-\w+/g, '')).join();
       const deletes = set?.spec.persistentVolumeClaimRetentionPolicy.whenScaled === 'Delete';
       return deletes && isOrdered(set) && withoutOwners(kontiki) === withoutOwners(kubernetes);
     },
@@ -154,6 +154,11 @@ const divergences: Divergence[] = [
         const hasSuchDependent = context.steps.some((step) => step.includes(`["${name}",false]`));
         return deletionTimestamp && hasSuchDependent && context.steps.at(-1)?.endsWith(' Foreground');
       }),
+  },
+  {
+    row: 'terminating dependent whose owners were deleted together',
+    ...onBothSides(/^ConfigMap \S+ of-.* Terminating$/),
+    onlyIf: (_, { kontiki, kubernetes }) => withoutOwners(kontiki) === withoutOwners(kubernetes),
   },
   {
     row: 'PV that is reserved for a PVC but has other access modes',
