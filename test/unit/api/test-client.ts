@@ -11,11 +11,12 @@ import { apiVersionOf, type Resource } from '../../../src/machinery/resources/re
 import type { MemoryCluster } from './memory-cluster.ts';
 import { testRegistry } from './widgets.ts';
 
-interface Call {
+export interface Call {
   verb: 'get' | 'list' | 'watch' | 'create' | 'update' | 'patch' | 'delete';
   resource: string;
   subresource: string | undefined;
   namespace: string | undefined;
+  name: string | undefined;
 }
 
 /** Also serves the built-in CRDs, such as the Gateway API. */
@@ -80,7 +81,7 @@ export class TestClient implements Client {
   }
 
   get: Client['get'] = async (resource, name, options) => {
-    await this.#enter('get', resource, options);
+    await this.#enter('get', resource, options, name);
     return this.#client.get(resource, name, options);
   };
 
@@ -90,24 +91,24 @@ export class TestClient implements Client {
   };
 
   create: Client['create'] = async (resource, object, options) => {
-    await this.#enter('create', resource, options);
+    await this.#enter('create', resource, options, (object as Partial<KubeObject>).metadata?.name);
     return this.#client.create(resource, object, options);
   };
 
   update: Client['update'] = async (resource, object, options) => {
-    await this.#enter('update', resource, options);
+    await this.#enter('update', resource, options, object.metadata.name);
     return this.#client.update(resource, object, options);
   };
 
   patch: Client['patch'] = async (resource, name, type, patch, options) => {
-    await this.#enter('patch', resource, options);
+    await this.#enter('patch', resource, options, name);
     const patched = await this.#client.patch(resource, name, type, patch, options);
     if (options?.subresource === 'status') this.statusWrites.push(patched);
     return patched;
   };
 
   delete: Client['delete'] = async (resource, name, options) => {
-    await this.#enter('delete', resource, options);
+    await this.#enter('delete', resource, options, name);
     return this.#client.delete(resource, name, options);
   };
 
@@ -120,8 +121,13 @@ export class TestClient implements Client {
     }
   }
 
-  async #enter(verb: Call['verb'], { resource }: Resource, { subresource, namespace }: CreateOptions = {}): Promise<void> {
-    await this.intercept?.({ verb, resource, subresource, namespace });
+  async #enter(
+    verb: Call['verb'],
+    { resource }: Resource,
+    { subresource, namespace }: CreateOptions = {},
+    name?: string,
+  ): Promise<void> {
+    await this.intercept?.({ verb, resource, subresource, namespace, name });
   }
 }
 
