@@ -50,6 +50,12 @@ export function availableOf(replicaSet: ReplicaSet | undefined): number {
   return Math.min(replicaSet?.status?.availableReplicas ?? 0, sizeOf(replicaSet));
 }
 
+/** The status is two or more specs behind, so it may count pods that were deleted for a smaller size in between. */
+export function mayOvercount({ metadata, status }: ReplicaSet): boolean {
+  const specsBehind = (metadata.generation ?? 0) - (status?.observedGeneration ?? 0);
+  return specsBehind > 1 && (status?.availableReplicas ?? 0) > 0;
+}
+
 export function sum(replicaSets: readonly ReplicaSet[], of: (replicaSet: ReplicaSet) => number): number {
   return replicaSets.reduce((total, replicaSet) => total + of(replicaSet), 0);
 }

@@ -2,7 +2,7 @@
 
 import type { Deployment, ReplicaSet } from '../../machinery/kinds/types.ts';
 import { oldestFirst } from '../pod-state.ts';
-import { availableOf, isRecreate, type Limits, podsOf, sizeOf, sum } from './limits.ts';
+import { availableOf, isRecreate, type Limits, mayOvercount, podsOf, sizeOf, sum } from './limits.ts';
 import { desiredReplicasOf, maxReplicasOf } from './revisions.ts';
 
 export interface Resize {
@@ -20,6 +20,8 @@ export function newSize(limits: Limits, recreate: boolean, current: ReplicaSet |
 
 /** How far the old ReplicaSets can shrink now: first by their unavailable pods, then by those available beyond the minimum. */
 export function shrinkOlds(limits: Limits, current: ReplicaSet, olds: readonly ReplicaSet[]): Resize[] {
+  if ([current, ...olds].some(mayOvercount)) return [];
+
   const minimum = limits.replicas - limits.unavailable;
   const all = sizeOf(current) + sum(olds, sizeOf);
   const missing = sizeOf(current) - availableOf(current);

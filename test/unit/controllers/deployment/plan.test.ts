@@ -70,6 +70,19 @@ test('scaling down in the middle of a rollout takes no pod that maxUnavailable n
   assert.equal(scaled(deploymentOf(3, 0, '50%'), [old, current]), { old: 2, new: 1 });
 });
 
+test('a rollback waits for the status of a ReplicaSet that has shrunk and grown again', () => {
+  const old = replicaSetOf('old', 1, 'web:0', 1);
+  const current = replicaSetOf('new', 4, 'web:1', 2);
+  const shrunkSizes = () => shrinkOlds(limitsOf(deploymentOf(5, 0, 1)), current, [old]).map(({ replicas }) => replicas);
+
+  current.metadata.generation = 3;
+  current.status = { replicas: 4, availableReplicas: 4, observedGeneration: 1 };
+  assert.equal(shrunkSizes(), []);
+
+  current.status.observedGeneration = 3;
+  assert.equal(shrunkSizes(), [0]);
+});
+
 test('pods that could not be created count as unavailable', () => {
   const current = replicaSetOf('new', 3, 'web:1', 1);
   current.status = { replicas: 1, readyReplicas: 1, availableReplicas: 1, observedGeneration: 1 };
