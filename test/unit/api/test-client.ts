@@ -2,13 +2,14 @@
 
 import type { CreateOptions } from '../../../src/api/clients/internal-requests.ts';
 import { DefinedKinds } from '../../../src/api/custom-resources/definitions.ts';
-import { encodeObject, objectOf } from '../../../src/api/objects/stored-objects.ts';
+import { encodeObject, mayBeOwned, objectOf } from '../../../src/api/objects/stored-objects.ts';
 import { abortable } from '../../../src/lib/async/deferred.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
-import type { Client, WatchEvent, WatchOptions } from '../../../src/machinery/client/client.ts';
+import type { Client, NewObject, WatchEvent, WatchOptions } from '../../../src/machinery/client/client.ts';
 import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
 import { apiVersionOf, type Resource } from '../../../src/machinery/resources/resources.ts';
-import type { MemoryCluster } from './memory-cluster.ts';
+import { expired } from '../../../src/machinery/values/status.ts';
+import { MemoryCluster } from './memory-cluster.ts';
 import { testRegistry } from './widgets.ts';
 
 export interface Call {
@@ -27,7 +28,13 @@ export async function testClient(options: Parameters<typeof testRegistry>[0] = {
   return new TestClient(client, store);
 }
 
+/** Starts from an empty store, without roles, classes and CRDs. That is much cheaper. */
+export async function bareTestClient(options: Parameters<typeof testRegistry>[0]): Promise<TestClient> {
+  return testClient({ ...options, store: await MemoryCluster.open() });
+}
+
 export class TestClient implements Client {
+  readonly calls: Call[] = [];
   /** Throw to make a call fail; a promise makes it wait. */
   intercept: ((call: Call) => void | Promise<void>) | undefined;
   /** The result of each status patch, in order. */
@@ -35,6 +42,7 @@ export class TestClient implements Client {
   readonly #store: MemoryCluster;
   readonly #client: Client;
   readonly #held = new Map<string, PromiseWithResolvers<void>>();
+  #compactedRevision = 0;
 
   constructor(client: Client, store: MemoryCluster) {
     this.#client = client;
@@ -52,6 +60,13 @@ export class TestClient implements Client {
     const value = encodeObject({ ...object, apiVersion: apiVersionOf(resource), kind: resource.kind, metadata });
     await this.#store.write({ conditions: [], operations: [{ type: 'put', key: prefixOf(resource, namespace) + name, value }] });
     return structuredClone(this.find(resource, name, namespace) as T);
+  }
+
+  /** Creates an object and then writes its status, which `create` resets. */
+  async createWithStatus<T extends KubeObject>(resource: Resource<T>, object: NewObject<T>, options?: CreateOptions): Promise<T> {
+    const { name } = (await this.create(resource, object, options)).metadata;
+    const { status } = object as { status?: object };
+    return this.patch(resource, name, 'merge', { status }, { ...options, subresource: 'status' });
   }
 
   /** Removes an object from the store, whatever protects it. */
@@ -78,6 +93,11 @@ export class TestClient implements Client {
   release({ resource }: Resource): void {
     this.#held.get(resource)?.resolve();
     this.#held.delete(resource);
+  }
+
+  /** A watch that has yet to deliver an earlier change ends with 410, as if the store had dropped its history. */
+  compact(): void {
+    this.#compactedRevision = this.#store.revision;
   }
 
   get: Client['get'] = async (resource, name, options) => {
@@ -112,11 +132,17 @@ export class TestClient implements Client {
     return this.#client.delete(resource, name, options);
   };
 
+  /** With `ownedOnly` it skips new unowned objects, as the controllers' ThreadClient does. */
   async *watch<T extends KubeObject>(resource: Resource<T>, options: WatchOptions): AsyncIterable<WatchEvent<T>> {
     await this.#enter('watch', resource, options);
     for await (const event of this.#client.watch(resource, options)) {
       const held = this.#held.get(resource.resource);
       if (held) await abortable(held.promise, options.signal);
+
+      const revision = Number(event.object.metadata.resourceVersion);
+      if (event.type !== 'BOOKMARK' && revision <= this.#compactedRevision)
+        throw expired(`too old resource version: ${revision}`);
+      if (options.ownedOnly && event.type === 'ADDED' && !mayBeOwned(encodeObject(event.object))) continue;
       yield event;
     }
   }
@@ -127,7 +153,9 @@ export class TestClient implements Client {
     { subresource, namespace }: CreateOptions = {},
     name?: string,
   ): Promise<void> {
-    await this.intercept?.({ verb, resource, subresource, namespace, name });
+    const call = { verb, resource, subresource, namespace, name };
+    this.calls.push(call);
+    await this.intercept?.(call);
   }
 }
 

@@ -127,7 +127,10 @@ export async function testRegistry(
   options: {
     /** Default: a new cluster's. */
     store?: MemoryCluster;
+    clock?: ManualClock;
     windowRevisionsMax?: number;
+    /** For generated names and UIDs. */
+    seed?: number;
     serviceCidr?: string;
     nodePortRange?: { from: number; to: number };
     plugins?: AdmissionPlugin[];
@@ -135,9 +138,9 @@ export async function testRegistry(
     namespaces?: readonly string[];
   } = {},
 ) {
-  const clock = new ManualClock();
+  const clock = options.clock ?? new ManualClock();
   const store = options.store ?? (await bootstrappedCluster(clock.startMs, options));
-  const random = seededRandom(7);
+  const random = seededRandom(options.seed ?? 7);
   const nodeHealth = new TestHealth();
   const claims = new ServiceClaims({
     store,

@@ -1,17 +1,19 @@
-/** An in-memory cluster: controllers, scheduler and nodes whose agents only report, all on one manual clock. */
+/** An in-memory cluster: the real API, controllers, scheduler and nodes whose agents only report, all on one manual clock. */
+import { snapshotDefinitions } from '../../../src/api/snapshot-definitions.ts';
 import type { ApiAddress } from '../../../src/controllers/context.ts';
 import { type ControllerOptions, startControllers } from '../../../src/controllers/index.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { Informer } from '../../../src/machinery/client/informer.ts';
 import { SharedInformerCaches } from '../../../src/machinery/client/shared-informer-caches.ts';
+import { isEstablished } from '../../../src/machinery/custom/definition.ts';
 import { type Decision, decisionKey, type RecordDecision } from '../../../src/machinery/diagnosis/decisions.ts';
 import type { PersistentVolume, PodMetrics, ResourceUsage } from '../../../src/machinery/kinds/kind-types.ts';
 import type { Deployment, Node, Pod, Service } from '../../../src/machinery/kinds/types.ts';
 import type { NodeHealth, NodeHealthView } from '../../../src/machinery/nodes/node-health.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { quantityValue } from '../../../src/machinery/values/quantity.ts';
-import { isReason } from '../../../src/machinery/values/status.ts';
+import { isReason, StatusError } from '../../../src/machinery/values/status.ts';
 import {
   isAwaitingBackup,
   isProvisioned,
@@ -22,7 +24,8 @@ import {
 } from '../../../src/machinery/volumes/local.ts';
 import { startScheduler } from '../../../src/scheduler/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { MemoryClient } from '../machinery/client/memory-client.ts';
+import { bareTestClient, type TestClient } from '../api/test-client.ts';
+import { controllersClient } from './controllers-client.ts';
 
 const namespacedResources = [
   r.pods,
@@ -77,7 +80,8 @@ export interface ClusterOptions {
 
 export class Cluster {
   readonly clock = new ManualClock();
-  readonly client: MemoryClient;
+  /** Set by `start`. */
+  client!: TestClient;
   readonly health = new FakeHealth();
   /** Decisions by object, such as `pods/default/web`. */
   readonly decisions = new Map<string, Decision[]>();
@@ -100,22 +104,27 @@ export class Cluster {
   readonly stopMs = 300;
   readonly #abort = new AbortController();
   readonly #ended: Promise<unknown>[] = [];
-  readonly #random;
-  readonly #startControllers: (signal: AbortSignal) => void;
+  readonly #options: ClusterOptions;
+  #startControllers!: (signal: AbortSignal) => void;
   #term = new AbortController();
   #ips = 0;
 
-  constructor({ scheduler = true, seed = 1, isMember = () => true, drivers = {}, disabled }: ClusterOptions = {}) {
-    this.#random = seededRandom(seed);
+  constructor(options: ClusterOptions = {}) {
+    this.#options = options;
+  }
+
+  async start(): Promise<this> {
+    const { scheduler = true, seed = 1, isMember = () => true, drivers = {}, disabled } = this.#options;
     const { clock, health } = this;
-    const random = this.#random;
-    this.client = new MemoryClient({ clock, random });
+    this.client = await bareTestClient({ clock, seed, namespaces: ['default', 'kube-system', 'kube-node-lease'] });
+
+    const client = controllersClient(this.client, (pod) => this.#metricsOf(pod));
+    const random = seededRandom(seed);
     const record: RecordDecision = (resource, { metadata }, decision) => {
       const key = decisionKey(resource, metadata.namespace, metadata.name);
       this.decisions.set(key, [...(this.decisions.get(key) ?? []), decision]);
     };
-    const common = { client: this.client, clock, random, logger: silentLogger, record };
-    this.client.podMetrics = () => this.#podMetrics();
+    const common = { client, clock, random, logger: silentLogger, record };
     const extensionMetrics: Cluster['extensionMetrics'] = (asked) => this.extensionMetrics(asked);
     const apiAddresses = () => this.apiAddresses;
     const options = { namespacedResources, ownableResources, apiAddresses, isMember, extensionMetrics, disabled, ...drivers };
@@ -126,11 +135,13 @@ export class Cluster {
       if (scheduler) this.#ended.push(startScheduler({ ...common, caches }, signal));
     };
     this.changeLeader();
+
     const agents = new Informer({ ...common, resource: r.pods });
     agents.onChange(({ type, object }) => type !== 'deleted' && this.#agentSees(object));
     const volumes = new Informer({ ...common, resource: r.persistentVolumes });
     volumes.onChange(({ type, object }) => type !== 'deleted' && this.#diskSees(object));
     this.#ended.push(agents.start(this.#abort.signal), volumes.start(this.#abort.signal));
+    return this;
   }
 
   /** Stops the controllers where they are, and starts new ones. */
@@ -150,6 +161,13 @@ export class Cluster {
     change(node);
     this.health.set(name, 'alive');
     await this.client.create(r.nodes, node);
+  }
+
+  /** Installs the CRDs of volume snapshots. */
+  async defineSnapshots(): Promise<void> {
+    for (const { metadata, spec } of snapshotDefinitions)
+      await this.client.create(r.customResourceDefinitions, { metadata, spec } as never);
+    await this.clock.until(() => this.client.all(r.customResourceDefinitions).every(isEstablished), 'the CRDs are established');
   }
 
   pods(namespace = 'default'): Pod[] {
@@ -176,9 +194,9 @@ export class Cluster {
     const wanted = spec?.replicas ?? 1;
     return (
       (status.observedGeneration ?? 0) >= (metadata.generation ?? 0) &&
-      status.updatedReplicas === wanted &&
-      status.replicas === wanted &&
-      status.availableReplicas === wanted
+      (status.updatedReplicas ?? 0) === wanted &&
+      (status.replicas ?? 0) === wanted &&
+      (status.availableReplicas ?? 0) === wanted
     );
   }
 
@@ -188,18 +206,15 @@ export class Cluster {
     await this.client.update(r.deployments, deployment);
   }
 
-  #podMetrics(): PodMetrics[] {
-    return this.client.all(r.pods).flatMap((pod) => {
-      const usage = pod.status?.phase === 'Running' ? this.usageOf(pod) : undefined;
-      const { name, namespace, labels } = pod.metadata;
-      const containers = (pod.spec?.containers ?? []).map((container) => ({
-        name: container.name,
-        usage: usage as ResourceUsage,
-      }));
-      const head = { apiVersion: 'metrics.k8s.io/v1beta1', kind: 'PodMetrics', metadata: { name, namespace, labels } };
-      const timestamp = new Date(this.clock.wallMs()).toISOString();
-      return usage ? [{ ...head, timestamp, window: '15s', containers } as PodMetrics] : [];
-    });
+  #metricsOf(pod: Pod): PodMetrics | undefined {
+    const usage = pod.status?.phase === 'Running' ? this.usageOf(pod) : undefined;
+    if (!usage) return undefined;
+
+    const { name, namespace, labels } = pod.metadata;
+    const containers = (pod.spec?.containers ?? []).map((container) => ({ name: container.name, usage }));
+    const head = { apiVersion: 'metrics.k8s.io/v1beta1', kind: 'PodMetrics', metadata: { name, namespace, labels } };
+    const timestamp = new Date(this.clock.wallMs()).toISOString();
+    return { ...head, timestamp, window: '15s', containers } as PodMetrics;
   }
 
   #agentSees(pod: Pod): void {
@@ -223,7 +238,11 @@ export class Cluster {
       });
     if (deletionTimestamp) {
       if (!finalizers.includes(localFinalizer) || volume.status?.phase === 'Bound') return;
-      later(() => ({ metadata: { finalizers: finalizers.filter((each) => each !== localFinalizer) } }));
+      later(() => {
+        const current = this.client.find(r.persistentVolumes, name)?.metadata;
+        const others = current?.finalizers?.filter((each) => each !== localFinalizer);
+        return { metadata: { resourceVersion: current?.resourceVersion, finalizers: others } };
+      });
     } else if (
       !isAwaitingBackup(volume) &&
       annotations[localSize] !== String(quantityValue(wanted)) &&
@@ -251,7 +270,7 @@ export class Cluster {
       if (this.#abort.signal.aborted || this.silent.has(nodeName)) return;
       void act().catch((error) => {
         if (isReason(error, 'ServiceUnavailable')) this.#later(ms, nodeName, act);
-        else if (!isReason(error, 'NotFound') && !isReason(error, 'Conflict')) throw error;
+        else if (!isOutdated(error)) throw error;
       });
     });
   }
@@ -259,7 +278,8 @@ export class Cluster {
   #run(pod: Pod): Promise<unknown> {
     const ready = !this.brokenImages.has(pod.spec?.containers[0]?.image ?? '');
     const at = `${new Date(this.clock.wallMs()).toISOString().slice(0, 19)}Z`;
-    const podIP = `10.42.0.${++this.#ips}`;
+    const count = ++this.#ips;
+    const podIP = `10.42.${count >> 8}.${count % 256}`;
     const conditions = [
       { type: 'PodScheduled', status: 'True' },
       { type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime: at },
@@ -285,6 +305,12 @@ export class Cluster {
   #remove({ metadata: { name, namespace = '', uid } }: Pod): Promise<void> {
     return this.client.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, preconditions: { uid: uid ?? '' } });
   }
+}
+
+/** The object is gone, has changed, or was replaced under its name. */
+function isOutdated(error: unknown): boolean {
+  const causes = error instanceof StatusError ? error.status.details?.causes : undefined;
+  return isReason(error, 'NotFound') || isReason(error, 'Conflict') || causes?.[0]?.field === 'metadata.uid';
 }
 
 export function isReady(pod: Pod): boolean {

@@ -87,11 +87,7 @@ export class Storage extends Cluster {
   async claim(claim: string, storage = '1Gi', more: object = {}): Promise<void> {
     const resources = { requests: { storage } };
     const spec = { accessModes: ['ReadWriteOnce'], resources, storageClassName: 'folders', ...more };
-    await this.client.create(
-      r.persistentVolumeClaims,
-      { metadata: { name: claim }, spec, status: { phase: 'Pending' } },
-      { namespace },
-    );
+    await this.client.create(r.persistentVolumeClaims, { metadata: { name: claim }, spec }, { namespace });
   }
 
   found(claim: string) {
@@ -123,7 +119,7 @@ export class Storage extends Cluster {
 }
 
 export async function withStorage(run: (storage: Storage) => Promise<void>, scheduler = false): Promise<void> {
-  const storage = new Storage(scheduler);
+  const storage = await new Storage(scheduler).start();
   try {
     await run(storage);
   } finally {

@@ -56,7 +56,7 @@ test('so are those of a StatefulSet, and those that a taint drives from the node
   }));
 
 test('a pod whose labels admission has changed is removed, and its owner reports why it has none', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock } = cluster;
   const create = client.create.bind(client);
   let made = 0;
@@ -66,7 +66,7 @@ test('a pod whose labels admission has changed is removed, and its owner reports
     return create(resource, { ...object, metadata: { ...object.metadata, labels: { app: 'other' } } }, options);
   }) as typeof client.create;
   try {
-    await client.create(r.deployments, deploymentNamed('web', 1));
+    await client.create(r.deployments, deploymentNamed('web', 1), { namespace });
     await clock.advance(600_000);
     assert.ok(made > 3 && made < 60, `${made} pods in ten minutes`);
     assert.equal(client.all<Pod>(r.pods), []);

@@ -8,8 +8,10 @@ import * as r from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
 import { Cluster, deploymentNamed, isReady, nodeNamed, serviceNamed } from './cluster.ts';
 
+const namespace = 'default';
+
 async function withCluster(run: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);
     await cluster.clock.until(() => cluster.client.all(r.nodes).every(({ spec }) => spec?.podCIDR), 'nodes are set up');
@@ -46,8 +48,8 @@ function withTolerations(seconds: number) {
 test('the pods of a dead node leave their service at once, and are replaced elsewhere when their toleration expires', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
-    await client.create(r.services, serviceNamed('web'));
-    await client.create(r.deployments, withTolerations(20));
+    await client.create(r.services, serviceNamed('web'), { namespace });
+    await client.create(r.deployments, withTolerations(20), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     const lost = cluster.pods().find(({ spec }) => spec?.nodeName === 'two');
     cluster.silent.add('two');
@@ -75,12 +77,20 @@ function withLostPod(annotations: Record<string, string>, run: (cluster: Cluster
   return withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
     const metadata = { name: 'web', namespace: 'default', labels: { app: 'web' }, annotations };
-    await client.create(r.services, serviceNamed('web'));
-    await client.create(r.podDisruptionBudgets, {
-      metadata,
-      spec: { minAvailable: 1, selector: { matchLabels: metadata.labels } },
-    } as never);
-    await client.create(r.pods, { metadata, spec: { ...withTolerations(300).spec!.template.spec!, nodeName: 'two' } });
+    await client.create(r.services, serviceNamed('web'), { namespace });
+    await client.create(
+      r.podDisruptionBudgets,
+      {
+        metadata,
+        spec: { minAvailable: 1, selector: { matchLabels: metadata.labels } },
+      } as never,
+      { namespace },
+    );
+    await client.create(
+      r.pods,
+      { metadata, spec: { ...withTolerations(300).spec!.template.spec!, nodeName: 'two' } },
+      { namespace },
+    );
     await clock.advance(1_000);
 
     cluster.silent.add('two');
@@ -134,8 +144,8 @@ test('pods that are tied to a dead node stay Ready, whatever their controller', 
     const labels = { app: 'db' };
     const template = { ...deployment.spec!.template, metadata: { labels } };
     const spec = { replicas: 1, serviceName: 'db', selector: { matchLabels: labels }, template };
-    await client.create(r.deployments, deployment);
-    await client.create(r.statefulSets, { metadata: { name: 'db', namespace: 'default' }, spec });
+    await client.create(r.deployments, deployment, { namespace });
+    await client.create(r.statefulSets, { metadata: { name: 'db' }, spec }, { namespace });
     await clock.until(() => cluster.readyPods().length === 4, 'ready pods');
 
     cluster.silent.add('two');
@@ -171,7 +181,7 @@ test('each node that comes and goes is reported once', () =>
 test('a node that returns in time keeps its pods and loses its taints', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
-    await client.create(r.deployments, withTolerations(20));
+    await client.create(r.deployments, withTolerations(20), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     const before = cluster.pods().map(({ metadata }) => metadata.name);
     health.set('two', 'dead');
@@ -192,7 +202,7 @@ test('a node that returns in time keeps its pods and loses its taints', () =>
 test('a briefly unreachable node keeps its pods, even before its agent has reported', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
-    await client.create(r.deployments, withTolerations(2));
+    await client.create(r.deployments, withTolerations(2), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     const before = cluster.pods().map(({ metadata }) => metadata.name);
     cluster.silent.add('two');
@@ -223,7 +233,7 @@ test('new pods avoid a node that was lost twice, until it has been stable for te
     assert.equal(taintsOf(client.find(r.nodes, 'two')), []);
     await lose();
     assert.equal(taintsOf(client.find(r.nodes, 'two')), ['unsteady:PreferNoSchedule']);
-    await client.create(r.deployments, deploymentNamed('web', 2));
+    await client.create(r.deployments, deploymentNamed('web', 2), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     assert.not(cluster.pods().some(({ spec }) => spec?.nodeName === 'two'));
     await clock.advance(570_000);
@@ -235,7 +245,7 @@ test('new pods avoid a node that was lost twice, until it has been stable for te
 test('a pod without toleration leaves a tainted node at once', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, withTolerations(300));
+    await client.create(r.deployments, withTolerations(300), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     const node = structuredClone(client.find(r.nodes, 'one') as Node);
     node.spec = { ...node.spec, taints: [{ key: 'maintenance', value: 'now', effect: 'NoExecute' }] };
@@ -257,11 +267,13 @@ test('a pod is evicted when its toleration expires, even if the taint has no tim
     const deployment = withTolerations(300);
     const toleration = { key: 'maintenance', operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 20 };
     deployment.spec?.template.spec?.tolerations?.push(toleration);
-    await client.create(r.deployments, deployment);
+    await client.create(r.deployments, deployment, { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     // As kubectl taint writes it.
     await client.patch(r.nodes, 'one', 'merge', { spec: { taints: [{ key: 'maintenance', effect: 'NoExecute' }] } });
-    const onIt = () => cluster.readyPods().filter(({ spec }) => spec?.nodeName === 'one').length;
+    // Its replacement tolerates the taint too, and may run on the same node.
+    const { uid } = cluster.readyPods().find(({ spec }) => spec?.nodeName === 'one')!.metadata;
+    const onIt = () => cluster.readyPods().filter(({ metadata }) => metadata.uid === uid).length;
     await clock.advance(19_000);
     assert.is(onIt(), 1);
     await clock.advance(5_000);
@@ -271,7 +283,7 @@ test('a pod is evicted when its toleration expires, even if the taint has no tim
 test('when no node is ready nothing is evicted; when one recovers, the pods of the others go there', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
-    await client.create(r.deployments, withTolerations(5));
+    await client.create(r.deployments, withTolerations(5), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     for (const name of ['one', 'two', 'three']) {
       cluster.silent.add(name);
@@ -293,7 +305,7 @@ function withOutage(lost: string[], run: (cluster: Cluster, evicted: () => strin
     await clock.advance(1_000);
     const spec = withTolerations(2).spec!.template.spec!;
     for (const name of lost)
-      await client.create(r.pods, { metadata: { name, namespace: 'default' }, spec: { ...spec, nodeName: name } });
+      await client.create(r.pods, { metadata: { name }, spec: { ...spec, nodeName: name } }, { namespace });
     await clock.advance(1_000);
     for (const name of lost) {
       cluster.silent.add(name);
@@ -446,7 +458,7 @@ test('each node has a range of its own, and a freed one is given again', () =>
 test('the pods of a node that is deleted are removed without their agent, and replaced', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, withTolerations(300));
+    await client.create(r.deployments, withTolerations(300), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     cluster.silent.add('two');
     await client.delete(r.nodes, 'two');
@@ -458,7 +470,7 @@ test('the pods of a node that is deleted are removed without their agent, and re
 test('the pods of a dead node are deleted when it is marked out of service', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
-    await client.create(r.deployments, withTolerations(1));
+    await client.create(r.deployments, withTolerations(1), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     const taint = async (name: string) => {
       const taints = client.find(r.nodes, name)?.spec?.taints ?? [];
@@ -486,7 +498,7 @@ test('the service kubernetes tracks the nodes that serve the API', () =>
     cluster.apiAddresses = ['10.0.0.2', '10.0.0.1'].map((ip) => ({ ip, port: 6443 }));
     const service = serviceNamed('kubernetes');
     service.spec = { clusterIP: '10.43.0.1', ports: [{ name: 'https', port: 443, targetPort: 6443, protocol: 'TCP' }] };
-    await client.create(r.services, service);
+    await client.create(r.services, service, { namespace });
     const ips = () => client.find(r.endpoints, 'kubernetes', 'default')?.subsets?.[0]?.addresses?.map(({ ip }) => ip);
     const sliceIps = () =>
       client.find(r.endpointSlices, 'kubernetes', 'default')?.endpoints?.flatMap(({ addresses }) => addresses);
@@ -519,8 +531,8 @@ test('a namespace is deleted with everything in it, and meanwhile reports what i
     await clock.until(() => client.find(r.serviceAccounts, 'default', 'shop') !== undefined, 'its service account');
     const deployment = deploymentNamed('web', 3);
     deployment.metadata.namespace = 'shop';
-    await client.create(r.deployments, deployment);
-    await client.create(r.configMaps, { metadata: { name: 'held', namespace: 'shop', finalizers: ['example.com/hold'] } });
+    await client.create(r.deployments, deployment, { namespace: 'shop' });
+    await client.create(r.configMaps, { metadata: { name: 'held', finalizers: ['example.com/hold'] } }, { namespace: 'shop' });
     await clock.until(() => cluster.readyPods('shop').length === 3, 'pods run');
     await client.delete(r.namespaces, 'shop');
     await clock.until(() => client.all(r.pods, 'shop').length === 0, 'pods are gone');
@@ -544,10 +556,10 @@ test('the pods of a namespace end before anything that they need goes', () =>
   withCluster(async ({ client, clock }) => {
     const within = { namespace: 'shop' };
     await client.create(r.namespaces, { metadata: { name: 'shop' } });
-    await client.create(r.configMaps, { metadata: { name: 'settings', ...within } });
-    await client.create(r.networkPolicies, { metadata: { name: 'closed', ...within }, spec: { podSelector: {} } });
-    const metadata = { name: 'slow', ...within, finalizers: ['example.com/hold'] };
-    await client.create(r.pods, { metadata, spec: { containers: [{ name: 'main', image: 'a:1' }] } });
+    await client.create(r.configMaps, { metadata: { name: 'settings' } }, within);
+    await client.create(r.networkPolicies, { metadata: { name: 'closed' }, spec: { podSelector: {} } }, within);
+    const metadata = { name: 'slow', finalizers: ['example.com/hold'] };
+    await client.create(r.pods, { metadata, spec: { containers: [{ name: 'main', image: 'a:1' }] } }, within);
     await client.delete(r.namespaces, 'shop');
     await clock.advance(20_000);
     assert.ok(client.find(r.pods, 'slow', 'shop')?.metadata.deletionTimestamp);

@@ -24,7 +24,7 @@ test('a namespace that was created again keeps its objects while the cache shows
       'it is emptied',
     );
     client.hold(r.namespaces);
-    await client.patch(r.namespaces, 'shop', 'merge', { metadata: { finalizers: [] }, spec: { finalizers: [] } });
+    await client.erase(r.namespaces, 'shop');
     await client.create(r.namespaces, { metadata: { name: 'shop' } });
     await client.create(r.configMaps, { metadata: { name: 'new' } }, shop);
     await clock.advance(60_000);
@@ -43,7 +43,11 @@ test('an owner whose kind is not served for a moment does not count as deleted',
     client.intercept = ({ resource }) => {
       if (resource === r.nodes.resource) throw failure(404, 'NotFound', 'the server could not find the requested resource');
     };
-    await client.create(r.services, { metadata: { name: 'owned', ownerReferences } }, { namespace });
+    await client.create(
+      r.services,
+      { metadata: { name: 'owned', ownerReferences }, spec: { ports: [{ port: 80 }] } },
+      { namespace },
+    );
     await clock.advance(10_000);
     assert.ok(client.find(r.services, 'owned', namespace));
   }));
@@ -51,7 +55,11 @@ test('an owner whose kind is not served for a moment does not count as deleted',
 test('an owner of an unknown kind does not count as deleted', () =>
   withStorage(async ({ client, clock }) => {
     const ownerReferences = [{ apiVersion: 'example.com/v1', kind: 'Database', name: 'owner', uid: 'owner' }];
-    await client.create(r.services, { metadata: { name: 'owned', ownerReferences } }, { namespace });
+    await client.create(
+      r.services,
+      { metadata: { name: 'owned', ownerReferences }, spec: { ports: [{ port: 80 }] } },
+      { namespace },
+    );
     await clock.advance(10_000);
     assert.ok(client.find(r.services, 'owned', namespace));
   }));
@@ -90,10 +98,7 @@ async function boundLocally(storage: Storage): Promise<void> {
 /** Takes the snapshot `monday` of the PVC `db`. Returns the name of its content. */
 async function takeSnapshot(storage: Storage, of: string, deletionPolicy: 'Delete' | 'Retain'): Promise<string> {
   const { client } = storage;
-  for (const { metadata, spec } of snapshotDefinitions) {
-    const conditions = [{ type: 'Established', status: 'True' }];
-    await client.create(r.customResourceDefinitions, { metadata, spec, status: { conditions } } as never);
-  }
+  await storage.defineSnapshots();
   await client.create<s.VolumeSnapshotClass>(s.volumeSnapshotClasses, { metadata: { name: 'c' }, driver: of, deletionPolicy });
   const spec = { source: { persistentVolumeClaimName: 'db' }, volumeSnapshotClassName: 'c' };
   await client.create<s.VolumeSnapshot>(s.volumeSnapshots, { metadata: { name: 'monday' }, spec }, { namespace });
@@ -172,7 +177,8 @@ test('a PV is not released while only the cache lacks its PVC', () =>
     client.hold(r.persistentVolumeClaims);
     await storage.claim('db');
     const claimRef = { namespace, name: 'db', uid: storage.found('db')!.metadata.uid };
-    await client.create(r.persistentVolumes, { metadata: { name: 'db' }, spec: { claimRef }, status: { phase: 'Bound' } });
+    const spec = { claimRef, accessModes: ['ReadWriteOnce'], capacity: { storage: '1Gi' }, hostPath: { path: '/srv/db' } };
+    await client.createWithStatus(r.persistentVolumes, { metadata: { name: 'db' }, spec, status: { phase: 'Bound' } });
 
     await clock.advance(10_000);
     assert.is(client.find(r.persistentVolumes, 'db')?.status?.phase, 'Bound');
@@ -181,17 +187,17 @@ test('a PV is not released while only the cache lacks its PVC', () =>
 test('a CRD that was created again keeps its objects while the cache shows the deleted one', () =>
   withStorage(async ({ client, clock }) => {
     const { metadata, spec } = snapshotDefinitions.find(({ spec }) => spec.names.kind === s.volumeSnapshotClasses.kind)!;
-    const status = { conditions: [{ type: 'Established', status: 'True' }] };
-    const definition = { metadata: { ...metadata, finalizers: [cleanupFinalizer] }, spec, status } as never;
-    await client.create(r.customResourceDefinitions, definition);
+    const definition = { metadata: { ...metadata, finalizers: [cleanupFinalizer] }, spec };
+    await client.create(r.customResourceDefinitions, definition as never);
     await clock.advance(1_000);
+    const { status } = await client.get(r.customResourceDefinitions, metadata.name);
 
     client.intercept = async ({ verb, resource }) => {
       if (verb !== 'get' || resource !== r.customResourceDefinitions.resource) return;
       client.intercept = undefined;
       client.hold(r.customResourceDefinitions);
       await client.patch(r.customResourceDefinitions, metadata.name, 'merge', { metadata: { finalizers: [] } });
-      await client.create(r.customResourceDefinitions, definition);
+      await client.createWithStatus(r.customResourceDefinitions, { ...definition, status } as never);
       await client.create<s.VolumeSnapshotClass>(s.volumeSnapshotClasses, {
         metadata: { name: 'new' },
         driver,
@@ -209,7 +215,11 @@ test('an object stays while one of its owners exists', () =>
     await storage.addNode('owner');
     const owner = { apiVersion: 'v1', kind: 'Node', name: 'owner', uid: client.find(r.nodes, 'owner')!.metadata.uid! };
     const ownerReferences = [owner, { ...owner, name: 'gone', uid: 'gone' }];
-    await client.create(r.services, { metadata: { name: 'owned', ownerReferences } }, { namespace });
+    await client.create(
+      r.services,
+      { metadata: { name: 'owned', ownerReferences }, spec: { ports: [{ port: 80 }] } },
+      { namespace },
+    );
 
     await clock.advance(10_000);
     assert.equal(client.find(r.services, 'owned', namespace)?.metadata.ownerReferences, [owner]);

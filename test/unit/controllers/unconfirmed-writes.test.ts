@@ -10,7 +10,7 @@ const namespace = 'default';
 
 /** Runs the controllers for `ms` with a Deployment and its Service. Returns how often they tried a write that always fails. */
 async function attempts(verb: 'create' | 'delete', resource: string, error: Error, ms: number): Promise<number> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock } = cluster;
   let count = 0;
   client.intercept = (request) => {

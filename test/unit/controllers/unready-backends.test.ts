@@ -13,7 +13,7 @@ const project = (image: string, more: string, others = '') =>
   converted(`services: {web: {image: ${image}, ports: ["80:80"], ${more}}, ${others}}`);
 
 async function withProject(image: string, more: string, run: (cluster: Cluster) => Promise<void>, others = ''): Promise<void> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   cluster.brokenImages.add('broken').add('other');
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);

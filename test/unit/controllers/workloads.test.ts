@@ -7,8 +7,10 @@ import { settle } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 import { Cluster, deploymentNamed, serviceNamed } from './cluster.ts';
 
+const namespace = 'default';
+
 async function withCluster(run: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);
     await run(cluster);
@@ -25,8 +27,8 @@ const condition = (cluster: Cluster, name: string, type: string) => {
 test('a deployment of three runs on three nodes, behind its service', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.services, serviceNamed('web'));
-    await client.create(r.deployments, deploymentNamed('web', 3));
+    await client.create(r.services, serviceNamed('web'), { namespace });
+    await client.create(r.deployments, deploymentNamed('web', 3), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     assert.equal(new Set(cluster.pods().map(({ spec }) => spec?.nodeName)).size, 3);
     const [replicaSet] = client.all(r.replicaSets);
@@ -57,20 +59,24 @@ test('a ReplicationController keeps its pods, takes in matching ones and goes do
     const { client, clock } = cluster;
     const labels = { app: 'old' };
     const spec = { containers: [{ name: 'web', image: 'web:1' }] };
-    await client.create(r.pods, { metadata: { name: 'alone', namespace: 'default', labels }, spec });
+    await client.create(r.pods, { metadata: { name: 'alone', labels }, spec }, { namespace });
     const finished = { metadata: { name: 'finished', namespace: 'default', labels }, spec, status: { phase: 'Succeeded' } };
-    await client.create(r.pods, finished);
+    await client.createWithStatus(r.pods, finished, { namespace });
     const template = { metadata: { labels }, spec };
-    await client.create(r.replicationControllers, {
-      metadata: { name: 'old', namespace: 'default' },
-      spec: { replicas: 3, selector: labels, template },
-    });
+    await client.create(
+      r.replicationControllers,
+      {
+        metadata: { name: 'old' },
+        spec: { replicas: 3, selector: labels, template },
+      },
+      { namespace },
+    );
     const controller = () => client.find(r.replicationControllers, 'old', 'default');
     await clock.until(() => controller()?.status?.readyReplicas === 3, 'three pods');
     assert.is(client.find(r.pods, 'alone', 'default')?.metadata.ownerReferences?.[0]?.kind, 'ReplicationController');
     // It would be deleted with the controller.
     assert.is(client.find(r.pods, 'finished', 'default')?.metadata.ownerReferences, undefined);
-    await client.delete(r.pods, 'finished', { namespace: 'default' });
+    await client.delete(r.pods, 'finished', { namespace });
     await clock.until(() => cluster.pods().length === 3, 'only its own');
     const next = structuredClone(controller()!);
     next.spec!.replicas = 0;
@@ -81,7 +87,7 @@ test('a ReplicationController keeps its pods, takes in matching ones and goes do
 test('a new image rolls out without ever missing more or having more than allowed, and rolls back to the old ReplicaSet', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, deploymentNamed('web', 10));
+    await client.create(r.deployments, deploymentNamed('web', 10), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'first rollout');
     const first = client.all(r.replicaSets)[0]?.metadata.name;
     const seen = { ready: 10, all: 10 };
@@ -120,7 +126,7 @@ test('a broken image stops the rollout with enough pods left, is reported after 
     cluster.brokenImages.add('web:broken');
     const deployment = deploymentNamed('web', 4);
     if (deployment.spec) deployment.spec.progressDeadlineSeconds = 30;
-    await client.create(r.deployments, deployment);
+    await client.create(r.deployments, deployment, { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'first rollout');
     const image = (value: string) =>
       cluster.change('web', ({ spec }) => {
@@ -141,7 +147,7 @@ test('Recreate has no new pod before the last old one is gone', () =>
     const { client, clock } = cluster;
     const deployment = deploymentNamed('web', 3);
     if (deployment.spec) deployment.spec.strategy = { type: 'Recreate' };
-    await client.create(r.deployments, deployment);
+    await client.create(r.deployments, deployment, { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'first rollout');
     await cluster.change('web', ({ spec }) => {
       if (spec?.template.spec?.containers[0]) spec.template.spec.containers[0].image = 'web:2';
@@ -164,7 +170,7 @@ test('nor before it has seen the old pods that were made a moment ago', () =>
     const deployment = deploymentNamed('web', 2);
     if (deployment.spec) deployment.spec.strategy = { type: 'Recreate' };
     client.hold(r.pods);
-    await client.create(r.deployments, deployment);
+    await client.create(r.deployments, deployment, { namespace });
     await clock.until(() => cluster.pods().length === 2, 'pods that nobody sees');
     await cluster.change('web', ({ spec }) => {
       if (spec?.template.spec?.containers[0]) spec.template.spec.containers[0].image = 'web:2';
@@ -183,9 +189,9 @@ test('Recreate goes on when the old pods have ended, though a finalizer keeps th
     const { client, clock } = cluster;
     const deployment = deploymentNamed('web', 1);
     const { strategy, template } = deployment.spec!;
-    Object.assign(strategy!, { type: 'Recreate' });
+    Object.assign(strategy!, { type: 'Recreate', rollingUpdate: undefined });
     template.metadata = { ...template.metadata, finalizers: ['example.com/wait'] };
-    await client.create(r.deployments, deployment);
+    await client.create(r.deployments, deployment, { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'first rollout');
     const old = cluster.pods()[0]?.metadata.name ?? '';
     await cluster.change('web', ({ spec }) => {
@@ -201,7 +207,7 @@ test('Recreate goes on when the old pods have ended, though a finalizer keeps th
 test('pause holds a rollout but not scaling, resume lets it go', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, deploymentNamed('web', 2));
+    await client.create(r.deployments, deploymentNamed('web', 2), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'first rollout');
     await cluster.change('web', ({ spec }) => {
       if (!spec?.template.spec?.containers[0]) return;
@@ -225,7 +231,7 @@ test('history beyond its limit is cleaned up', () =>
     const { client, clock } = cluster;
     const deployment = deploymentNamed('web', 1);
     if (deployment.spec) deployment.spec.revisionHistoryLimit = 2;
-    await client.create(r.deployments, deployment);
+    await client.create(r.deployments, deployment, { namespace });
     for (let version = 2; version <= 6; version++) {
       await clock.until(() => cluster.isRolledOut('web'), `rollout before ${version}`);
       await cluster.change('web', ({ spec }) => {
@@ -242,16 +248,16 @@ test('history beyond its limit is cleaned up', () =>
 test('a pod whose label is changed is let go and replaced; one that matches is taken in', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, deploymentNamed('web', 2));
+    await client.create(r.deployments, deploymentNamed('web', 2), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     const [pod] = cluster.pods();
     const labels = pod?.metadata.labels ?? {};
     const relabel = (app: string) =>
-      client.patch(r.pods, pod?.metadata.name ?? '', 'merge', { metadata: { labels: { app } } }, { namespace: 'default' });
+      client.patch(r.pods, pod?.metadata.name ?? '', 'merge', { metadata: { labels: { app } } }, { namespace });
     await relabel('debug');
     await clock.until(() => cluster.readyPods().length === 3, 'a replacement');
     const freed = client.find(r.pods, pod?.metadata.name ?? '', 'default');
-    assert.equal(freed?.metadata.ownerReferences, []);
+    assert.is(freed!.metadata.ownerReferences, undefined);
     await relabel(labels.app ?? '');
     await clock.until(() => cluster.pods().length === 2, 'one too many is deleted');
   }));
@@ -260,7 +266,7 @@ test('a stale cache never makes the controller create twice', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     client.hold(r.pods);
-    await client.create(r.deployments, deploymentNamed('web', 3));
+    await client.create(r.deployments, deploymentNamed('web', 3), { namespace });
     await clock.until(() => cluster.pods().length === 3, 'pods that nobody sees');
     const [replicaSet] = client.all(r.replicaSets);
     const poke = async (round: number) => {
@@ -269,7 +275,7 @@ test('a stale cache never makes the controller create twice', () =>
         replicaSet?.metadata.name ?? '',
         'merge',
         { metadata: { annotations: { round: String(round) } } },
-        { namespace: 'default' },
+        { namespace },
       );
       await clock.advance(1_000);
     };
@@ -292,7 +298,7 @@ test('pods that are refused cost few requests, are reported, and come when the r
       refused += 1;
       throw forbidden(r.pods, 'x', 'exceeded quota');
     };
-    await client.create(r.deployments, deploymentNamed('web', 50));
+    await client.create(r.deployments, deploymentNamed('web', 50), { namespace });
     await clock.until(() => cluster.events('FailedCreate').length > 0, 'the refusal');
     await clock.advance(1_000);
     assert.ok(refused < 15, `one request for each try, were ${refused}`);
@@ -310,8 +316,8 @@ test('answers that are lost, conflicts and an absent server do not keep it from 
       if (++calls % 3 === 0) throw serviceUnavailable('lost');
     };
     await client
-      .create(r.deployments, deploymentNamed('web', 6))
-      .catch(() => client.create(r.deployments, deploymentNamed('web', 6)));
+      .create(r.deployments, deploymentNamed('web', 6), { namespace })
+      .catch(() => client.create(r.deployments, deploymentNamed('web', 6), { namespace }));
     await clock.until(() => cluster.client.all(r.deployments).length === 1 && cluster.isRolledOut('web'), 'rolled out', 300_000);
     client.intercept = undefined;
     await clock.advance(10_000);
@@ -321,7 +327,7 @@ test('answers that are lost, conflicts and an absent server do not keep it from 
 test('deleting a deployment takes its ReplicaSets and pods with it', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, deploymentNamed('web', 3));
+    await client.create(r.deployments, deploymentNamed('web', 3), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     await client.delete(r.deployments, 'web', { namespace: 'default', propagationPolicy: 'Background' });
     await clock.until(() => cluster.pods().length === 0 && client.all(r.replicaSets).length === 0, 'everything gone');
@@ -330,7 +336,7 @@ test('deleting a deployment takes its ReplicaSets and pods with it', () =>
 test('foreground deletion keeps the owner until its last dependent is gone', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, deploymentNamed('web', 3));
+    await client.create(r.deployments, deploymentNamed('web', 3), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     await client.delete(r.deployments, 'web', { namespace: 'default', propagationPolicy: 'Foreground' });
     let early = false;
@@ -346,11 +352,14 @@ test('foreground deletion keeps the owner until its last dependent is gone', () 
 test('a ConfigMap’s dependents are deleted with it, even if its deletion was missed, and never before', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    const namespace = 'default';
     const own = async (owner: string, owned: string) => {
-      const { uid = '' } = (await client.create(r.configMaps, { metadata: { name: owner, namespace } })).metadata;
+      const { uid = '' } = (await client.create(r.configMaps, { metadata: { name: owner } }, { namespace })).metadata;
       const ownerReferences = [{ apiVersion: 'v1', kind: 'ConfigMap', name: owner, uid }];
-      await client.create(r.services, { ...serviceNamed(owned), metadata: { name: owned, namespace, ownerReferences } });
+      await client.create(
+        r.services,
+        { metadata: { name: owned, ownerReferences }, spec: { ports: [{ port: 80 }] } },
+        { namespace },
+      );
     };
     const missing = async (change: () => Promise<unknown>) => {
       client.hold(r.configMaps);
@@ -364,7 +373,7 @@ test('a ConfigMap’s dependents are deleted with it, even if its deletion was m
     // Seen because it changed, and then listed.
     await client.patch(r.configMaps, 'first', 'merge', { data: { a: 'b' } }, { namespace });
     await clock.advance(1_000);
-    await missing(() => client.create(r.configMaps, { metadata: { name: 'other', namespace } }));
+    await missing(() => client.create(r.configMaps, { metadata: { name: 'other' } }, { namespace }));
     await clock.advance(30_000);
     assert.equal(left(), ['its']);
     await own('second', 'theirs');
@@ -379,20 +388,20 @@ test('a ConfigMap’s dependents are deleted with it, even if its deletion was m
 test('orphaning deletes the owner alone', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.deployments, deploymentNamed('web', 3));
+    await client.create(r.deployments, deploymentNamed('web', 3), { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     await client.delete(r.deployments, 'web', { namespace: 'default', propagationPolicy: 'Orphan' });
     await clock.until(() => client.all(r.deployments).length === 0, 'the deployment gone');
     await clock.advance(30_000);
     assert.is(cluster.readyPods().length, 3);
-    assert.equal(client.all(r.replicaSets)[0]?.metadata.ownerReferences, []);
+    assert.is(client.all(r.replicaSets)[0]!.metadata.ownerReferences, undefined);
   }));
 
 test('a pod that is not ready any more leaves the service at once, a stopping one serves to the end', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.services, serviceNamed('web'));
-    await client.create(r.deployments, deploymentNamed('web', 2));
+    await client.create(r.services, serviceNamed('web'), { namespace });
+    await client.create(r.deployments, deploymentNamed('web', 2), { namespace });
     await clock.until(() => client.find(r.endpoints, 'web', 'default')?.subsets?.[0]?.addresses?.length === 2, 'both ready');
     const [pod] = cluster.pods();
     const conditions = [{ type: 'Ready', status: 'False' }];
@@ -405,7 +414,7 @@ test('a pod that is not ready any more leaves the service at once, a stopping on
       [pod?.status?.podIP],
     );
     const other = cluster.readyPods()[0];
-    await client.delete(r.pods, other?.metadata.name ?? '', { namespace: 'default' });
+    await client.delete(r.pods, other?.metadata.name ?? '', { namespace });
     await settle();
     const stopping = client.all(r.endpointSlices)[0]?.endpoints?.find(({ addresses }) => addresses[0] === other?.status?.podIP);
     assert.equal(stopping?.conditions, { ready: false, serving: true, terminating: true });
@@ -414,9 +423,9 @@ test('a pod that is not ready any more leaves the service at once, a stopping on
 test('a service that is deleted takes its endpoints and slices with it', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.services, serviceNamed('web'));
+    await client.create(r.services, serviceNamed('web'), { namespace });
     await clock.until(() => client.all(r.endpointSlices).length === 1 && client.all(r.endpoints).length === 1, 'both there');
-    await client.delete(r.services, 'web', { namespace: 'default' });
+    await client.delete(r.services, 'web', { namespace });
     await clock.until(() => client.all(r.endpointSlices).length === 0 && client.all(r.endpoints).length === 0, 'both gone');
   }));
 

@@ -191,21 +191,22 @@ test("a nominated pod's anti-affinity keeps the replacements of its victims off 
   assert.is(nodeFor(ranked('higher', 20, '1', {}, 'low')), 'a');
 });
 
+/** Creates a pod that fills a node, with a PriorityClass of its own. */
+async function addPod({ client }: Cluster, name: string, priority: number): Promise<void> {
+  await client.create(r.priorityClasses, { metadata: { name }, value: priority });
+  const spec = { containers: [{ name: 'c', image: 'c', resources: { requests: { cpu: '4' } } }], priorityClassName: name };
+  await client.create(r.pods, { metadata: { name }, spec }, { namespace: 'default' });
+}
+
 test('a high-priority pod preempts a lower one, which shows why', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock } = cluster;
-  const add = (name: string, priority: number) =>
-    client.create(r.pods, {
-      metadata: { name, namespace: 'default' },
-      spec: { containers: [{ name: 'c', resources: { requests: { cpu: '4' } } }], priority },
-      status: { phase: 'Pending' },
-    });
   const pod = (name: string) => client.find(r.pods, name, 'default');
   try {
     await cluster.addNode('a');
-    await add('low', 1);
+    await addPod(cluster, 'low', 1);
     await clock.until(() => pod('low')?.status?.phase === 'Running', 'the first runs');
-    await add('high', 10);
+    await addPod(cluster, 'high', 10);
     await clock.until(() => pod('low')?.metadata.deletionTimestamp !== undefined, 'it has to go');
     const condition = pod('low')?.status?.conditions?.find(({ type }) => type === 'DisruptionTarget');
     assert.equal(
@@ -213,7 +214,7 @@ test('a high-priority pod preempts a lower one, which shows why', async () => {
       ['True', 'PreemptionByScheduler', 'default-scheduler: preempting to accommodate a higher priority pod'],
     );
     await clock.until(() => pod('high')?.status?.nominatedNodeName === 'a', 'the space is kept');
-    await add('late', 5);
+    await addPod(cluster, 'late', 5);
     await clock.until(() => pod('high')?.spec?.nodeName === 'a', 'placed');
     assert.is(pod('low'), undefined);
     assert.is(pod('late')?.spec?.nodeName, undefined);
@@ -229,21 +230,17 @@ test('a high-priority pod preempts a lower one, which shows why', async () => {
 });
 
 test('freed resources that no pod waits for any more go to others', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock } = cluster;
-  const add = (name: string, priority: number) => {
-    const spec = { containers: [{ name: 'c', resources: { requests: { cpu: '4' } } }], priority };
-    return client.create(r.pods, { metadata: { name, namespace: 'default' }, spec, status: { phase: 'Pending' } });
-  };
   const pod = (name: string) => client.find(r.pods, name, 'default');
   try {
     await cluster.addNode('a');
-    await add('low', 1);
+    await addPod(cluster, 'low', 1);
     await clock.until(() => pod('low')?.status?.phase === 'Running', 'the first runs');
     cluster.silent.add('a');
-    await add('high', 10);
+    await addPod(cluster, 'high', 10);
     await clock.until(() => pod('high')?.status?.nominatedNodeName === 'a', 'space is made');
-    await add('late', 5);
+    await addPod(cluster, 'late', 5);
     await client.delete(r.pods, 'low', { namespace: 'default', gracePeriodSeconds: 0 });
     await client.delete(r.pods, 'high', { namespace: 'default', gracePeriodSeconds: 0 });
     await clock.until(() => pod('late')?.spec?.nodeName === 'a', 'placed');

@@ -8,12 +8,14 @@ import { serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { test } from '../../../support/uvu.ts';
 import { Cluster } from '../cluster.ts';
 
+const namespace = 'default';
+
 type Spec = NonNullable<CronJob['spec']>;
 
 function cronJobNamed(name: string, more: Partial<Spec> = {}): CronJob {
   const labels = { job: name };
   const template = { metadata: { labels }, spec: { restartPolicy: 'Never', containers: [{ name: 'work', image: 'work:1' }] } };
-  const jobTemplate = { spec: { parallelism: 1, completions: 1, backoffLimit: 0, selector: { matchLabels: labels }, template } };
+  const jobTemplate = { spec: { parallelism: 1, completions: 1, backoffLimit: 0, template } };
   const spec = {
     schedule: '*/5 * * * *',
     concurrencyPolicy: 'Allow',
@@ -25,7 +27,7 @@ function cronJobNamed(name: string, more: Partial<Spec> = {}): CronJob {
 }
 
 async function withCluster(run: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   try {
     await cluster.addNode('one');
     await run(cluster);
@@ -79,7 +81,7 @@ test('creates a job on each schedule, keeps a few finished ones, and reports the
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
-    await client.create(r.cronJobs, cronJobNamed('c'));
+    await client.create(r.cronJobs, cronJobNamed('c'), { namespace });
     await clock.advance(31 * 60_000);
     const names = client.all(r.jobs).map(({ metadata }) => metadata.name);
     const minute = Math.floor(clock.startMs / 60_000);
@@ -90,7 +92,7 @@ test('creates a job on each schedule, keeps a few finished ones, and reports the
     const { status } = client.find(r.cronJobs, 'c', 'default') as CronJob;
     assert.is(Date.parse(status?.lastScheduleTime ?? ''), clock.startMs + 30 * 60_000);
     assert.ok(status?.lastSuccessfulTime);
-    assert.equal(status?.active, []);
+    assert.is(status!.active, undefined);
     assert.is(cluster.events('SuccessfulCreate').filter((text) => text.startsWith('Created job')).length, 6);
   }));
 
@@ -98,7 +100,7 @@ test('a job that still runs is joined, waited for or replaced', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     for (const concurrencyPolicy of ['Allow', 'Forbid', 'Replace']) {
-      await client.create(r.cronJobs, cronJobNamed(concurrencyPolicy.toLowerCase(), { concurrencyPolicy }));
+      await client.create(r.cronJobs, cronJobNamed(concurrencyPolicy.toLowerCase(), { concurrencyPolicy }), { namespace });
     }
     await clock.advance(16 * 60_000);
     const running = (name: string) =>
@@ -120,8 +122,8 @@ test('runs missed without a leader are made up once, and only within the deadlin
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
     const suspend = true;
-    await client.create(r.cronJobs, cronJobNamed('free', { suspend }));
-    await client.create(r.cronJobs, cronJobNamed('late', { suspend, startingDeadlineSeconds: 60 }));
+    await client.create(r.cronJobs, cronJobNamed('free', { suspend }), { namespace });
+    await client.create(r.cronJobs, cronJobNamed('late', { suspend, startingDeadlineSeconds: 60 }), { namespace });
     await clock.advance(22 * 60_000);
     assert.is(client.all(r.jobs).length, 0);
     for (const cronJob of client.all(r.cronJobs))
@@ -139,9 +141,9 @@ test('after more than a hundred missed runs it reports that, and creates one job
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
-    await client.create(r.cronJobs, cronJobNamed('c', { schedule: '* * * * *', suspend: true }));
+    await client.create(r.cronJobs, cronJobNamed('c', { schedule: '* * * * *', suspend: true }), { namespace });
     await clock.advance(102 * 60_000);
-    await client.patch(r.cronJobs, 'c', 'merge', { spec: { suspend: false } }, { namespace: 'default' });
+    await client.patch(r.cronJobs, 'c', 'merge', { spec: { suspend: false } }, { namespace });
     await clock.advance(1_000);
     const message = 'too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew';
     assert.equal([client.all(r.jobs).length, cluster.events('TooManyMissedTimes')], [1, [message]]);
@@ -151,7 +153,7 @@ test('failed jobs are kept up to the limit', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 1;
-    await client.create(r.cronJobs, cronJobNamed('c', { failedJobsHistoryLimit: 2 }));
+    await client.create(r.cronJobs, cronJobNamed('c', { failedJobsHistoryLimit: 2 }), { namespace });
     await clock.advance(31 * 60_000);
     const minute = Math.floor(clock.startMs / 60_000);
     assert.equal(
@@ -165,7 +167,7 @@ test('a leader that dies at any write leaves one job per scheduled time', async 
     await withCluster(async (cluster) => {
       const { client, clock } = cluster;
       cluster.exitCodeOf = () => 0;
-      await client.create(r.cronJobs, cronJobNamed('c', { successfulJobsHistoryLimit: 10 }));
+      await client.create(r.cronJobs, cronJobNamed('c', { successfulJobsHistoryLimit: 10 }), { namespace });
       let left = writes;
       client.intercept = ({ resource, verb }) => {
         if (['jobs', 'cronjobs'].includes(resource) && ['create', 'update', 'patch'].includes(verb) && --left === 0)
@@ -187,7 +189,7 @@ test('@every counts from the last run, regardless of leader and deadline', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
-    await client.create(r.cronJobs, cronJobNamed('c', { schedule: '@every 10m', startingDeadlineSeconds: 60 }));
+    await client.create(r.cronJobs, cronJobNamed('c', { schedule: '@every 10m', startingDeadlineSeconds: 60 }), { namespace });
     await clock.advance(15 * 60_000);
     cluster.changeLeader();
     await clock.advance(6 * 60_000);
@@ -201,12 +203,16 @@ test('@every counts from the last run, regardless of leader and deadline', () =>
 test('a manually started job does not block the schedule', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    const made = await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }));
+    const made = await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }), { namespace });
     const { name, uid = '' } = made.metadata;
     const ownerReferences = [{ apiVersion: 'batch/v1', kind: 'CronJob', name, uid, controller: true }];
     const annotations = { 'cronjob.kubernetes.io/instantiate': 'manual' };
     const { spec } = made.spec?.jobTemplate ?? {};
-    await client.create(r.jobs, { metadata: { name: 'by-hand', ownerReferences, annotations }, spec: spec as never });
+    await client.create(
+      r.jobs,
+      { metadata: { name: 'by-hand', ownerReferences, annotations }, spec: spec as never },
+      { namespace },
+    );
     await clock.advance(301_000);
     assert.is(client.all(r.jobs).length, 2);
     assert.is(client.find(r.cronJobs, 'c', 'default')?.status?.active?.length, 1);
@@ -216,7 +222,7 @@ test('a manually started job does not block the schedule', () =>
 test('a job that the cache does not show yet is not missing', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.cronJobs, cronJobNamed('c'));
+    await client.create(r.cronJobs, cronJobNamed('c'), { namespace });
     await clock.advance(299_000);
     client.hold(r.jobs);
     await clock.advance(5_000);
@@ -224,7 +230,7 @@ test('a job that the cache does not show yet is not missing', () =>
     assert.equal(cluster.events('MissingJob'), []);
     client.release(r.jobs);
     await clock.advance(1_000);
-    await client.delete(r.jobs, client.all(r.jobs)[0]?.metadata.name ?? '', { namespace: 'default' });
+    await client.delete(r.jobs, client.all(r.jobs)[0]?.metadata.name ?? '', { namespace });
     await clock.advance(1_000);
     assert.is(cluster.events('MissingJob').length, 1);
   }));
@@ -235,14 +241,14 @@ for (const successfulJobsHistoryLimit of [0, 3]) {
     withCluster(async (cluster) => {
       const { client, clock } = cluster;
       cluster.exitCodeOf = () => 0;
-      await client.create(r.cronJobs, cronJobNamed('c', { successfulJobsHistoryLimit }));
+      await client.create(r.cronJobs, cronJobNamed('c', { successfulJobsHistoryLimit }), { namespace });
       await clock.advance(299_000);
       client.intercept = ({ resource, subresource }) => {
         if (resource === 'cronjobs' && subresource === 'status') throw serviceUnavailable('not now');
       };
       await clock.advance(10_000);
       const [job] = client.all(r.jobs);
-      if (successfulJobsHistoryLimit > 0) await client.delete(r.jobs, job?.metadata.name ?? '', { namespace: 'default' });
+      if (successfulJobsHistoryLimit > 0) await client.delete(r.jobs, job?.metadata.name ?? '', { namespace });
       else cluster.changeLeader();
       await clock.advance(5_000);
       client.intercept = undefined;
@@ -256,7 +262,7 @@ for (const successfulJobsHistoryLimit of [0, 3]) {
 test('no job starts beside one that must run alone, though the caches show neither it nor its time', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }));
+    await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }), { namespace });
     await clock.advance(299_000);
     for (const resource of [r.cronJobs, r.jobs]) client.hold(resource);
     await clock.advance(310_000);
@@ -267,7 +273,7 @@ test('no job starts beside one that must run alone, though the caches show neith
 test('nor beside one that is being deleted and still has its pods', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }));
+    await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Forbid' }), { namespace });
     await clock.advance(305_000);
     const [job] = client.all(r.jobs);
     cluster.silent.add('one');
@@ -286,12 +292,16 @@ test('the success of a manually started job counts', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
-    const made = await client.create(r.cronJobs, cronJobNamed('c'));
+    const made = await client.create(r.cronJobs, cronJobNamed('c'), { namespace });
     const { name, uid = '' } = made.metadata;
     const ownerReferences = [{ apiVersion: 'batch/v1', kind: 'CronJob', name, uid, controller: true }];
     const annotations = { 'cronjob.kubernetes.io/instantiate': 'manual' };
     const { spec } = made.spec?.jobTemplate ?? {};
-    await client.create(r.jobs, { metadata: { name: 'by-hand', ownerReferences, annotations }, spec: spec as never });
+    await client.create(
+      r.jobs,
+      { metadata: { name: 'by-hand', ownerReferences, annotations }, spec: spec as never },
+      { namespace },
+    );
     await clock.advance(60_000);
     const { completionTime } = client.find(r.jobs, 'by-hand', 'default')?.status ?? {};
     assert.ok(completionTime);
@@ -301,7 +311,7 @@ test('the success of a manually started job counts', () =>
 test('a job does not replace itself while the cache does not yet show that its time has passed', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Replace' }));
+    await client.create(r.cronJobs, cronJobNamed('c', { concurrencyPolicy: 'Replace' }), { namespace });
     await clock.advance(299_000);
     client.hold(r.cronJobs);
     await clock.advance(5_000);
@@ -339,7 +349,10 @@ test('a CronJob that cannot run says why in an Event', () =>
       UnknownTimeZone: { timeZone: 'Mars/Olympus' },
     };
     for (const [reason, spec] of Object.entries(specs)) {
-      await cluster.client.create(r.cronJobs, cronJobNamed(reason.toLowerCase(), spec));
+      // The API would refuse the last two.
+      const cronJob = cronJobNamed(reason.toLowerCase(), spec);
+      cronJob.metadata.creationTimestamp = new Date(cluster.clock.wallMs()).toISOString();
+      await cluster.client.put(r.cronJobs, cronJob);
       await cluster.clock.until(() => cluster.events(reason).length === 1, reason);
     }
   }));

@@ -19,11 +19,16 @@ const inProgress = (claim: PersistentVolumeClaim | undefined) =>
 
 test('a claim gets a volume from its driver, grows it, and takes it along when it goes', () =>
   withStorage(async (storage) => {
+    await storage.client.create(r.namespaces, { metadata: { name: 'keys' } });
     await storage.addDriver('one');
-    await storage.client.create(r.secrets, {
-      metadata: { name: 'db', namespace: 'keys' },
-      data: { token: Buffer.from('x').toString('base64') },
-    });
+    await storage.client.create(
+      r.secrets,
+      {
+        metadata: { name: 'db' },
+        data: { token: Buffer.from('x').toString('base64') },
+      },
+      { namespace: 'keys' },
+    );
     const secret = {
       // biome-ignore lint/suspicious/noTemplateCurlyInString: the class has it so
       'csi.storage.k8s.io/provisioner-secret-name': '${pvc.name}',
@@ -85,6 +90,7 @@ test("a volume can grow again after a driver's side-car has grown it: nothing is
 
 test('a class can name one secret for all calls, and others for some', () =>
   withStorage(async (storage) => {
+    await storage.client.create(r.namespaces, { metadata: { name: 'keys' } });
     await storage.addDriver('one');
     for (const each of ['all', 'stage'])
       await storage.client.create(r.secrets, { metadata: { name: each } }, { namespace: 'keys' });
@@ -454,7 +460,7 @@ test('a PVC that reuses a name gets its own volume, although its predecessor’s
     };
     await storage.claim('db');
     await storage.until(() => storage.state.volumes.size === 1, 'it is made');
-    await storage.client.delete(r.persistentVolumeClaims, 'db', { namespace });
+    await storage.client.erase(r.persistentVolumeClaims, 'db', namespace);
     await storage.claim('db');
     await storage.clock.advance(1_000);
     driver.after = () => {};

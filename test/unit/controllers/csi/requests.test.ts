@@ -85,13 +85,14 @@ test('a volume that a driver has made without the content of the snapshot is giv
     const [{ id, dir, bytes } = assert.unreachable() as never] = storage.state.volumes.values();
     storage.state.snapshots.create(storage.store, { name: 'old', sourceVolumeId: id }, { dir, bytes });
     const spec = { deletionPolicy: 'Retain', driver: name, source: { snapshotHandle: 'snap-old' } } as const;
+    await storage.defineSnapshots();
     const volumeSnapshotRef = { name: 'old', namespace };
-    await storage.client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, {
+    await storage.client.createWithStatus<s.VolumeSnapshotContent>(s.volumeSnapshotContents, {
       metadata: { name: 'old' },
       spec: { ...spec, volumeSnapshotRef },
       status: { snapshotHandle: 'snap-old', readyToUse: true },
     });
-    await storage.client.create<s.VolumeSnapshot>(
+    await storage.client.createWithStatus<s.VolumeSnapshot>(
       s.volumeSnapshots,
       {
         metadata: { name: 'old' },

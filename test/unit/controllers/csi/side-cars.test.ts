@@ -93,6 +93,7 @@ test('the holder that renews a sidecar’s Lease does its work', () =>
     await prepare(storage);
     const renewTime = new Date(storage.clock.wallMs()).toISOString();
     const lease = { metadata: { name: 'folders-example-com' }, spec: { holderIdentity: 'somebody', renewTime } };
+    await storage.client.create(r.namespaces, { metadata: { name: 'elsewhere' } });
     await storage.client.create(r.leases, lease, { namespace: 'elsewhere' });
     await storage.claim('db');
     await storage.clock.advance(50_000);

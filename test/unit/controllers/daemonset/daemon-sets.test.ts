@@ -10,6 +10,8 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import { test } from '../../../support/uvu.ts';
 import { Cluster, isReady, nodeNamed } from '../cluster.ts';
 
+const namespace = 'default';
+
 type Spec = NonNullable<DaemonSet['spec']>;
 
 const history = { proven: new Set(['old']), assigned: new Map() };
@@ -30,7 +32,7 @@ function daemonSetNamed(name: string, more: Partial<Spec> = {}): DaemonSet {
 }
 
 async function withCluster(run: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);
     await run(cluster);
@@ -46,7 +48,8 @@ const readyOn = (cluster: Cluster) =>
     .map(({ spec }) => spec?.nodeName)
     .sort();
 
-async function changeNode({ client }: Cluster, name: string, edit: (node: Node) => void): Promise<void> {
+async function changeNode({ client, clock }: Cluster, name: string, edit: (node: Node) => void): Promise<void> {
+  await clock.until(() => client.find(r.nodes, name)?.spec?.podCIDR !== undefined, 'the node is set up');
   const node = structuredClone(client.find(r.nodes, name) as Node);
   edit(node);
   delete node.metadata.resourceVersion;
@@ -61,9 +64,13 @@ test('each node has one, also new, cordoned and later labelled ones; those that 
     for (const name of ['one', 'two'])
       await changeNode(cluster, name, ({ metadata }) => Object.assign(metadata.labels!, { disk: 'fast' }));
     await changeNode(cluster, 'two', (node) => {
-      node.spec = { unschedulable: true, taints: [{ key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }] };
+      node.spec = {
+        ...node.spec,
+        unschedulable: true,
+        taints: [{ key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }],
+      };
     });
-    await client.create(r.daemonSets, set);
+    await client.create(r.daemonSets, set, { namespace });
     await clock.until(() => readyOn(cluster).join() === 'one,two', 'on two');
     await clock.until(() => daemons(cluster).status?.numberAvailable === 2, 'counted');
     assert.is(daemons(cluster).status?.desiredNumberScheduled, 2);
@@ -79,7 +86,7 @@ test('each node has one, also new, cordoned and later labelled ones; those that 
 test('a new template reaches one node after the other, and with a surge no node is ever without', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.daemonSets, daemonSetNamed('d'));
+    await client.create(r.daemonSets, daemonSetNamed('d'), { namespace });
     await clock.until(() => readyOn(cluster).length === 3, 'on three');
     const rollOut = async (image: string, rollingUpdate: object) => {
       const next = structuredClone(daemons(cluster));
@@ -109,7 +116,7 @@ test('a new template reaches one node after the other, and with a surge no node 
 test('OnDelete applies the new template only to pods that a user deletes', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.daemonSets, daemonSetNamed('d', { updateStrategy: { type: 'OnDelete' } }));
+    await client.create(r.daemonSets, daemonSetNamed('d', { updateStrategy: { type: 'OnDelete' } }), { namespace });
     await clock.until(() => readyOn(cluster).length === 3, 'on three');
     const next = structuredClone(daemons(cluster));
     next.spec!.template.spec!.containers[0]!.image = 'agent:2';
@@ -117,7 +124,7 @@ test('OnDelete applies the new template only to pods that a user deletes', () =>
     await clock.advance(60_000);
     const images = () => cluster.pods().map(({ spec }) => spec?.containers[0]?.image);
     assert.equal(images(), ['agent:1', 'agent:1', 'agent:1']);
-    await client.delete(r.pods, cluster.pods()[0]?.metadata.name ?? '', { namespace: 'default' });
+    await client.delete(r.pods, cluster.pods()[0]?.metadata.name ?? '', { namespace });
     await clock.until(() => readyOn(cluster).length === 3 && images().includes('agent:2'), 'one is new');
     await clock.advance(60_000);
     assert.equal(images().sort(), ['agent:1', 'agent:1', 'agent:2']);
@@ -161,18 +168,21 @@ test('pods tolerate node condition taints, and with the host network also an una
 test('a revision is the very text that kubectl makes of the template, to see whether an undo would change anything', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.daemonSets, daemonSetNamed('d'));
+    await client.create(r.daemonSets, daemonSetNamed('d'), { namespace });
     await clock.until(() => client.all(r.controllerRevisions).length === 1, 'a revision');
     const [revision] = client.all(r.controllerRevisions);
     const metadata = '"metadata":{"creationTimestamp":null,"labels":{"app":"d"}}';
-    const spec = '"spec":{"containers":[{"image":"agent:1","name":"agent"}]}';
+    const spec =
+      '"spec":{"containers":[{"image":"agent:1","imagePullPolicy":"IfNotPresent","name":"agent","resources":{},' +
+      '"terminationMessagePath":"/dev/termination-log","terminationMessagePolicy":"File"}],"dnsPolicy":"ClusterFirst",' +
+      '"restartPolicy":"Always","schedulerName":"default-scheduler","securityContext":{},"terminationGracePeriodSeconds":30}';
     assert.is(JSON.stringify(revision!.data), `{"spec":{"template":{"$patch":"replace",${metadata},${spec}}}}`);
   }));
 
 test('a pod that fails is replaced, each time later', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.daemonSets, daemonSetNamed('d'));
+    await client.create(r.daemonSets, daemonSetNamed('d'), { namespace });
     await clock.until(() => readyOn(cluster).length === 3, 'on three');
     const startedMs: number[] = [];
     for (let round = 0; round < 4; round++) {
@@ -252,13 +262,13 @@ test('one that is being deleted makes no new revision for a released one', () =>
     const { client, clock } = cluster;
     const wanted = daemonSetNamed('d');
     wanted.metadata.finalizers = ['example.com/wait'];
-    await client.create(r.daemonSets, wanted);
+    await client.create(r.daemonSets, wanted, { namespace });
     await clock.until(() => readyOn(cluster).length === 3, 'on each node');
-    await client.delete(r.daemonSets, 'd', { namespace: 'default' });
+    await client.delete(r.daemonSets, 'd', { namespace });
     const [revision] = client.all(r.controllerRevisions);
     const released = { metadata: { ownerReferences: [] } };
-    await client.patch(r.controllerRevisions, revision?.metadata.name ?? '', 'merge', released, { namespace: 'default' });
-    await client.delete(r.pods, cluster.pods()[0]?.metadata.name ?? '', { namespace: 'default' });
+    await client.patch(r.controllerRevisions, revision?.metadata.name ?? '', 'merge', released, { namespace });
+    await client.delete(r.pods, cluster.pods()[0]?.metadata.name ?? '', { namespace });
     await clock.advance(5_000);
     assert.is(client.all(r.controllerRevisions).length, 1);
   }));

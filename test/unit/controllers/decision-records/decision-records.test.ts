@@ -10,11 +10,13 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import { test } from '../../../support/uvu.ts';
 import { Cluster, deploymentNamed, nodeNamed } from '../cluster.ts';
 
+const namespace = 'default';
+
 test('a rollout is recorded step by step, and a pod with its candidate nodes', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   try {
     for (const name of ['a', 'b']) await cluster.addNode(name);
-    await cluster.client.create(r.deployments, deploymentNamed('web', 4));
+    await cluster.client.create(r.deployments, deploymentNamed('web', 4), { namespace });
     await cluster.clock.until(() => cluster.isRolledOut('web'), 'the first rollout');
     await cluster.change('web', ({ spec }) => {
       if (spec) spec.replicas = 5;
@@ -31,11 +33,15 @@ test('a rollout is recorded step by step, and a pod with its candidate nodes', a
     const [pod] = cluster.pods();
     const [placed] = cluster.decisions.get(`pods/default/${pod?.metadata.name}`) ?? [];
     assert.is(placed?.type === 'placed' && `${placed.fitting} of ${placed.nodes}`, '2 of 2');
-    await cluster.client.create(r.pods, {
-      metadata: { name: 'big', namespace: 'default' },
-      spec: { containers: [{ name: 'c', resources: { requests: { memory: '9Gi' } } }] },
-      status: { phase: 'Pending' },
-    });
+    await cluster.client.create(
+      r.pods,
+      {
+        metadata: { name: 'big' },
+        spec: { containers: [{ name: 'c', image: 'c', resources: { requests: { memory: '9Gi' } } }] },
+        status: { phase: 'Pending' },
+      },
+      { namespace },
+    );
     await cluster.clock.advance(100);
     const unplaced = cluster.decisions.get('pods/default/big')?.[0];
     assert.equal(unplaced?.type === 'unplaced' && unplaced.refusals, [
@@ -50,18 +56,20 @@ test('a rollout is recorded step by step, and a pod with its candidate nodes', a
 });
 
 test('rollouts of DaemonSets and StatefulSets have the numbers of kubectl rollout history; new nodes and other changes start none', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock, decisions } = cluster;
   const rollouts = (of: string) =>
     (decisions.get(of) ?? []).flatMap((each) => (each.type === 'rollout' ? [`${each.is} ${each.revision}`] : []));
-  const change = (resource: r.Resource, spec: object) => client.patch(resource, 'w', 'merge', { spec }, { namespace: 'default' });
+  const change = (resource: r.Resource, spec: object) => client.patch(resource, 'w', 'merge', { spec }, { namespace });
   const image = (value: string) => ({ template: { spec: { containers: [{ name: 'web', image: value }] } } });
   const { selector, template } = deploymentNamed('w', 1).spec ?? {};
   const daemons = { selector: { matchLabels: { app: 'd' } }, template: deploymentNamed('d', 1).spec?.template };
   try {
     for (const name of ['a', 'b']) await cluster.addNode(name);
-    await client.create(r.daemonSets, { metadata: { name: 'w' }, spec: daemons } as never);
-    await client.create(r.statefulSets, { metadata: { name: 'w' }, spec: { replicas: 2, selector, template } } as never);
+    await client.create(r.daemonSets, { metadata: { name: 'w' }, spec: daemons } as never, { namespace });
+    await client.create(r.statefulSets, { metadata: { name: 'w' }, spec: { replicas: 2, selector, template } } as never, {
+      namespace,
+    });
     const [set, daemonSet] = ['statefulsets/default/w', 'daemonsets/default/w'] as const;
     await clock.until(() => rollouts(set).length === 2 && rollouts(daemonSet).length === 2, 'the first rollouts');
     await cluster.addNode('c');
@@ -87,19 +95,21 @@ test('rollouts of DaemonSets and StatefulSets have the numbers of kubectl rollou
 });
 
 test('another size of a ReplicationController or a ReplicaSet of its own is recorded, that of a Deployment as a step', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock, decisions } = cluster;
   try {
     const { selector, template } = deploymentNamed('own', 1).spec ?? {};
-    await client.create(r.replicaSets, { metadata: { name: 'own' }, spec: { replicas: 1, selector, template } } as never);
+    await client.create(r.replicaSets, { metadata: { name: 'own' }, spec: { replicas: 1, selector, template } } as never, {
+      namespace,
+    });
     const plain = { replicas: 1, selector: { app: 'old' }, template: deploymentNamed('old', 1).spec?.template };
-    await client.create(r.replicationControllers, { metadata: { name: 'old' }, spec: plain } as never);
-    await client.create(r.deployments, deploymentNamed('web', 1));
+    await client.create(r.replicationControllers, { metadata: { name: 'old' }, spec: plain } as never, { namespace });
+    await client.create(r.deployments, deploymentNamed('web', 1), { namespace });
     await clock.until(() => client.all(r.replicaSets).length === 2, 'all are there');
     const spec = { replicas: 3 };
-    await client.patch(r.replicaSets, 'own', 'merge', { spec }, { namespace: 'default' });
-    await client.patch(r.replicationControllers, 'old', 'merge', { spec }, { namespace: 'default' });
-    await client.patch(r.deployments, 'web', 'merge', { spec }, { namespace: 'default' });
+    await client.patch(r.replicaSets, 'own', 'merge', { spec }, { namespace });
+    await client.patch(r.replicationControllers, 'old', 'merge', { spec }, { namespace });
+    await client.patch(r.deployments, 'web', 'merge', { spec }, { namespace });
     const made = client.all(r.replicaSets).find(({ metadata }) => metadata.name !== 'own');
     await clock.until(() => client.find(r.replicaSets, made?.metadata.name ?? '', 'default')?.spec?.replicas === 3, 'scaled');
     await clock.advance(100);
@@ -113,22 +123,26 @@ test('another size of a ReplicationController or a ReplicaSet of its own is reco
 });
 
 test('a container that its liveness probe had ended: which probe is found in the events', async () => {
-  const cluster = new Cluster({ scheduler: false });
+  const cluster = await new Cluster({ scheduler: false }).start();
   try {
     const metadata = { name: 'p', namespace: 'default' };
     const livenessProbe = { exec: { command: ['false'] } };
     const statuses = (restartCount: number) => ({
       containerStatuses: [{ name: 'c', restartCount, lastState: { terminated: { exitCode: 137, reason: 'Error' } } }],
     });
-    await cluster.client.create(r.pods, {
-      metadata,
-      spec: { containers: [{ name: 'c', livenessProbe }] },
-      status: statuses(0),
-    } as never);
+    await cluster.client.createWithStatus(
+      r.pods,
+      {
+        metadata,
+        spec: { containers: [{ name: 'c', image: 'c', livenessProbe }] },
+        status: statuses(0),
+      } as never,
+      { namespace },
+    );
     const finding = JSON.stringify({ type: 'probe-gave-up', probe: 'liveness', container: 'c' });
     const event = { involvedObject: { kind: 'Pod', name: 'p' }, message: 'in any words' };
     const metadataOfEvent = { name: 'e', namespace: 'default', annotations: { [findingAnnotation]: finding } };
-    await cluster.client.create(r.events, { metadata: metadataOfEvent, ...event } as never);
+    await cluster.client.create(r.events, { metadata: metadataOfEvent, ...event } as never, { namespace });
     await cluster.clock.advance(100);
     await cluster.client.patch(r.pods, 'p', 'merge', { status: statuses(1) }, { namespace: 'default', subresource: 'status' });
     await cluster.clock.until(() => cluster.decisions.has('pods/default/p'), 'it is recorded');

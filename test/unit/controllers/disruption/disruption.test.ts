@@ -47,13 +47,14 @@ test('an eviction that is under way counts as gone, until it has taken too long'
 });
 
 test('a pod that was to be disrupted and lives on is no longer marked', async () => {
-  const cluster = new Cluster({ scheduler: false });
+  const cluster = await new Cluster({ scheduler: false }).start();
   const { client, clock } = cluster;
   const lastTransitionTime = new Date(clock.wallMs()).toISOString();
   const marked = { type: 'DisruptionTarget', status: 'True', lastTransitionTime };
   for (const reason of ['PreemptionByScheduler', 'TerminationByKubelet']) {
     const status = { phase: 'Running', conditions: [{ ...marked, reason }] };
-    await client.create(r.pods, { metadata: { name: reason.toLowerCase() }, status });
+    const spec = { containers: [{ name: 'c', image: 'c' }] };
+    await client.createWithStatus(r.pods, { metadata: { name: reason.toLowerCase() }, spec, status }, { namespace });
   }
   const marks = () =>
     client.all(r.pods).map(({ status }) => status?.conditions?.find(({ type }) => type === marked.type)?.status);
@@ -124,12 +125,16 @@ for (const [kind, spec, expected, message] of owners) {
 }
 
 test('a budget follows a scale-up without reading the scale from the API, and never allows too much', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock } = cluster;
   const status = () => client.find(r.podDisruptionBudgets, 'web', 'default')?.status;
   await cluster.addNode('one');
-  await client.create(r.deployments, deploymentNamed('web', 2));
-  await client.create(r.podDisruptionBudgets, { metadata: { name: 'web' }, spec: { maxUnavailable: 1, selector } });
+  await client.create(r.deployments, deploymentNamed('web', 2), { namespace });
+  await client.create(
+    r.podDisruptionBudgets,
+    { metadata: { name: 'web' }, spec: { maxUnavailable: 1, selector } },
+    { namespace },
+  );
   await clock.until(() => status()?.disruptionsAllowed === 1, 'one of two may go');
 
   let allowedMax = 0;

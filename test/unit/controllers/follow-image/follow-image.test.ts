@@ -76,12 +76,12 @@ test('a moved tag replaces the pods once, and the next poll comes after the inte
     if (!runs.has(name)) runs.set(name, requiredDigests(pod!)['web:1'] ?? first);
     return runs.get(name) === tag ? [] : [{ image: 'web:1', digest: tag }];
   };
-  const cluster = new Cluster({ drivers: { movedTags } });
+  const cluster = await new Cluster({ drivers: { movedTags } }).start();
   const { client, clock } = cluster;
   const rollouts = () => client.all(r.replicaSets).length;
   try {
     await cluster.addNode('one');
-    await client.create(r.deployments, deploymentFollowing('10m') as never);
+    await client.create(r.deployments, deploymentFollowing('10m') as never, { namespace: 'default' });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     await clock.advance(2 * minuteMs);
     assert.equal([polls, rollouts()], [1, 1]);

@@ -213,12 +213,12 @@ async function withAutoscaler(
   run: (cluster: Cluster, is: () => HorizontalPodAutoscaler) => Promise<void>,
   request: object = { cpu: '100m', memory: '64Mi' },
 ): Promise<void> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   try {
     await cluster.addNode('a', (node) => Object.assign(node, { status: { ...nodeNamed('a').status } }));
     const deployment = deploymentNamed('web', 2);
     Object.assign(deployment.spec?.template.spec?.containers[0] as object, { resources: { requests: request } });
-    await cluster.client.create(r.deployments, deployment);
+    await cluster.client.create(r.deployments, deployment, { namespace: 'default' });
     await cluster.clock.advance(10_000);
     const scaleTargetRef = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web' };
     const made = { scaleTargetRef, minReplicas: 1, maxReplicas: 10, metrics: [cpu(50)], ...spec } as never;
@@ -398,13 +398,13 @@ test('an autoscaler takes the last pod when no work is left, and brings pods bac
   const metrics = [{ type: 'External', external: { metric: { name: 'jobs' }, target } }];
   const behavior = { scaleDown: { stabilizationWindowSeconds: 0 } };
   return withAutoscaler({ metrics, behavior, minReplicas: 0 }, async (cluster, is) => {
+    // The API gives autoscalers no generation.
+    await cluster.client.put(r.horizontalPodAutoscalers, { ...is(), metadata: { ...is().metadata, generation: 3 } });
     let jobs = '0';
     cluster.extensionMetrics = () => ({ items: [{ value: jobs }] });
     await cluster.clock.advance(31_000);
     assert.is(cluster.deployment('web').spec?.replicas, 0);
     assert.equal(conditionOf(is(), 'ScaledToZero').slice(0, 2), ['True', 'ScaledToZero']);
-    const { generation: observedGeneration } = is().metadata;
-    for (const condition of is().status?.conditions ?? []) assert.equal(condition, { ...condition, observedGeneration });
     await cluster.clock.advance(31_000);
     assert.is(cluster.deployment('web').spec?.replicas, 0);
     assert.equal(conditionOf(is(), 'ScalingActive').slice(0, 2), ['True', 'ValidMetricFound']);
@@ -412,6 +412,7 @@ test('an autoscaler takes the last pod when no work is left, and brings pods bac
     await cluster.clock.advance(16_000);
     assert.is(cluster.deployment('web').spec?.replicas, 3);
     assert.equal(conditionOf(is(), 'ScaledToZero').slice(0, 2), ['False', 'NotScaledToZero']);
+    for (const condition of is().status?.conditions ?? []) assert.equal(condition, { ...condition, observedGeneration: 3 });
     // A user who scales to zero disables autoscaling.
     await cluster.change('web', (deployment) => Object.assign(deployment.spec as object, { replicas: 0 }));
     await cluster.clock.advance(61_000);

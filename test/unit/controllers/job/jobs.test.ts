@@ -12,6 +12,8 @@ import { formatIndexes, parseIndexes } from '../../../../src/machinery/workloads
 import { test } from '../../../support/uvu.ts';
 import { Cluster } from '../cluster.ts';
 
+const namespace = 'default';
+
 function jobNamed(name: string, spec: Partial<JobSpec> = {}): Job {
   const labels = { job: name };
   const template = { metadata: { labels }, spec: { restartPolicy: 'Never', containers: [{ name: 'work', image: 'work:1' }] } };
@@ -20,6 +22,7 @@ function jobNamed(name: string, spec: Partial<JobSpec> = {}): Job {
     completions: 1,
     backoffLimit: 6,
     completionMode: 'NonIndexed',
+    manualSelector: true,
     selector: { matchLabels: labels },
   };
   return {
@@ -31,7 +34,7 @@ function jobNamed(name: string, spec: Partial<JobSpec> = {}): Job {
 }
 
 async function withCluster(run: (cluster: Cluster) => Promise<void>, options = {}): Promise<void> {
-  const cluster = new Cluster(options);
+  const cluster = await new Cluster(options).start();
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);
     await run(cluster);
@@ -57,7 +60,7 @@ test('as many as wanted succeed, as many at a time as allowed, and every pod is 
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
     let most = 0;
-    await client.create(r.jobs, jobNamed('j', { completions: 7, parallelism: 3 }));
+    await client.create(r.jobs, jobNamed('j', { completions: 7, parallelism: 3 }), { namespace });
     await clock.until(() => {
       most = Math.max(most, cluster.pods().filter(({ status }) => status?.phase === 'Running').length);
       return condition(cluster, 'Complete') !== undefined;
@@ -76,7 +79,7 @@ test('failures are tried again later each time, until the limit ends the job', (
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 3;
-    await client.create(r.jobs, jobNamed('j', { backoffLimit: 2 }));
+    await client.create(r.jobs, jobNamed('j', { backoffLimit: 2 }), { namespace });
     await clock.until(() => condition(cluster, 'Failed') !== undefined, 'failed', 300_000);
     assert.is(condition(cluster, 'Failed'), 'True BackoffLimitExceeded Job has reached the specified backoff limit');
     assert.is(job(cluster).status?.failed, 3);
@@ -96,7 +99,7 @@ test('an indexed job has one pod for each index, passes it the index, and may fa
       backoffLimitPerIndex: 1,
       backoffLimit: 2 ** 31 - 1,
     };
-    await client.create(r.jobs, jobNamed('j', spec));
+    await client.create(r.jobs, jobNamed('j', spec), { namespace });
     await clock.until(() => condition(cluster, 'Failed') !== undefined, 'ended', 300_000);
     const { completedIndexes, failedIndexes, succeeded, failed } = job(cluster).status ?? {};
     assert.equal([completedIndexes, failedIndexes, succeeded, failed], ['0,1,3,4', '2', 4, 2]);
@@ -133,7 +136,7 @@ test('the failure policy ends the job at once, or does not count what was no fau
           throw conflict(r.pods, name, 'the pod was evicted meanwhile');
         });
     };
-    await client.create(r.jobs, jobNamed('j', { podFailurePolicy: { rules }, podReplacementPolicy: 'Failed' }));
+    await client.create(r.jobs, jobNamed('j', { podFailurePolicy: { rules }, podReplacementPolicy: 'Failed' }), { namespace });
     await clock.until(() => condition(cluster, 'Failed') !== undefined, 'failed', 120_000);
     const [, second] = cluster.pods();
     const message = `Container work for pod default/${second?.metadata.name} failed with exit code 42 matching FailJob rule at index 1`;
@@ -148,7 +151,7 @@ test('too many failed indexes end the job, and a rule can give an index up at on
     const rules = [{ action: 'FailIndex', onExitCodes: { operator: 'In', values: [42] } }];
     const spec = { completionMode: 'Indexed', completions: 4, parallelism: 4, backoffLimitPerIndex: 1, maxFailedIndexes: 1 };
     const policy = { podFailurePolicy: { rules }, podReplacementPolicy: 'Failed', backoffLimit: 2 ** 31 - 1 };
-    await client.create(r.jobs, jobNamed('j', { ...spec, ...policy }));
+    await client.create(r.jobs, jobNamed('j', { ...spec, ...policy }), { namespace });
     await clock.until(() => job(cluster).status?.failedIndexes === '0', 'the first index is given up');
     const ofFirst = () => cluster.pods().filter((pod) => indexOf(pod) === 0).length;
     assert.equal([ofFirst(), condition(cluster, 'FailureTarget')], [1, undefined]);
@@ -179,14 +182,14 @@ test('a pod on its way out is replaced at once, or with podReplacementPolicy Fai
 test('a pod that was released but never deleted, because the leader died, is replaced: its end would not be counted', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.jobs, jobNamed('j'));
+    await client.create(r.jobs, jobNamed('j'), { namespace });
     await clock.until(() => job(cluster).status?.ready === 1, 'it runs');
-    const suspend = (is: boolean) => client.patch(r.jobs, 'j', 'merge', { spec: { suspend: is } }, { namespace: 'default' });
+    const suspend = (is: boolean) => client.patch(r.jobs, 'j', 'merge', { spec: { suspend: is } }, { namespace });
     client.intercept = ({ verb, resource }) => {
       if (verb === 'delete' && resource === 'pods') throw serviceUnavailable('not now');
     };
     await suspend(true);
-    await clock.until(() => cluster.pods()[0]?.metadata.finalizers?.length === 0, 'let go');
+    await clock.until(() => cluster.pods()[0]!.metadata.finalizers === undefined, 'let go');
     await suspend(false);
     client.intercept = undefined;
     await clock.advance(5_000);
@@ -199,12 +202,12 @@ test('a pod that was released but never deleted, because the leader died, is rep
 test('more pods run as soon as the job may have more, and none of a job that another controller manages', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.jobs, jobNamed('other', { managedBy: 'example.com/queue' }));
-    await client.create(r.jobs, jobNamed('j', { parallelism: 1, completions: 4 }));
+    await client.create(r.jobs, jobNamed('other', { managedBy: 'example.com/queue' }), { namespace });
+    await client.create(r.jobs, jobNamed('j', { parallelism: 1, completions: 4 }), { namespace });
     await clock.until(() => job(cluster).status?.ready === 1, 'one runs');
-    await client.patch(r.jobs, 'j', 'merge', { spec: { parallelism: 3 } }, { namespace: 'default' });
+    await client.patch(r.jobs, 'j', 'merge', { spec: { parallelism: 3 } }, { namespace });
     await clock.until(() => job(cluster).status?.ready === 3, 'three run');
-    assert.equal([cluster.pods().length, job(cluster, 'other').status], [3, undefined]);
+    assert.equal([cluster.pods().length, job(cluster, 'other').status], [3, {}]);
   }));
 
 test('a job can be suspended and resumed, has a deadline, and goes when its time is over', () =>
@@ -213,6 +216,7 @@ test('a job can be suspended and resumed, has a deadline, and goes when its time
     await client.create(
       r.jobs,
       jobNamed('j', { parallelism: 2, completions: 2, suspend: true, activeDeadlineSeconds: 60, ttlSecondsAfterFinished: 30 }),
+      { namespace },
     );
     await clock.until(() => condition(cluster, 'Suspended') === 'True JobSuspended Job suspended', 'suspended');
     await clock.advance(120_000);
@@ -237,7 +241,7 @@ test('a job can be suspended and resumed, has a deadline, and goes when its time
 test('pods that are not wanted any more are no failures', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.jobs, jobNamed('j', { parallelism: 9, completions: 9, backoffLimit: 2 }));
+    await client.create(r.jobs, jobNamed('j', { parallelism: 9, completions: 9, backoffLimit: 2 }), { namespace });
     await clock.until(() => job(cluster).status?.ready === 9, 'all run');
     const change = async (spec: Partial<JobSpec>) => {
       const next = structuredClone(job(cluster));
@@ -337,7 +341,9 @@ test('the success policy ends the job before all indexes are done', () =>
     const { client, clock } = cluster;
     cluster.exitCodeOf = (pod) => (indexOf(pod) === 0 ? 0 : undefined);
     const successPolicy = { rules: [{ succeededIndexes: '0' }] };
-    await client.create(r.jobs, jobNamed('j', { completionMode: 'Indexed', completions: 3, parallelism: 3, successPolicy }));
+    await client.create(r.jobs, jobNamed('j', { completionMode: 'Indexed', completions: 3, parallelism: 3, successPolicy }), {
+      namespace,
+    });
     await clock.until(() => condition(cluster, 'Complete') !== undefined, 'complete');
     assert.is(condition(cluster, 'Complete'), 'True SuccessPolicy Matched rules at index 0');
     assert.is(cluster.pods().length, 1);
@@ -345,10 +351,10 @@ test('the success policy ends the job before all indexes are done', () =>
 
 test('a leader that dies at any write leaves each pod counted once', async () => {
   for (let writes = 1; writes < 40; writes += 3) {
-    const first = new Cluster({ seed: writes });
+    const first = await new Cluster({ seed: writes }).start();
     first.exitCodeOf = (pod) => (Number(pod.metadata.name.charCodeAt(3)) % 4 === 0 ? 1 : 0);
     for (const name of ['one', 'two']) await first.addNode(name);
-    await first.client.create(r.jobs, jobNamed('j', { completions: 5, parallelism: 3, backoffLimit: 100 }));
+    await first.client.create(r.jobs, jobNamed('j', { completions: 5, parallelism: 3, backoffLimit: 100 }), { namespace });
     let left = writes;
     first.client.intercept = ({ resource, verb }) => {
       if ((resource === 'jobs' || resource === 'pods') && ['create', 'update', 'patch', 'delete'].includes(verb) && --left === 0)
@@ -365,7 +371,7 @@ test('a leader that dies at any write leaves each pod counted once', async () =>
 test('pods of a deleted job do not wait to be counted for ever', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.jobs, jobNamed('j', { parallelism: 2, completions: 2 }));
+    await client.create(r.jobs, jobNamed('j', { parallelism: 2, completions: 2 }), { namespace });
     await clock.until(() => job(cluster).status?.ready === 2, 'two run');
     await client.delete(r.jobs, 'j', { namespace: 'default', propagationPolicy: 'Background' });
     await clock.until(() => cluster.pods().length === 0, 'all gone');
@@ -376,12 +382,16 @@ test('a pod that a job takes in counts as its own', () =>
     const { client, clock } = cluster;
     cluster.exitCodeOf = () => 0;
     const { template } = jobNamed('j').spec as JobSpec;
-    await client.create(r.pods, { metadata: { name: 'orphan', ...template.metadata }, spec: template.spec as never });
-    await client.create(r.jobs, jobNamed('j'));
+    await client.create(
+      r.pods,
+      { metadata: { name: 'orphan', ...template.metadata }, spec: template.spec as never },
+      { namespace },
+    );
+    await client.create(r.jobs, jobNamed('j'), { namespace });
     await clock.until(() => condition(cluster, 'Complete') !== undefined, 'complete');
     assert.equal(
       cluster.pods().map(({ metadata }) => [metadata.name, metadata.finalizers]),
-      [['orphan', []]],
+      [['orphan', undefined]],
     );
   }));
 
@@ -389,8 +399,9 @@ test('a Job that ended in the future is kept for its whole TTL', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const lastTransitionTime = new Date(clock.wallMs() + 365 * 86_400_000).toISOString();
-    const status = { conditions: [{ type: 'Complete', status: 'True', lastTransitionTime }] };
-    await client.create(r.jobs, { ...jobNamed('j', { ttlSecondsAfterFinished: 100 }), status });
+    const conditions = ['SuccessCriteriaMet', 'Complete'].map((type) => ({ type, status: 'True', lastTransitionTime }));
+    const status = { conditions, startTime: lastTransitionTime, completionTime: lastTransitionTime };
+    await client.put(r.jobs, { ...jobNamed('j', { ttlSecondsAfterFinished: 100 }), status });
     await clock.advance(90_000);
     assert.ok(job(cluster));
     await clock.until(() => job(cluster) === undefined, 'gone', 20_000);

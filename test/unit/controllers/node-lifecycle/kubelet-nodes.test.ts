@@ -11,7 +11,7 @@ const test = suite<{ cluster: Cluster }>('nodes of other kubelets');
 const inLeases = { namespace: 'kube-node-lease' };
 
 test.before.each(async (context) => {
-  context.cluster = new Cluster({ isMember: (name) => name === 'own' });
+  context.cluster = await new Cluster({ isMember: (name) => name === 'own' }).start();
   await context.cluster.addNode('own');
 });
 test.after.each(({ cluster }) => cluster.stop());
@@ -39,7 +39,7 @@ for (const [how, report] of [
     const { client, clock } = cluster;
     await client.create(r.nodes, nodeNamed('virtual'));
     await client.patch(r.nodes, 'own', 'merge', { spec: { unschedulable: true } });
-    await client.create(r.deployments, deploymentNamed('web', 2));
+    await client.create(r.deployments, deploymentNamed('web', 2), { namespace: 'default' });
     await clock.until(() => cluster.readyPods().length === 2, 'its pods run');
     assert.ok(cluster.readyPods().every(({ spec }) => spec?.nodeName === 'virtual'));
     for (let count = 0; count < 30; count++) {

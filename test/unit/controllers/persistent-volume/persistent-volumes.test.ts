@@ -1,7 +1,6 @@
 /** PersistentVolumes and PVCs: binding, provisioning and reclaiming. */
 
 import * as assert from 'uvu/assert';
-import { snapshotDefinitions } from '../../../../src/api/snapshot-definitions.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -43,9 +42,8 @@ type VolumeSpec = NonNullable<PersistentVolume['spec']>;
 class Storage extends Cluster {
   claim(name: string, storage = '1Gi', more: Partial<ClaimSpec> = {}, annotations: Record<string, string> = {}) {
     const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } }, storageClassName: '', ...more };
-    const status = { phase: 'Pending' };
-    const metadata = { name, annotations, finalizers: ['kubernetes.io/pvc-protection'] };
-    return this.client.create<PersistentVolumeClaim>(r.persistentVolumeClaims, { metadata, spec, status }, { namespace });
+    const metadata = { name, annotations };
+    return this.client.create<PersistentVolumeClaim>(r.persistentVolumeClaims, { metadata, spec }, { namespace });
   }
   volume(name: string, storage = '1Gi', more: Partial<VolumeSpec> = {}, labels: Record<string, string> = {}) {
     const spec = {
@@ -55,8 +53,8 @@ class Storage extends Cluster {
       persistentVolumeReclaimPolicy: 'Retain',
       ...more,
     };
-    const metadata = { name, labels, finalizers: ['kubernetes.io/pv-protection'] };
-    return this.client.create<PersistentVolume>(r.persistentVolumes, { metadata, spec, status: { phase: 'Pending' } });
+    const metadata = { name, labels };
+    return this.client.create<PersistentVolume>(r.persistentVolumes, { metadata, spec });
   }
   storageClass(name: string, more: Partial<StorageClass> = {}, annotations: Record<string, string> = {}) {
     const given = { provisioner: localProvisioner, reclaimPolicy: 'Delete', volumeBindingMode: 'WaitForFirstConsumer', ...more };
@@ -85,7 +83,7 @@ class Storage extends Cluster {
 }
 
 async function withStorage(run: (storage: Storage) => Promise<void>, options = { scheduler: false }): Promise<void> {
-  const storage = new Storage(options);
+  const storage = await new Storage(options).start();
   try {
     for (const name of ['one', 'two']) await storage.addNode(name);
     await run(storage);
@@ -113,7 +111,8 @@ test('class, mode, access and labels must fit; a claim waits until one does', ()
     await storage.volume('raw', '1Gi', { volumeMode: 'Block' });
     await storage.volume('shared', '1Gi', { accessModes: ['ReadOnlyMany'] });
     await storage.volume('plain');
-    await storage.volume('tuned', '1Gi', { volumeAttributesClassName: 'fast' }, { tier: 'gold' });
+    const csi = { driver: 'example.com', volumeHandle: 'tuned' };
+    await storage.volume('tuned', '1Gi', { volumeAttributesClassName: 'fast', hostPath: undefined, csi }, { tier: 'gold' });
     await storage.claim('picky', '1Gi', { selector: { matchLabels: { tier: 'gold' } } });
     await storage.settled();
     assert.is(storage.claims(), 'picky= Pending');
@@ -366,7 +365,7 @@ test('pods of a StatefulSet return to their volumes, and go where there is space
         template: { metadata: { labels }, spec: { containers: [{ name: 'db', image: 'db:1' }] } },
         volumeClaimTemplates: [template],
       };
-      await storage.client.create<StatefulSet>(r.statefulSets, { metadata: { name: 'db' }, spec });
+      await storage.client.create<StatefulSet>(r.statefulSets, { metadata: { name: 'db' }, spec }, { namespace });
       const ready = () => storage.readyPods()[0];
       await storage.shows(() => ready() !== undefined, 'a ready pod');
       assert.is(ready()?.spec?.nodeName, 'two');
@@ -383,6 +382,9 @@ test('pods of a StatefulSet return to their volumes, and go where there is space
         return storage.shows(() => storage.events('FailedScheduling').some((message) => message.includes(why)), `told: ${state}`);
       };
       storage.health.set('two', 'dead');
+      // A pod that is tied to its node is not evicted.
+      await storage.settled();
+      await storage.client.delete(r.pods, 'db-0', { namespace, gracePeriodSeconds: 0 });
       await expectReported('not ready');
       await storage.client.delete(r.nodes, 'two');
       await storage.client.delete(r.pods, 'db-0', { namespace, gracePeriodSeconds: 0 });
@@ -400,11 +402,15 @@ test('a pod takes the free volume of its node, and one ReadWriteOncePod volume s
       await storage.volume('disk', '1Gi', { storageClassName: 'disks', accessModes: ['ReadWriteOncePod'], nodeAffinity });
       await storage.claim('db', '1Gi', { storageClassName: 'disks', accessModes: ['ReadWriteOncePod'] });
       const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
-      const pod = (name: string, priority = 0) =>
-        storage.client.create<Pod>(r.pods, {
-          metadata: { name },
-          spec: { volumes, containers: [{ name: 'db', image: 'db:1' }], priority },
-        });
+      const pod = (name: string, priorityClassName?: string) =>
+        storage.client.create<Pod>(
+          r.pods,
+          {
+            metadata: { name },
+            spec: { volumes, containers: [{ name: 'db', image: 'db:1' }], priorityClassName },
+          },
+          { namespace },
+        );
       await pod('first');
       await storage.shows(() => storage.readyPods().length === 1, 'it runs');
       assert.is(storage.readyPods()[0]?.spec?.nodeName, 'two');
@@ -414,7 +420,8 @@ test('a pod takes the free volume of its node, and one ReadWriteOncePod volume s
       await storage.shows(() => storage.events('FailedScheduling').some((message) => message.includes(why)), 'refused');
       await storage.client.delete(r.pods, 'first', { namespace });
       await storage.shows(() => storage.readyPods()[0]?.metadata.name === 'second', 'its turn');
-      await pod('urgent', 10);
+      await storage.client.create(r.priorityClasses, { metadata: { name: 'high' }, value: 10 });
+      await pod('urgent', 'high');
       await storage.shows(() => storage.readyPods()[0]?.metadata.name === 'urgent', 'a higher priority takes the claim');
       assert.is(storage.pods().length, 1);
     },
@@ -433,10 +440,14 @@ test('pods that share a claim go where its volume is, also when several volumes 
       const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
       storage.client.hold(r.pods);
       for (const name of ['a', 'b']) {
-        await storage.client.create<Pod>(r.pods, {
-          metadata: { name },
-          spec: { volumes, containers: [{ name, image: 'db:1' }] },
-        });
+        await storage.client.create<Pod>(
+          r.pods,
+          {
+            metadata: { name },
+            spec: { volumes, containers: [{ name, image: 'db:1' }] },
+          },
+          { namespace },
+        );
       }
       storage.client.release(r.pods);
       await storage.shows(() => storage.readyPods().length === 2, 'both run');
@@ -463,10 +474,14 @@ test('pods that come together each take another free volume, and none has to try
       storage.client.hold(r.pods);
       for (const name of names) {
         const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: name } }];
-        await storage.client.create<Pod>(r.pods, {
-          metadata: { name },
-          spec: { volumes, containers: [{ name, image: 'db:1' }] },
-        });
+        await storage.client.create<Pod>(
+          r.pods,
+          {
+            metadata: { name },
+            spec: { volumes, containers: [{ name, image: 'db:1' }] },
+          },
+          { namespace },
+        );
       }
       storage.client.release(r.pods);
       await storage.clock.advance(900);
@@ -484,7 +499,7 @@ test('a volume moves to another node: its pods stop when it is copied, and then 
       const labels = { app: 'db' };
       const template = { metadata: { labels }, spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] } };
       const spec = { replicas: 1, selector: { matchLabels: labels }, template };
-      await storage.client.create<ReplicaSet>(r.replicaSets, { metadata: { name: 'db' }, spec });
+      await storage.client.create<ReplicaSet>(r.replicaSets, { metadata: { name: 'db' }, spec }, { namespace });
       const ready = () => storage.readyPods()[0];
       await storage.shows(() => ready() !== undefined, 'a pod');
       const from = ready()?.spec?.nodeName;
@@ -514,7 +529,7 @@ test('a volume moves to another node: its pods stop when it is copied, and then 
       assert.is(storage.events('VolumeMoved')[0], `The volume was moved from node ${from} to ${to}`);
 
       const bare = { metadata: { name: 'bare' }, spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] } };
-      await storage.client.create<Pod>(r.pods, bare);
+      await storage.client.create<Pod>(r.pods, bare, { namespace });
       await storage.shows(() => storage.readyPods().length === 2, 'a pod of nobody');
       await annotate({ [moveTarget]: from });
       const lonely = 'pod bare uses it and has no controller';
@@ -547,7 +562,7 @@ for (const isEvictable of [true, false]) {
         const labels = { app: 'db' };
         const template = { metadata: { labels }, spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] } };
         const spec = { replicas: 1, selector: { matchLabels: labels }, template };
-        await storage.client.create<ReplicaSet>(r.replicaSets, { metadata: { name: 'db' }, spec });
+        await storage.client.create<ReplicaSet>(r.replicaSets, { metadata: { name: 'db' }, spec }, { namespace });
         const nodeOfPod = () => storage.readyPods()[0]?.spec?.nodeName;
         await storage.shows(() => nodeOfPod() !== undefined, 'a pod');
 
@@ -573,20 +588,21 @@ test('a snapshot holds its own volume, and PVCs can be cloned from it or from ea
     async (storage) => {
       const { client } = storage;
       await storage.storageClass('local');
-      for (const { metadata, spec } of snapshotDefinitions) {
-        const conditions = [{ type: 'Established', status: 'True' }];
-        await client.create(r.customResourceDefinitions, { metadata, spec, status: { conditions } } as never);
-      }
+      await storage.defineSnapshots();
       const used = (name: string, more: Partial<ClaimSpec> = {}, size = '2Gi') =>
         storage.claim(name, size, { storageClassName: 'local', ...more });
       const user = (claimName: string) =>
-        client.create<Pod>(r.pods, {
-          metadata: { name: claimName },
-          spec: {
-            volumes: [{ name: 'data', persistentVolumeClaim: { claimName } }],
-            containers: [{ name: 'db', image: 'db:1' }],
+        client.create<Pod>(
+          r.pods,
+          {
+            metadata: { name: claimName },
+            spec: {
+              volumes: [{ name: 'data', persistentVolumeClaim: { claimName } }],
+              containers: [{ name: 'db', image: 'db:1' }],
+            },
           },
-        });
+          { namespace },
+        );
       const volumeOf = (name: string) => {
         const { spec } = client.find(r.persistentVolumeClaims, name, namespace) ?? {};
         return client.find(r.persistentVolumes, spec?.volumeName ?? '');
@@ -637,18 +653,19 @@ test('a new leader keeps what a deleted snapshot is to retain, however late it r
     async (storage) => {
       const { client } = storage;
       await storage.storageClass('local');
-      for (const { metadata, spec } of snapshotDefinitions) {
-        const conditions = [{ type: 'Established', status: 'True' }];
-        await client.create(r.customResourceDefinitions, { metadata, spec, status: { conditions } } as never);
-      }
+      await storage.defineSnapshots();
       const keeps = { metadata: { name: 'keeps' }, driver: localDriver, deletionPolicy: 'Retain' as const };
       await client.create<VolumeSnapshotClass>(volumeSnapshotClasses, keeps);
       await storage.claim('db', '1Gi', { storageClassName: 'local' });
       const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
-      await client.create<Pod>(r.pods, {
-        metadata: { name: 'db' },
-        spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] },
-      });
+      await client.create<Pod>(
+        r.pods,
+        {
+          metadata: { name: 'db' },
+          spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] },
+        },
+        { namespace },
+      );
       await storage.shows(() => storage.readyPods().length === 1, 'a volume in use');
       const spec = { source: { persistentVolumeClaimName: 'db' }, volumeSnapshotClassName: 'keeps' };
       await client.create<VolumeSnapshot>(volumeSnapshots, { metadata: { name: 'monday' }, spec }, { namespace });
@@ -686,19 +703,20 @@ for (const isDefault of [false, true]) {
       async (storage) => {
         const { client } = storage;
         await storage.storageClass('local');
-        for (const { metadata, spec } of snapshotDefinitions) {
-          const conditions = [{ type: 'Established', status: 'True' }];
-          await client.create(r.customResourceDefinitions, { metadata, spec, status: { conditions } } as never);
-        }
+        await storage.defineSnapshots();
         const metadata = { name: 'own', annotations: { 'snapshot.storage.kubernetes.io/is-default-class': String(isDefault) } };
         const own = { metadata, driver: 'kontiki.io/local', deletionPolicy: 'Retain' as const };
         await client.create<VolumeSnapshotClass>(volumeSnapshotClasses, own);
         await storage.claim('db', '1Gi', { storageClassName: 'local' });
         const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
-        await client.create<Pod>(r.pods, {
-          metadata: { name: 'db' },
-          spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] },
-        });
+        await client.create<Pod>(
+          r.pods,
+          {
+            metadata: { name: 'db' },
+            spec: { volumes, containers: [{ name: 'db', image: 'db:1' }] },
+          },
+          { namespace },
+        );
         await storage.shows(() => storage.readyPods().length === 1, 'a volume in use');
         const spec = { source: { persistentVolumeClaimName: 'db' }, ...(!isDefault && { volumeSnapshotClassName: 'own' }) };
         await client.create<VolumeSnapshot>(volumeSnapshots, { metadata: { name: 'monday' }, spec }, { namespace });
@@ -723,13 +741,17 @@ test('an ephemeral volume has a claim that comes and goes with its pod, in a zon
       const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } }, storageClassName: 'local' };
       const volumeClaimTemplate = { metadata: { labels: { app: 'cache' } }, spec };
       const pod = (name: string) =>
-        storage.client.create<Pod>(r.pods, {
-          metadata: { name },
-          spec: {
-            volumes: [{ name: 'scratch', ephemeral: { volumeClaimTemplate } }],
-            containers: [{ name: 'web', image: 'web:1' }],
+        storage.client.create<Pod>(
+          r.pods,
+          {
+            metadata: { name },
+            spec: {
+              volumes: [{ name: 'scratch', ephemeral: { volumeClaimTemplate } }],
+              containers: [{ name: 'web', image: 'web:1' }],
+            },
           },
-        });
+          { namespace },
+        );
       const { metadata } = await pod('web');
       await storage.shows(() => storage.readyPods().length === 1, 'it runs');
       assert.is(storage.readyPods()[0]?.spec?.nodeName, 'near');

@@ -17,7 +17,7 @@ const timeoutMs = 2 * 3_600_000;
 export async function runWorkload({ kind, seed }: { kind: string; seed: number }): Promise<string[]> {
   const choices = new Choices(seed);
   const workload = workloads[kind]!;
-  const cluster = new Cluster({ seed });
+  const cluster = await new Cluster({ seed }).start();
   const { client, clock } = cluster;
   const problems = new Set<string>();
   const story: string[] = [];
@@ -100,7 +100,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
     for (const name of ['one', 'two', 'three', 'four']) await cluster.addNode(name);
     const first = workload.create(choices);
     story.push(JSON.stringify(first));
-    await client.create(workload.resource, first);
+    await client.create(workload.resource, first, { namespace: 'default' });
     for (let step = 0; step < steps; step++) {
       await clock.advance(choices.pick([0, 50, 300, 1_000, 5_000]));
       if (choices.chance(0.4)) release();

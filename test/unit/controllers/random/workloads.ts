@@ -63,6 +63,8 @@ const deployment: Workload = {
   resource: r.deployments,
   create: (choices) => {
     const rollingUpdate = { maxSurge: amount(choices), maxUnavailable: amount(choices) };
+    // The API refuses two zeros. This rounds down to zero.
+    if (rollingUpdate.maxSurge === 0 && rollingUpdate.maxUnavailable === 0) rollingUpdate.maxUnavailable = '1%';
     const strategy = choices.chance(0.2) ? { type: 'Recreate' } : { type: 'RollingUpdate', rollingUpdate };
     const more = { minReadySeconds: choices.pick([0, 0, 2]), progressDeadlineSeconds: 600, revisionHistoryLimit: 2 };
     const spec = { replicas: choices.int(8), selector: { matchLabels: labels }, template: template('web:1'), strategy, ...more };
@@ -94,7 +96,7 @@ const replicated = (resource: r.Resource<Any>, selector: object): Workload => ({
     status?.observedGeneration === metadata.generation &&
     readyOf(cluster).length === spec.replicas &&
     activeOf(cluster).length === spec.replicas &&
-    status.readyReplicas === spec.replicas,
+    (status.readyReplicas ?? 0) === spec.replicas,
 });
 
 const ordinal = ({ metadata }: Pod) => Number(metadata.name.split('-')[1]);
@@ -117,7 +119,7 @@ const statefulSet: Workload = {
     const pods = cluster.pods();
     const { partition } = spec.updateStrategy.rollingUpdate;
     const updated = pods.filter((pod) => ordinal(pod) >= partition);
-    const isSeen = status?.observedGeneration === metadata.generation && status.readyReplicas === spec.replicas;
+    const isSeen = status?.observedGeneration === metadata.generation && (status.readyReplicas ?? 0) === spec.replicas;
     return (
       isSeen &&
       pods.length === spec.replicas &&
@@ -169,7 +171,7 @@ const job: Workload = {
     const completions = 1 + choices.int(6);
     const completionMode = choices.pick(['NonIndexed', 'Indexed']);
     const more = { completions, completionMode, parallelism: 1 + choices.int(4), backoffLimit: 1_000 };
-    const spec = { selector: { matchLabels: labels }, template: template('web:1', { restartPolicy: 'Never' }), ...more };
+    const spec = { template: template('web:1', { restartPolicy: 'Never' }), ...more };
     return objectOf(r.jobs, spec);
   },
   change: ({ spec }: Any, choices) => {

@@ -17,17 +17,17 @@ async function withWatchingDeployment(
   change: (deployment: Deployment) => void = () => {},
   options: ClusterOptions = {},
 ) {
-  const cluster = new Cluster(options);
+  const cluster = await new Cluster(options).start();
   const { client, clock } = cluster;
   try {
     await cluster.addNode('one');
-    await client.create(r.configMaps, { metadata: { name: 'web', namespace }, data: { colour: 'red' } });
-    await client.create(r.secrets, { metadata: { name: 'db', namespace }, data: { password: 'MTIz' } });
+    await client.create(r.configMaps, { metadata: { name: 'web' }, data: { colour: 'red' } }, { namespace });
+    await client.create(r.secrets, { metadata: { name: 'db' }, data: { password: 'MTIz' } }, { namespace });
     const deployment = deploymentNamed('web', 2);
     deployment.metadata.annotations = annotations;
     deployment.spec!.template.spec!.containers[0]!.envFrom = [{ configMapRef: { name: 'web' } }, { secretRef: { name: 'db' } }];
     change(deployment);
-    await client.create(r.deployments, deployment);
+    await client.create(r.deployments, deployment, { namespace });
     await clock.until(() => cluster.isRolledOut('web'), 'rolled out');
     await clock.advance(5_000);
     assert.is(rollouts(cluster), 1);
@@ -76,7 +76,7 @@ test('a Reloader pattern watches every matching ConfigMap of the namespace, also
   withWatchingDeployment(
     async (cluster) => {
       const { client } = cluster;
-      for (const name of ['shop-a', 'other-shop-a']) await client.create(r.configMaps, { metadata: { name, namespace } });
+      for (const name of ['shop-a', 'other-shop-a']) await client.create(r.configMaps, { metadata: { name } }, { namespace });
       await settled(cluster);
       await client.patch(r.configMaps, 'other-shop-a', 'merge', { data: { a: 'b' } }, { namespace });
       await settled(cluster);
@@ -144,7 +144,7 @@ test('labels, a leader change, a new key and objects that are recreated unchange
     await settled(cluster);
     await client.delete(r.configMaps, 'web', { namespace });
     await clock.advance(10_000);
-    await client.create(r.configMaps, { metadata: { name: 'web', namespace }, data: { colour: 'red' } });
+    await client.create(r.configMaps, { metadata: { name: 'web' }, data: { colour: 'red' } }, { namespace });
     await settled(cluster);
     await client.delete(r.secrets, keySecret, { namespace: 'kube-system' });
     cluster.changeLeader();
@@ -201,11 +201,11 @@ test('an undone rollout does not come again', () =>
   }));
 
 test('StatefulSets and DaemonSets restart on changes, too', async () => {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   const { client, clock } = cluster;
   try {
     await cluster.addNode('one');
-    await client.create(r.configMaps, { metadata: { name: 'web', namespace }, data: { colour: 'red' } });
+    await client.create(r.configMaps, { metadata: { name: 'web' }, data: { colour: 'red' } }, { namespace });
     for (const [resource, app] of [
       [r.statefulSets, 'db'],
       [r.daemonSets, 'logs'],
@@ -220,6 +220,7 @@ test('StatefulSets and DaemonSets restart on changes, too', async () => {
           metadata: { name: app, namespace, annotations },
           spec: { ...common, ...strategy, replicas: 1, serviceName: app },
         } as never,
+        { namespace },
       );
     }
     await clock.until(() => cluster.readyPods().length === 2, 'both run');

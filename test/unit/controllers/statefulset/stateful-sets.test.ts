@@ -11,9 +11,14 @@ import { localClassName, localProvisioner } from '../../../../src/machinery/volu
 import { test } from '../../../support/uvu.ts';
 import { Cluster, isReady } from '../cluster.ts';
 
+const namespace = 'default';
+
 type Spec = NonNullable<StatefulSet['spec']>;
 
-export function setNamed(name: string, replicas: number, more: Partial<Spec> = {}): StatefulSet {
+export const claimSpec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: claimSpec }] as Spec['volumeClaimTemplates'];
+
+function setNamed(name: string, replicas: number, more: Partial<Spec> = {}): StatefulSet {
   return {
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
@@ -32,7 +37,7 @@ export function setNamed(name: string, replicas: number, more: Partial<Spec> = {
 }
 
 async function withCluster(run: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const cluster = new Cluster();
+  const cluster = await new Cluster().start();
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);
     await cluster.client.create(r.storageClasses, {
@@ -69,14 +74,11 @@ const images = (cluster: Cluster) =>
 test('pods come one after the other, each with its name, host name, labels and claim', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    const volumeClaimTemplates = [
-      { metadata: { name: 'data' }, spec: { accessModes: ['ReadWriteOnce'] } },
-    ] as Spec['volumeClaimTemplates'];
     const readyBefore: number[] = [];
     client.intercept = ({ verb, resource, subresource }) => {
       if (verb === 'create' && resource === 'pods' && !subresource) readyBefore.push(cluster.pods().filter(isReady).length);
     };
-    await client.create(r.statefulSets, setNamed('db', 3, { volumeClaimTemplates }));
+    await client.create(r.statefulSets, setNamed('db', 3, { volumeClaimTemplates }), { namespace });
     await clock.until(allReady(cluster, 3), 'three pods');
     assert.equal(readyBefore, [0, 1, 2]);
     assert.equal(names(cluster), ['db-0', 'db-1', 'db-2']);
@@ -85,7 +87,8 @@ test('pods come one after the other, each with its name, host name, labels and c
     assert.is(metadata.labels?.['apps.kubernetes.io/pod-index'], '1');
     assert.is(metadata.labels?.['controller-revision-hash'], set(cluster).status?.updateRevision);
     assert.equal([spec?.hostname, spec?.subdomain], ['db-1', 'db']);
-    assert.equal(spec?.volumes, [{ name: 'data', persistentVolumeClaim: { claimName: 'data-db-1' } }]);
+    const volumes = spec?.volumes?.filter(({ name }) => !name.startsWith('kube-api-access-'));
+    assert.equal(volumes, [{ name: 'data', persistentVolumeClaim: { claimName: 'data-db-1' } }]);
     const claims = client.all(r.persistentVolumeClaims);
     assert.equal(
       claims.map((claim) => [claim.metadata.name, claim.metadata.labels, claim.metadata.ownerReferences]),
@@ -99,8 +102,12 @@ test('an adopted pod gets the labels of its ordinal', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const { template } = setNamed('db', 1).spec as Spec;
-    await client.create(r.pods, { metadata: { name: 'db-0', ...template.metadata }, spec: template.spec as never });
-    await client.create(r.statefulSets, setNamed('db', 1, { updateStrategy: { type: 'OnDelete' } }));
+    await client.create(
+      r.pods,
+      { metadata: { name: 'db-0', ...template.metadata }, spec: template.spec as never },
+      { namespace },
+    );
+    await client.create(r.statefulSets, setNamed('db', 1, { updateStrategy: { type: 'OnDelete' } }), { namespace });
     await clock.until(allReady(cluster, 1), 'one pod');
     assert.is(cluster.pods()[0]?.metadata.labels?.['statefulset.kubernetes.io/pod-name'], 'db-0');
     assert.equal(cluster.events('SuccessfulUpdate'), ['update Pod db-0 in StatefulSet db successful']);
@@ -109,9 +116,10 @@ test('an adopted pod gets the labels of its ordinal', () =>
 test('scaling down takes the highest first and keeps the claims; the policy can have them go', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: {} }] as Spec['volumeClaimTemplates'];
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: 'Delete', whenScaled: 'Retain' };
-    await client.create(r.statefulSets, setNamed('db', 3, { volumeClaimTemplates, persistentVolumeClaimRetentionPolicy }));
+    await client.create(r.statefulSets, setNamed('db', 3, { volumeClaimTemplates, persistentVolumeClaimRetentionPolicy }), {
+      namespace,
+    });
     await clock.until(allReady(cluster, 3), 'three pods');
     const owners = () =>
       client.all(r.persistentVolumeClaims).map(({ metadata }) => metadata.ownerReferences?.map(({ kind }) => kind));
@@ -140,31 +148,30 @@ test('scaling down takes the highest first and keeps the claims; the policy can 
 test('a set that is being deleted takes nothing back that was released', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: {} }] as Spec['volumeClaimTemplates'];
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: 'Delete', whenScaled: 'Retain' };
     const wanted = setNamed('db', 2, { volumeClaimTemplates, persistentVolumeClaimRetentionPolicy });
     wanted.metadata.finalizers = ['example.com/wait'];
-    await client.create(r.statefulSets, wanted);
+    await client.create(r.statefulSets, wanted, { namespace });
     await clock.until(allReady(cluster, 2), 'two pods');
-    await client.delete(r.statefulSets, 'db', { namespace: 'default' });
+    await client.delete(r.statefulSets, 'db', { namespace });
     // As the garbage collector does for --cascade=orphan, while the set still has its pods.
     for (const resource of [r.persistentVolumeClaims, r.controllerRevisions] as unknown as r.Resource[]) {
       for (const { metadata } of client.all(resource)) {
-        await client.patch(resource, metadata.name, 'merge', { metadata: { ownerReferences: [] } }, { namespace: 'default' });
+        await client.patch(resource, metadata.name, 'merge', { metadata: { ownerReferences: [] } }, { namespace });
       }
     }
     await clock.advance(5_000);
     const released = [...client.all(r.persistentVolumeClaims), ...client.all(r.controllerRevisions)];
     assert.equal(
       released.map(({ metadata }) => metadata.ownerReferences),
-      [[], [], []],
+      [undefined, undefined, undefined],
     );
   }));
 
 test('a new template rolls out from the highest ordinal to the partition, and undo finds the old revision again', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 3));
+    await client.create(r.statefulSets, setNamed('db', 3), { namespace });
     await clock.until(allReady(cluster, 3), 'three pods');
     const first = set(cluster).status?.currentRevision;
     let fewest = 3;
@@ -203,7 +210,7 @@ test('a rollout that is stuck on a broken template goes on when the template is 
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     cluster.brokenImages.add('db:broken');
-    await client.create(r.statefulSets, setNamed('db', 3));
+    await client.create(r.statefulSets, setNamed('db', 3), { namespace });
     await clock.until(allReady(cluster, 3), 'three pods');
     await change(cluster, useImage('db:broken'));
     await clock.until(() => images(cluster)['db-2'] === 'db:broken', 'stuck');
@@ -216,7 +223,7 @@ test('a rollout that is stuck on a broken template goes on when the template is 
 test('a rollout waits a minute for a pod of the old template that runs and may become ready again', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 3));
+    await client.create(r.statefulSets, setNamed('db', 3), { namespace });
     await clock.until(allReady(cluster, 3), 'three pods');
     const uid = () => client.find(r.pods, 'db-1', 'default')?.metadata.uid;
     const first = uid();
@@ -243,7 +250,7 @@ test('a rollout waits a minute for a pod of the old template that runs and may b
 test('the pod of a lost node is replaced once the node is certainly fenced, not before', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 3));
+    await client.create(r.statefulSets, setNamed('db', 3), { namespace });
     await clock.until(allReady(cluster, 3), 'three pods');
     const lost = client.find(r.pods, 'db-1', 'default') as Pod;
     const node = lost.spec?.nodeName ?? '';
@@ -263,7 +270,7 @@ test('the pod of a lost node is replaced once the node is certainly fenced, not 
 test('nor when a user deletes a Node of which only the agent is down', () =>
   withCluster(async (cluster) => {
     const { client, clock, health } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 1));
+    await client.create(r.statefulSets, setNamed('db', 1), { namespace });
     await clock.until(allReady(cluster, 1), 'it runs');
     const { metadata, spec } = client.find(r.pods, 'db-0', 'default') as Pod;
     const node = spec?.nodeName ?? '';
@@ -432,7 +439,7 @@ for (const [what, spec, pods, deleted] of stepTable) {
 test('with minReadySeconds the next pod waits until the one before has been ready for so long', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 2, { minReadySeconds: 30 }));
+    await client.create(r.statefulSets, setNamed('db', 2, { minReadySeconds: 30 }), { namespace });
     await clock.until(() => cluster.readyPods().length === 1, 'the first is ready');
     await clock.advance(28_000);
     assert.equal(names(cluster), ['db-0']);
@@ -444,7 +451,7 @@ test('with minReadySeconds the next pod waits until the one before has been read
 test('revisions beyond the limit go, but none that pods have', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 1, { revisionHistoryLimit: 1 }));
+    await client.create(r.statefulSets, setNamed('db', 1, { revisionHistoryLimit: 1 }), { namespace });
     await clock.until(allReady(cluster, 1), 'one pod');
     for (const image of ['db:2', 'db:3', 'db:4']) {
       await change(cluster, useImage(image));
@@ -470,14 +477,16 @@ function podWith(number: number, revision: string, phase: string, ready: boolean
   return { apiVersion: 'v1', kind: 'Pod', metadata, status: { phase, conditions } };
 }
 
-const withData = { volumeClaimTemplates: [{ metadata: { name: 'data' }, spec: { accessModes: ['ReadWriteOnce'] } }] } as never;
+const withData = { volumeClaimTemplates };
 
 test('a claim on its way out holds up its own pod alone, and no longer than it takes', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 3, { podManagementPolicy: 'Parallel', ...(withData as object) }));
+    await client.create(r.statefulSets, setNamed('db', 3, { podManagementPolicy: 'Parallel', ...(withData as object) }), {
+      namespace,
+    });
     await clock.until(allReady(cluster, 3), 'three run');
-    const inDefault = { namespace: 'default' };
+    const inDefault = { namespace };
     await client.patch(
       r.persistentVolumeClaims,
       'data-db-0',
@@ -499,23 +508,17 @@ test('a claim on its way out holds up its own pod alone, and no longer than it t
 test('a pod does not get the claim that goes with the pod before it', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
-    await client.create(r.statefulSets, setNamed('db', 1, withData));
+    await client.create(r.statefulSets, setNamed('db', 1, withData), { namespace });
     await clock.until(allReady(cluster, 1), 'one runs');
     // The garbage collector has not reached it yet.
     const owner = { apiVersion: 'v1', kind: 'Pod', name: 'db-1', uid: 'gone' };
     const metadata = { name: 'data-db-1', ownerReferences: [owner], finalizers: ['example.com/wait'] };
-    await client.create(r.persistentVolumeClaims, { metadata }, { namespace: 'default' });
+    await client.create(r.persistentVolumeClaims, { metadata, spec: claimSpec }, { namespace });
     const former = client.find(r.persistentVolumeClaims, 'data-db-1', 'default')?.metadata.uid;
     await change(cluster, (spec) => Object.assign(spec, { replicas: 2 }));
     await clock.advance(20_000);
     assert.equal(names(cluster), ['db-0']);
-    await client.patch(
-      r.persistentVolumeClaims,
-      'data-db-1',
-      'merge',
-      { metadata: { finalizers: [] } },
-      { namespace: 'default' },
-    );
+    await client.patch(r.persistentVolumeClaims, 'data-db-1', 'merge', { metadata: { finalizers: [] } }, { namespace });
     await clock.until(allReady(cluster, 2), 'the second has a claim of its own');
     assert.is.not(client.find(r.persistentVolumeClaims, 'data-db-1', 'default')?.metadata.uid, former);
   }));
@@ -524,7 +527,9 @@ test('nor when the set has scaled up again before the cache shows that the PVC i
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: 'Retain', whenScaled: 'Delete' };
-    await client.create(r.statefulSets, setNamed('db', 2, { ...(withData as object), persistentVolumeClaimRetentionPolicy }));
+    await client.create(r.statefulSets, setNamed('db', 2, { ...(withData as object), persistentVolumeClaimRetentionPolicy }), {
+      namespace,
+    });
     await clock.until(allReady(cluster, 2), 'two run');
     const claim = () => client.find(r.persistentVolumeClaims, 'data-db-1', 'default')?.metadata.uid;
     const former = claim();
@@ -543,7 +548,9 @@ test('a surplus pod takes its claim with it, however new that is', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: 'Retain', whenScaled: 'Delete' };
-    await client.create(r.statefulSets, setNamed('db', 1, { ...(withData as object), persistentVolumeClaimRetentionPolicy }));
+    await client.create(r.statefulSets, setNamed('db', 1, { ...(withData as object), persistentVolumeClaimRetentionPolicy }), {
+      namespace,
+    });
     await clock.until(allReady(cluster, 1), 'one runs');
     client.hold(r.persistentVolumeClaims);
     await change(cluster, (spec) => Object.assign(spec, { replicas: 2 }));
@@ -558,7 +565,7 @@ test('a pod that waits for a deleted PVC gets a new one', () =>
   withCluster(async (cluster) => {
     const { client, clock } = cluster;
     for (const name of ['one', 'two', 'three']) cluster.silent.add(name);
-    await client.create(r.statefulSets, setNamed('db', 1, withData));
+    await client.create(r.statefulSets, setNamed('db', 1, withData), { namespace });
     await clock.until(() => cluster.pods().length === 1, 'made');
     await client.patch(
       r.pods,
@@ -567,7 +574,7 @@ test('a pod that waits for a deleted PVC gets a new one', () =>
       { status: { phase: 'Pending' } },
       { namespace: 'default', subresource: 'status' },
     );
-    await client.delete(r.persistentVolumeClaims, 'data-db-0', { namespace: 'default' });
+    await client.delete(r.persistentVolumeClaims, 'data-db-0', { namespace });
     await clock.until(() => client.find(r.persistentVolumeClaims, 'data-db-0', 'default') !== undefined, 'made again');
   }));
 
@@ -576,7 +583,9 @@ for (const podManagementPolicy of ['OrderedReady', 'Parallel']) {
     withCluster(async (cluster) => {
       const { client, clock } = cluster;
       cluster.brokenImages.add('db:broken');
-      await client.create(r.statefulSets, setNamed('db', 3, { podManagementPolicy, updateStrategy: { type: 'RollingUpdate' } }));
+      await client.create(r.statefulSets, setNamed('db', 3, { podManagementPolicy, updateStrategy: { type: 'RollingUpdate' } }), {
+        namespace,
+      });
       await clock.until(allReady(cluster, 3), 'three pods');
       await change(cluster, useImage('db:broken'));
       await clock.until(() => images(cluster)['db-2'] === 'db:broken', 'stalled');
@@ -611,7 +620,7 @@ test('a terminating pod counts as ready while it is, but not as updated', () => 
 
 test('a negative revisionHistoryLimit keeps all revisions', () =>
   withCluster(async (cluster) => {
-    await cluster.client.create(r.statefulSets, setNamed('db', 0, { revisionHistoryLimit: -1 }));
+    await cluster.client.create(r.statefulSets, setNamed('db', 0, { revisionHistoryLimit: -1 }), { namespace });
     await cluster.clock.advance(1_000);
     await change(cluster, useImage('db:2'));
     await cluster.clock.advance(1_000);
@@ -623,7 +632,7 @@ test('a revision that cannot be created is reported in an Event', () =>
     cluster.client.intercept = ({ verb, resource }) => {
       if (verb === 'create' && resource === 'controllerrevisions') throw serviceUnavailable('the webhook is down');
     };
-    await cluster.client.create(r.statefulSets, setNamed('db', 1));
+    await cluster.client.create(r.statefulSets, setNamed('db', 1), { namespace });
     await cluster.clock.until(() => cluster.events('FailedCreate').length > 0, 'an Event');
   }));
 

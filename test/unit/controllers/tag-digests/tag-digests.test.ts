@@ -7,6 +7,8 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import { test } from '../../../support/uvu.ts';
 import { Cluster } from '../cluster.ts';
 
+const namespace = 'default';
+
 const digest = (digit: string) => `docker.io/library/web@sha256:${digit.repeat(64)}`;
 
 const running = (name: string, images: Record<string, string>): Pod => ({
@@ -30,22 +32,26 @@ test('each image that runs by tag is resolved once, with the pull secrets, and r
     asked.push(image);
     return !isUnreachable;
   };
-  const cluster = new Cluster({ scheduler: false, drivers: { keepTag } });
+  const cluster = await new Cluster({ scheduler: false, drivers: { keepTag } }).start();
   const { client, clock } = cluster;
   const takeRequests = () =>
     asked.splice(0).map((one) => [one.image, one.digest, one.secrets.map(({ metadata }) => metadata.name)]);
   try {
-    await client.create(r.secrets, { metadata: { name: 'there', namespace: 'default' } });
+    await client.create(r.secrets, { metadata: { name: 'there' } }, { namespace });
     const pinned = `web@sha256:${'2'.repeat(64)}`;
     const imported = `sha256:${'3'.repeat(64)}`;
-    await client.create(r.pods, running('one', { 'web:1': digest('1'), [pinned]: digest('2'), 'own:1': imported, 'new:1': '' }));
+    await client.createWithStatus(
+      r.pods,
+      running('one', { 'web:1': digest('1'), [pinned]: digest('2'), 'own:1': imported, 'new:1': '' }),
+      { namespace },
+    );
     await clock.advance(1_000);
     assert.equal(takeRequests(), [['web:1', digest('1'), ['there']]]);
-    await client.create(r.pods, running('two', { 'web:1': digest('1') }));
+    await client.createWithStatus(r.pods, running('two', { 'web:1': digest('1') }), { namespace });
     await clock.advance(1_000);
     assert.equal(takeRequests(), []);
     isUnreachable = true;
-    await client.create(r.pods, running('three', { 'web:1': digest('4') }));
+    await client.createWithStatus(r.pods, running('three', { 'web:1': digest('4') }), { namespace });
     await clock.advance(60_000);
     assert.equal(takeRequests(), [['web:1', digest('4'), ['there']]]);
     isUnreachable = false;
@@ -59,7 +65,7 @@ test('each image that runs by tag is resolved once, with the pull secrets, and r
       ['eight', 60_000, 1, '4'],
       ['nine', 10 * 60_000, 0, '1'],
     ] as const) {
-      await client.create(r.pods, running(pod, { 'web:1': digest(runs) }));
+      await client.createWithStatus(r.pods, running(pod, { 'web:1': digest(runs) }), { namespace });
       await clock.advance(waitMs);
       assert.is(takeRequests().length, times, pod);
     }

@@ -34,12 +34,7 @@ export class Mirrored extends Cluster {
       storageClassName: 'mirrored',
       ...more,
     };
-    const status = { phase: 'Pending' };
-    return this.client.create<PersistentVolumeClaim>(
-      r.persistentVolumeClaims,
-      { metadata: { name }, spec, status },
-      { namespace },
-    );
+    return this.client.create<PersistentVolumeClaim>(r.persistentVolumeClaims, { metadata: { name }, spec }, { namespace });
   }
   async workload(kind: 'StatefulSet' | 'Deployment'): Promise<void> {
     const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
@@ -88,7 +83,7 @@ export class Mirrored extends Cluster {
 }
 
 export async function withNodes(names: string[], run: (cluster: Mirrored) => Promise<void>): Promise<void> {
-  const cluster = new Mirrored();
+  const cluster = await new Mirrored().start();
   try {
     await cluster.begin(names);
     await run(cluster);

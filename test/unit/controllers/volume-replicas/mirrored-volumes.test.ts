@@ -207,7 +207,7 @@ test('a volume does not fail over from a pod that may run without a lease', () =
     cluster.silent.add(writer);
     const pod = cluster.readyPods()[0]!;
     const { name, namespace } = pod.metadata;
-    await cluster.client.patch(r.pods, name, 'merge', exemptionPatch(pod, 'Revoked'), { namespace });
+    await cluster.client.patch(r.pods, name, 'merge', exemptionPatch(pod, 'Revoked'), { namespace, subresource: 'status' });
     await cluster.clock.advance(100);
 
     cluster.health.set(writer, 'dead', true, true);

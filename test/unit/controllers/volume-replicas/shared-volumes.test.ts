@@ -6,6 +6,7 @@ import type { Unplaced } from '../../../../src/machinery/diagnosis/decisions.ts'
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import type { Pod, PodSpec } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
+import { conflict } from '../../../../src/machinery/values/status.ts';
 import { selectedNode } from '../../../../src/machinery/volumes/binding.ts';
 import { moveTarget } from '../../../../src/machinery/volumes/moving.ts';
 import { placementMessage } from '../../../../src/scheduler/placement-messages.ts';
@@ -58,6 +59,19 @@ test('the pods share a node when they start together, in a rolling update, and o
     await cluster.clock.advance(10_000);
     assert.match(placement(cluster), /^(.)\1{3}$/);
     assert.is(cluster.events('SharedOnOneNode').length, 1);
+  }));
+
+test('a PVC gets its events although the write of its volume’s phase conflicts', () =>
+  withClaim(async (cluster) => {
+    const { client, clock } = cluster;
+    client.intercept = ({ verb, resource, subresource, name = '' }) => {
+      const isPhase = verb === 'update' && resource === 'persistentvolumes' && subresource === 'status';
+      if (isPhase) throw conflict(r.persistentVolumes, name);
+    };
+
+    await cluster.pod('db');
+    await clock.advance(5_000);
+    assert.equal([cluster.events('ProvisioningSucceeded').length, cluster.events('SharedOnOneNode').length], [1, 1]);
   }));
 
 test('the first pod chooses a node with room for all, against its own preference', () =>
@@ -156,7 +170,7 @@ const nfs: PersistentVolume = {
 
 test('a matching NFS volume is preferred, and its pods spread', () =>
   withClaim(async (cluster) => {
-    await cluster.client.create(r.persistentVolumes, nfs);
+    await cluster.client.createWithStatus(r.persistentVolumes, nfs);
     await deploy(cluster);
     await cluster.clock.advance(30_000);
     assert.equal([cluster.volumeOf()?.metadata.name, new Set(placement(cluster)).size], ['nas', 3]);

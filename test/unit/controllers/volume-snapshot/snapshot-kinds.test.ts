@@ -7,16 +7,24 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import { volumeSnapshots } from '../../../../src/machinery/volumes/snapshots.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
-import { MemoryClient } from '../../machinery/client/memory-client.ts';
+import { testClient } from '../../api/test-client.ts';
 import { FakeHealth } from '../cluster.ts';
 
-const { group, resource, kind } = volumeSnapshots;
+const { group, resource } = volumeSnapshots;
 const name = `${resource}.${group}`;
 
 test('the kind is watched as long as it is defined, and is not polled meanwhile', async () => {
   const clock = new ManualClock();
   const random = seededRandom(1);
-  const client = new MemoryClient({ clock, random });
+  const client = await testClient();
+  const spec = { source: { persistentVolumeClaimName: 'data' } };
+  const create = (snapshot: string) =>
+    client.create(volumeSnapshots, { metadata: { name: snapshot }, spec }, { namespace: 'default' });
+  const definition = await client.get(r.customResourceDefinitions, name);
+  const define = () => client.put(r.customResourceDefinitions, definition);
+  await create('first');
+  await client.erase(r.customResourceDefinitions, name);
+
   const abort = new AbortController();
   const { signal } = abort;
   const common = { client, clock, random, logger: silentLogger, nodeHealth: new FakeHealth(), clusterCidr: '10.42.0.0/16' };
@@ -26,20 +34,7 @@ test('the kind is watched as long as it is defined, and is not polled meanwhile'
   const { ended } = context.startInformers(signal);
   kinds.start(signal);
   const names = () => kinds.all(volumeSnapshots).map(({ metadata }) => metadata.name);
-  const create = (snapshot: string) =>
-    client.create(volumeSnapshots, {
-      apiVersion: r.apiVersionOf(volumeSnapshots),
-      kind,
-      metadata: { name: snapshot, namespace: 'default' },
-    } as never);
-  const define = () =>
-    client.create(r.customResourceDefinitions, {
-      metadata: { name },
-      spec: {},
-      status: { conditions: [{ type: 'Established', status: 'True' }] },
-    } as never);
 
-  await create('first');
   await settle();
   assert.equal([names(), clock.timers], [[], 0]);
   await define();
@@ -48,7 +43,7 @@ test('the kind is watched as long as it is defined, and is not polled meanwhile'
   await create('second');
   await settle();
   assert.equal(names(), ['first', 'second']);
-  await client.delete(r.customResourceDefinitions, name);
+  await client.erase(r.customResourceDefinitions, name);
   await settle();
   assert.equal(names(), []);
   await define();

@@ -8,18 +8,18 @@ import { configMaps } from '../../../../src/machinery/resources/resources.ts';
 import { failure, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
-import { MemoryClient } from './memory-client.ts';
+import { bareTestClient } from '../../api/test-client.ts';
 
-function setUp(options: Pick<InformerOptions<ConfigMap>, 'ownershipOnly' | 'ownedOnly'> = {}) {
+async function setUp(options: Pick<InformerOptions<ConfigMap>, 'ownershipOnly' | 'ownedOnly'> = {}) {
   const clock = new ManualClock();
   const random = seededRandom(1);
-  const client = new MemoryClient({ clock, random });
+  const client = await bareTestClient({ namespaces: ['n'] });
   const abort = new AbortController();
   const informer = new Informer({ ...options, client, resource: configMaps, clock, random, logger: silentLogger });
   const changes: string[] = [];
   informer.onChange(({ type, object }) => changes.push(`${type} ${object.metadata.name}`));
   const create = (name: string, data: Record<string, string> = {}) =>
-    client.create(configMaps, { metadata: { name, namespace: 'n' }, data }) as Promise<ConfigMap>;
+    client.create(configMaps, { metadata: { name }, data }, { namespace: 'n' });
   const stop = async () => {
     abort.abort(new Error('end of test'));
     await ended;
@@ -32,7 +32,7 @@ function setUp(options: Pick<InformerOptions<ConfigMap>, 'ownershipOnly' | 'owne
 }
 
 test('it shows what was there and every change after it', async () => {
-  const { client, informer, changes, create, start, stop } = setUp();
+  const { client, informer, changes, create, start, stop } = await setUp();
   await create('a');
   start();
   await informer.synced();
@@ -51,7 +51,7 @@ test('it shows what was there and every change after it', async () => {
 });
 
 test('after a watch that fell behind it lists again and finds what it missed', async () => {
-  const { clock, client, informer, changes, create, start, stop } = setUp();
+  const { clock, client, informer, changes, create, start, stop } = await setUp();
   await create('gone');
   await create('stays');
   start();
@@ -68,7 +68,7 @@ test('after a watch that fell behind it lists again and finds what it missed', a
 });
 
 test('an object that was replaced under its name during a watch gap is deleted and added', async () => {
-  const { clock, client, informer, changes, create, start, stop } = setUp();
+  const { clock, client, informer, changes, create, start, stop } = await setUp();
   await create('a');
   start();
   await informer.synced();
@@ -84,7 +84,7 @@ test('an object that was replaced under its name during a watch gap is deleted a
 });
 
 test('for new unowned objects it reports only the deletion, or that it may have missed one', async () => {
-  const { clock, client, informer, changes, create, start, stop } = setUp({ ownershipOnly: true, ownedOnly: true });
+  const { clock, client, informer, changes, create, start, stop } = await setUp({ ownershipOnly: true, ownedOnly: true });
   let missed = 0;
   informer.onMissed(() => missed++);
   await create('early');
@@ -106,7 +106,7 @@ test('for new unowned objects it reports only the deletion, or that it may have 
 });
 
 test('it keeps retrying while the server is unreachable', async () => {
-  const { clock, client, informer, create, start, stop } = setUp();
+  const { clock, client, informer, create, start, stop } = await setUp();
   await create('a');
   let refused = 0;
   client.intercept = ({ verb }) => {
@@ -120,7 +120,7 @@ test('it keeps retrying while the server is unreachable', async () => {
 });
 
 test('renewed, it has what the server had at that moment, however far the watch was behind', async () => {
-  const { client, informer, changes, create, start, stop } = setUp();
+  const { client, informer, changes, create, start, stop } = await setUp();
   await create('a');
   start();
   await informer.synced();
@@ -140,7 +140,7 @@ test('renewed, it has what the server had at that moment, however far the watch 
 });
 
 test('an index tracks changes of its values', async () => {
-  const { client, informer, create, start, stop } = setUp();
+  const { client, informer, create, start, stop } = await setUp();
   informer.addIndex('color', ({ data }) => (data?.color ? [data.color] : []));
   const a = await create('a', { color: 'red' });
   await create('b', { color: 'red' });
@@ -157,7 +157,7 @@ test('an index tracks changes of its values', async () => {
 });
 
 test('informers that share a cache list and watch once, and each gets every event, the later one too', async () => {
-  const { clock, client, create, stop } = setUp();
+  const { clock, client, create, stop } = await setUp();
   const caches = new SharedInformerCaches();
   const options = { client, resource: configMaps, clock, random: seededRandom(1), logger: silentLogger, caches };
   const startInformer = () => {
@@ -200,7 +200,7 @@ test('informers that share a cache list and watch once, and each gets every even
 });
 
 test('an index costs nothing until it is read', async () => {
-  const { informer, create, start, stop } = setUp();
+  const { informer, create, start, stop } = await setUp();
   let indexCalls = 0;
   informer.addIndex('color', ({ data }) => {
     indexCalls++;
@@ -217,7 +217,7 @@ test('an index costs nothing until it is read', async () => {
 });
 
 test('after a 429 it waits for Retry-After, backs off, and resumes its watch without a list', async () => {
-  const { clock, client, changes, create, start, stop } = setUp();
+  const { clock, client, changes, create, start, stop } = await setUp();
   const [list, watch] = [client.list.bind(client), client.watch.bind(client)];
   const queuedMs = 15_000;
   const watchedMs: number[] = [];

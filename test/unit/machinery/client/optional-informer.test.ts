@@ -6,12 +6,12 @@ import { configMaps } from '../../../../src/machinery/resources/resources.ts';
 import { notFound } from '../../../../src/machinery/values/status.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
-import { MemoryClient } from './memory-client.ts';
+import { bareTestClient } from '../../api/test-client.ts';
 
 test('a kind that stays undefined is reported once, and again when it appears', async () => {
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
-  const client = new MemoryClient({ clock, random });
-  await client.create(configMaps, { metadata: { name: 'a', namespace: 'n' } });
+  const client = await bareTestClient({ namespaces: ['n'] });
+  await client.create(configMaps, { metadata: { name: 'a' } }, { namespace: 'n' });
   let asked = 0;
   client.intercept = () => {
     if (++asked <= 5) throw notFound(configMaps, '');
@@ -30,7 +30,7 @@ test('a kind that stays undefined is reported once, and again when it appears', 
 
 test('a deleted CRD causes few requests and no warnings, and is found when it is back', async () => {
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
-  const client = new MemoryClient({ clock, random });
+  const client = await bareTestClient({ namespaces: ['n'] });
   let warnings = 0;
   const logger = { ...silentLogger, warn: () => void warnings++ };
   const informer = new OptionalInformer({ client, resource: configMaps, clock, random, logger, onChange: () => undefined });
@@ -38,7 +38,7 @@ test('a deleted CRD causes few requests and no warnings, and is found when it is
   await clock.until(() => informer.isKnown, 'the list');
 
   client.hold(configMaps);
-  await client.create(configMaps, { metadata: { name: 'a', namespace: 'n' } });
+  await client.create(configMaps, { metadata: { name: 'a' } }, { namespace: 'n' });
   let requests = 0;
   client.intercept = () => {
     requests++;

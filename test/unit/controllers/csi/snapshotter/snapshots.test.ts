@@ -1,7 +1,6 @@
 /** CSI snapshots: of PVCs, pre-provisioned, as volume sources, and after lost calls. */
 import { readdirSync } from 'node:fs';
 import * as assert from 'uvu/assert';
-import { snapshotDefinitions } from '../../../../../src/api/snapshot-definitions.ts';
 import * as r from '../../../../../src/machinery/resources/resources.ts';
 import * as s from '../../../../../src/machinery/volumes/snapshots.ts';
 import { GrpcError } from '../../../../../src/protocols/grpc/grpc-error.ts';
@@ -25,10 +24,7 @@ interface Snapshots {
 const withSnapshots = (run: (snapshots: Snapshots) => Promise<void>) =>
   withStorage(async (storage) => {
     const { client } = storage;
-    for (const { metadata, spec } of snapshotDefinitions) {
-      const conditions = [{ type: 'Established', status: 'True' }];
-      await client.create(r.customResourceDefinitions, { metadata, spec, status: { conditions } } as never);
-    }
+    await storage.defineSnapshots();
     const annotations = { 'snapshot.storage.kubernetes.io/is-default-class': 'true' };
     const parameters = {
       tier: 'cold',
