@@ -197,19 +197,13 @@ export function persistentVolumeController(context: ControllerContext): Controll
 
   /** The volume's claimRef is written first. No other PVC can then take it, and an interrupted binding is completed later. */
   async function bind(claim: Claim, found: Volume, signal: AbortSignal): Promise<void> {
-    const { namespace = '' } = claim.metadata;
     const taken = volumeWith(found, claim);
     const volume = taken ? await client.update(r.persistentVolumes, taken, { signal }) : found;
-    const completed = claimWith(claim, volume);
-    const event = provisionedEvent(claim, volume);
     // A pod is waiting for the PVC.
     const [bound] = await Promise.all([
-      completed ? client.update(r.persistentVolumeClaims, completed, { namespace, signal }) : claim,
+      completeClaim(claim, volume, signal),
       volume.status?.phase === 'Bound' || writeStatus(r.persistentVolumes, { ...volume, status: { phase: 'Bound' } }, signal),
     ]);
-    if (event) recorder.record(claim, event.type, event.reason, event.message);
-    const mode = event && sharedModeOf(claim);
-    if (mode) recorder.record(claim, 'Warning', 'SharedOnOneNode', oneNodeWarning(mode, storageClassOf(claim)));
     if (bound.status?.phase === 'Bound') {
       const measured = withUsageStatus(bound, volume);
       if (measured) await writeStatus(r.persistentVolumeClaims, measured, signal);
@@ -219,6 +213,19 @@ export function persistentVolumeController(context: ControllerContext): Controll
     const current = attributes ? { currentVolumeAttributesClassName: attributes } : {};
     const status = { phase: 'Bound', accessModes, capacity, ...current };
     await writeStatus(r.persistentVolumeClaims, { ...bound, status }, signal);
+  }
+
+  /** The events depend on this write alone: once the PVC names its volume, a retry does not report them. */
+  async function completeClaim(claim: Claim, volume: Volume, signal: AbortSignal): Promise<Claim> {
+    const completed = claimWith(claim, volume);
+    if (!completed) return claim;
+    const written = await client.update(r.persistentVolumeClaims, completed, { namespace: claim.metadata.namespace, signal });
+
+    const event = provisionedEvent(claim, volume);
+    if (event) recorder.record(claim, event.type, event.reason, event.message);
+    const mode = event && sharedModeOf(claim);
+    if (mode) recorder.record(claim, 'Warning', 'SharedOnOneNode', oneNodeWarning(mode, storageClassOf(claim)));
+    return written;
   }
 
   async function reconcileVolume(volume: Volume, signal: AbortSignal): Promise<void> {
