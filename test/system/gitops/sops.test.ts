@@ -183,6 +183,9 @@ test('generated strings are quoted as by sops', async () => {
   for (let at = 0; at < all.length; at += textsPerFile) await compareQuoting(all.slice(at, at + textsPerFile));
 });
 
+test('a sign after the prefix of a number is quoted as by sops', () =>
+  compareQuoting(['0o+7', '0o-7', '0b+1', '0b-1', '0o_+7', '0O+7', '0x+1', '-0o+7', '0o+8', '0o+']));
+
 async function compareQuoting(texts: string[]): Promise<void> {
   const keys = texts.filter((text) => text.length < 100 && !/[\r\n]/.test(text));
   const plain = JSON.stringify({ texts, keys: Object.fromEntries(keys.map((text) => [text, null])) }, undefined, 1);

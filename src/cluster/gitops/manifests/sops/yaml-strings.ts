@@ -17,7 +17,9 @@ function isNumber(text: string): boolean {
   const digits = text.replace(/^[-+\d]/.test(text) ? /_/g : /(?<=\d)_(?=\d)/g, '');
   if (/^[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?$/i.test(digits)) return Number.isFinite(Number(digits));
 
-  const [, sign, integer] = /^([-+]?)(0x[\da-f]+|0o[0-7]+|0b[01]+)$/i.exec(digits) ?? [];
+  // go-yaml also accepts the sign after these two prefixes.
+  const signFirst = digits.replace(/^(0[ob])([-+])/, '$2$1');
+  const [, sign, integer] = /^([-+]?)(0x[\da-f]+|0o[0-7]+|0b[01]+)$/i.exec(signFirst) ?? [];
   return integer !== undefined && BigInt(integer) < (sign ? 2n ** 63n : 2n ** 64n);
 }
 
