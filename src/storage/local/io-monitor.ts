@@ -1,6 +1,7 @@
 /** Reports this node's volumes that are read-only or stalled: an annotation on the PersistentVolume and a Warning Event on the PVC. */
 
 import type { IoProgress, LoopDevice } from '../../host/linux/file-systems/loop-devices.ts';
+import { abortable, type Deferred, deferred } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -44,6 +45,7 @@ interface Wait {
 export class IoMonitor {
   readonly #options: IoMonitorOptions;
   #waits = new Map<string, Wait>();
+  #changed: Deferred<void> | undefined;
 
   constructor(options: IoMonitorOptions) {
     this.#options = options;
@@ -54,12 +56,28 @@ export class IoMonitor {
     const { clock, logger } = this.#options;
     while (!signal.aborted) {
       try {
+        await this.#sleepIfUnused(signal);
         await delay(clock, pollIntervalMs, signal);
         await this.#poll(signal);
       } catch (error) {
         if (!signal.aborted) logger.warn({ error }, 'failed to check volumes for I/O faults; retrying');
       }
     }
+  }
+
+  /** Must be called when a PersistentVolume changes. */
+  wake(): void {
+    this.#changed?.resolve();
+  }
+
+  /** A node without volumes has nothing to poll. */
+  async #sleepIfUnused(signal: AbortSignal): Promise<void> {
+    const { nodeName, volumes } = this.#options;
+    if (volumes().some((volume) => localVolumeOf(volume)?.node === nodeName)) return;
+
+    this.#waits.clear();
+    this.#changed = deferred();
+    await abortable(this.#changed.promise, signal);
   }
 
   async #poll(signal: AbortSignal): Promise<void> {

@@ -172,5 +172,6 @@ export function ioMonitorPart(context: StorageContext & LocalVolumeParts): void 
     clock: aligned,
     logger,
   });
+  localVolumes.volumes.onChange(() => monitor.wake());
   runInBackground(() => monitor.run(signal));
 }

@@ -114,13 +114,7 @@ export class Mirrors {
         const level = signal.aborted || isStorageError(error, 'Volume') ? 'debug' : 'warn';
         logger[level]({ volume: volume.metadata.name, error }, 'failed to reconcile a replicated volume');
       });
-    volumes.list().forEach(reconcile);
-    // LocalVolumes decides what becomes of the replicas of a deleted volume.
-    volumes.onChange(({ type, object }) =>
-      type === 'deleted' ? this.#reopened.delete(object.metadata.name) : reconcile(object),
-    );
-    process.onEnd = () => signal.aborted || volumes.list().forEach(reconcile);
-    const scrubbed = new Scrubber({
+    const scrubber = new Scrubber({
       ...this.#start,
       logger,
       volumes: () => volumes.list(),
@@ -128,7 +122,17 @@ export class Mirrors {
       isLegacyProcess: () => process.isLegacy,
       compareUnmarked: (volume, others) => compareUnmarked({ ...this.#options, records: this.#records }, volume, others),
       annotate: (volume, annotations) => this.#records.annotate(volume, annotations),
-    }).run(signal);
+    });
+
+    volumes.list().forEach(reconcile);
+    volumes.onChange(({ type, object }) => {
+      // LocalVolumes decides what becomes of the replicas of a deleted volume.
+      if (type === 'deleted') this.#reopened.delete(object.metadata.name);
+      else reconcile(object);
+      scrubber.wake();
+    });
+    process.onEnd = () => signal.aborted || volumes.list().forEach(reconcile);
+    const scrubbed = scrubber.run(signal);
     while (!signal.aborted) {
       await delayUnlessAborted(clock, resyncMs, signal);
       if (signal.aborted) break;

@@ -3,6 +3,7 @@
  * PersistentVolume.
  */
 
+import { abortable, type Deferred, deferred } from '../../lib/async/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
@@ -46,6 +47,7 @@ export class Scrubber {
   readonly #options: ScrubberOptions;
   /** When the next slice of a volume may begin (monotonic time). */
   readonly #pausedUntilMs = new Map<string, number>();
+  #changed: Deferred<void> | undefined;
 
   constructor(options: ScrubberOptions) {
     this.#options = options;
@@ -58,6 +60,7 @@ export class Scrubber {
       const volume = this.#next();
       try {
         if (volume) await (this.#isDue(volume) ? this.#scrubSlice(volume) : this.#completeLast(volume));
+        else await this.#sleepIfUnused(signal);
         await delay(clock, pollMs, signal);
       } catch (error) {
         if (signal.aborted || !volume) return;
@@ -69,6 +72,20 @@ export class Scrubber {
         this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
       }
     }
+  }
+
+  /** Must be called when a PersistentVolume changes. */
+  wake(): void {
+    this.#changed?.resolve();
+  }
+
+  /** Most nodes have no replicated volume, and polling would wake their agents every second. */
+  async #sleepIfUnused(signal: AbortSignal): Promise<void> {
+    const { nodeName, volumes } = this.#options;
+    if (volumes().some((volume) => localVolumeOf(volume)?.node === nodeName && replicaRecordOf(volume))) return;
+
+    this.#changed = deferred();
+    await abortable(this.#changed.promise, signal);
   }
 
   /** Manually requested scrubs come first. */

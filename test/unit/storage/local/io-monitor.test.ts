@@ -28,10 +28,11 @@ async function world({ nodeName = 'a', annotations = {} } = {}) {
   const device: LoopDevice = { name: 'loop0', file: 'pv.ext4', isReadOnly: false, all: idle(), writes: idle() };
   const events: string[] = [];
   const stop = new AbortController();
-  void new IoMonitor({
+  const monitor = new IoMonitor({
     ...{ nodeName, client, clock, logger: silentLogger, volumes: () => [volume], devices: () => [device] },
     events: { record: ({ metadata }, type, reason) => void events.push(`${metadata.name} ${type} ${reason}`) },
-  }).run(stop.signal);
+  });
+  void monitor.run(stop.signal);
   /** Advances time, calls `each` every second, and returns the volume's fault. */
   const after = async (ms: number, each = () => {}) => {
     for (let left = ms; left > 0; left -= 1_000) {
@@ -41,7 +42,7 @@ async function world({ nodeName = 'a', annotations = {} } = {}) {
     }
     return ioFaultOf(volume)?.type;
   };
-  return { client, device, events, after, volume: () => volume };
+  return { clock, monitor, client, device, events, after, volume: () => volume };
 }
 
 test('a stall is reported once after the timeout, and cleared when I/O goes on', async () => {
@@ -108,6 +109,18 @@ test('a read-only volume raises an alert, and why gives the fix for its PVC and 
   const fix = ioFaultFix({ type: 'ReadOnly', node: 'a' });
   assert.equal((await explainClaim({ ...claim, status: { phase: 'Bound' } }, sources)).fixes, [fix]);
   assert.is((await explainPod(pod, sources)).fixes[0], fix);
+});
+
+test('a node without volumes sets no timer until it gets one', async () => {
+  const { clock, monitor, device, events, volume } = await world({ nodeName: 'b' });
+  monitor.wake();
+  await clock.advance(60_000);
+  assert.is(clock.timers, 0);
+
+  device.isReadOnly = true;
+  volume().spec!.csi = localSource('pv', 'b');
+  monitor.wake();
+  await clock.until(() => events.length > 0, 'the fault is reported', 2_500);
 });
 
 test.run();

@@ -20,7 +20,7 @@ import {
   scrubRequest,
 } from '../../../../src/machinery/volumes/replica-status.ts';
 import { Scrubber } from '../../../../src/storage/replication/scrubber.ts';
-import { EventClock } from '../../../simulator/volumes/event-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { suite } from '../../../support/uvu.ts';
 
 const test = suite('scrubbing');
@@ -28,7 +28,7 @@ const copies = { ...initialReplicaRecord('a', 2), current: ['a', 'b'] };
 
 /** A volume of three slices. `damaged`: the slice in which the replicas differ. */
 function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; failing?: number }) {
-  const clock = new EventClock();
+  const clock = new ManualClock(0);
   const annotations: Record<string, string> = {
     [replicaRecordAnnotation]: replicaRecordText(copies),
     [replicatedSince]: '1.1.0',
@@ -44,7 +44,7 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
   const events: string[] = [];
   /** `unmarkedBytes` is undefined while the other node cannot answer. */
   const node = { isLegacy: false, unmarkedBytes: undefined as number | undefined };
-  void new Scrubber({
+  const scrubber = new Scrubber({
     nodeName: 'a',
     volumes: () => [volume],
     async scrub(_, { from }) {
@@ -66,15 +66,12 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
     warn: (_, reason) => events.push(reason),
     clock,
     logger: silentLogger,
-  }).run(new AbortController().signal);
-  const pass = async (ms: number) => {
-    const endMs = clock.monotonicMs() + ms;
-    await new Promise((resolve) => setImmediate(resolve));
-    while (clock.monotonicMs() < endMs) await clock.next();
-  };
+  });
+  void scrubber.run(new AbortController().signal);
+  const pass = (ms: number) => clock.advance(ms);
   const alerts = () =>
     unresolvedReplicas([{ claim: 'shop/data', record: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
-  return { node, volume, annotations, slices, events, pass, alerts };
+  return { clock, scrubber, node, volume, annotations, slices, events, pass, alerts };
 }
 
 test('a volume is scrubbed once when its interval is over', async () => {
@@ -135,6 +132,19 @@ test('a volume is scrubbed again when the legacy process is gone', async () => {
   node.isLegacy = false;
   await pass(200_000);
   assert.equal(slices, [0, 1, 2, 0, 1, 2]);
+});
+
+test('a node without replicated volumes sets no timer until it gets one', async () => {
+  const { clock, scrubber, annotations, slices, pass } = world({ ageMs: 0 });
+  annotations[replicaRecordAnnotation] = replicaRecordText({ ...copies, writer: 'b' });
+  annotations[scrubRequest] = 'now';
+  await pass(60_000);
+  assert.equal([clock.timers, slices], [0, []]);
+
+  annotations[replicaRecordAnnotation] = replicaRecordText({ ...copies, writer: 'a' });
+  scrubber.wake();
+  await pass(1_000);
+  assert.equal(slices, [0]);
 });
 
 test.run();
