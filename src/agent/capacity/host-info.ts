@@ -2,6 +2,7 @@
  * Host facts and usage, for Node.status and the per-second heartbeat. Facts are read once. `usage()` reads /proc and spawns no
  * process, which rules out systeminformation's currentLoad and osInfo.
  */
+import { readFileSync } from 'node:fs';
 import { readFile, statfs } from 'node:fs/promises';
 import { availableParallelism, cpus, loadavg, release, totalmem } from 'node:os';
 import systeminformation from 'systeminformation';
@@ -84,8 +85,9 @@ function usageReader(dataDir: string): () => Promise<HostUsage> {
   return async () => {
     // The most expensive of these figures, and it changes slowly.
     if (calls++ % memoryEveryCalls === 0) memory = systeminformation.mem();
-    const [stat, { total, available }, files] = await Promise.all([readFile('/proc/stat', 'utf8'), memory!, statfs(dataDir)]);
-    const current = cpuTicks(stat);
+    const [{ total, available }, files] = await Promise.all([memory!, statfs(dataDir)]);
+    // It waits for no disk, and an asynchronous read would wake an I/O thread five times.
+    const current = cpuTicks(readFileSync('/proc/stat', 'utf8'));
     // Two calls within one tick (10 ms) cannot be compared, so the earlier result stays.
     if (current.total > previous.total) {
       const share = (current.busy - previous.busy) / (current.total - previous.total);

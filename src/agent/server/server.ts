@@ -92,7 +92,11 @@ export class StreamsServer {
   constructor(options: StreamsServerOptions) {
     this.#options = options;
     // The command of an exec is in the URL. The API takes 1 MiB, and escaping may triple that.
-    this.#server = createServer({ maxHeaderSize: 4 * 1024 * 1024 }, (request, response) => void this.answer(request, response));
+    this.#server = createServer({ maxHeaderSize: 4 * 1024 * 1024 }, (request, response) => {
+      // Node.js caches the Date header with a timer, which would wake the agent again after each of the daemon's polls.
+      response.sendDate = request.url !== '/summary';
+      void this.answer(request, response);
+    });
     this.#server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
     this.#server.requestTimeout = 0; // Image uploads have no time limit.
   }

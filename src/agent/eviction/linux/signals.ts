@@ -1,18 +1,19 @@
 /** Reads the node's available memory, disk space and PIDs from /proc and statfs, without spawning a process. */
-import type { StatsFs } from 'node:fs';
-import { readFile, statfs } from 'node:fs/promises';
+import { readFileSync, type StatsFs } from 'node:fs';
+import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoring } from '../../../lib/errors.ts';
 import type { Observation, Observations } from '../types.ts';
 
 export async function readSignals(dataDir: string): Promise<Observations> {
-  const [memory, nodefs, imagefs, pids] = await Promise.all([
-    readFile('/proc/meminfo', 'utf8').then(memoryOf),
+  const [nodefs, imagefs] = await Promise.all([
     statfs(dataDir),
     // The directory does not exist before the first image.
     statfs(join(dataDir, 'images')).catch(ignoring('ENOENT')),
-    readPids(),
   ]);
+  const memory = memoryOf(readProc('meminfo'));
+  const pids = pidsOf(readProc('sys/kernel/pid_max'), readProc('sys/kernel/threads-max'), readProc('loadavg'));
+
   return {
     ...(memory ? { 'memory.available': memory } : {}),
     ...diskSignals('nodefs', nodefs),
@@ -20,6 +21,9 @@ export async function readSignals(dataDir: string): Promise<Observations> {
     ...(pids ? { 'pid.available': pids } : {}),
   };
 }
+
+/** These files wait for no disk, and an asynchronous read would wake an I/O thread five times. */
+const readProc = (name: string): string => readFileSync(`/proc/${name}`, 'utf8');
 
 type Disk = Pick<StatsFs, 'bavail' | 'blocks' | 'bsize' | 'ffree' | 'files'>;
 
@@ -37,13 +41,6 @@ export function memoryOf(meminfo: string): Observation | undefined {
   const [available, total] = [kibibytes('MemAvailable'), kibibytes('MemTotal')];
   if (available === undefined || total === undefined) return undefined;
   return { available: Number(available) * 1_024, capacity: Number(total) * 1_024 };
-}
-
-async function readPids(): Promise<Observation | undefined> {
-  const [pidMax, threadsMax, load] = await Promise.all(
-    ['/proc/sys/kernel/pid_max', '/proc/sys/kernel/threads-max', '/proc/loadavg'].map((file) => readFile(file, 'utf8')),
-  );
-  return pidsOf(pidMax!, threadsMax!, load!);
 }
 
 /** Available PIDs, from pid_max, threads-max and loadavg, whose fourth field is `running/all`. */

@@ -3,6 +3,7 @@ import { release, tmpdir, totalmem } from 'node:os';
 import * as assert from 'uvu/assert';
 import { cpuTicks, osName, readHostInfo } from '../../../../src/agent/capacity/host-info.ts';
 import { mapsUsers } from '../../../../src/host/linux/processes/own-namespace.ts';
+import { countFileRequests } from '../../../support/file-requests.ts';
 import { test } from '../../../support/uvu.ts';
 
 test('capacity and system information come from this host', async () => {
@@ -48,6 +49,13 @@ test('os-release in its three ways of quoting, and absent', () => {
   assert.is(osName("PRETTY_NAME='Some Linux'"), 'Some Linux');
   assert.is(osName('PRETTY_NAME=Alpine'), 'Alpine');
   assert.is(osName(''), 'Linux');
+});
+
+test('usage needs an I/O thread only for the disk', async () => {
+  const host = await readHostInfo({ dataDir: tmpdir(), podsMax: 110 });
+  // The first call also reads the memory.
+  await host.usage();
+  assert.is(await countFileRequests(host.usage), 1);
 });
 
 test.run();

@@ -18,6 +18,7 @@ import { systemClock } from '../../../../src/lib/time/clock.ts';
 import type { Pod, PodSpec } from '../../../../src/machinery/kinds/types.ts';
 import type { EvictionSettings, Threshold } from '../../../../src/machinery/settings/eviction.ts';
 import { HostPorts } from '../../../../src/network/ports/host-ports.ts';
+import { countFileRequests } from '../../../support/file-requests.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -339,6 +340,10 @@ test('the configuration becomes thresholds; nothing and everything switch one of
     'agent.eviction.softGracePeriodSeconds.memory.available is required for the soft threshold',
     'agent.eviction.hard.pid.available must not exceed 100%; got "101%"',
   ]);
+});
+
+test('the signals need an I/O thread only for the two disks', async () => {
+  assert.is(await countFileRequests(() => readSignals('/proc/self')), 2);
 });
 
 test.run();
