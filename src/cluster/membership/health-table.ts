@@ -3,6 +3,7 @@
  * (planned-restart.ts).
  */
 import type { NodeHealth, NodeHealthView } from '../../machinery/nodes/node-health.ts';
+import { sameJson } from '../../machinery/values/same-json.ts';
 import type { PlannedRestart } from './planned-restart.ts';
 
 export class HealthTable implements NodeHealth {
@@ -36,10 +37,21 @@ export class HealthTable implements NodeHealth {
     for (const follower of this.#followers) follower(views);
   }
 
-  /** Calls `follower` with the complete table after each update. Returns the unsubscribe function. */
+  /**
+   * Calls `follower` with the complete table after each update, unless that only brings further heartbeats of live nodes: these
+   * would wake the controller thread every second. Returns the unsubscribe function.
+   */
   onUpdate(follower: (views: NodeHealthView[]) => void): () => void {
-    this.#followers.add(follower);
-    return () => void this.#followers.delete(follower);
+    let last: NodeHealthView[] | undefined;
+    const onViews = (views: NodeHealthView[]) => {
+      const current = views.map(withoutTimings);
+      if (sameJson(current, last)) return;
+      follower(views);
+      last = current;
+    };
+
+    this.#followers.add(onViews);
+    return () => void this.#followers.delete(onViews);
   }
 
   /** Whether any node's disk is nearly full. */
@@ -72,6 +84,10 @@ export class HealthTable implements NodeHealth {
     return () => void this.#listeners.delete(listener);
   }
 }
+
+/** Clears what each heartbeat of a live node changes. */
+const withoutTimings = (view: NodeHealthView): NodeHealthView =>
+  view.verdict === 'alive' ? { ...view, lastHeartbeatMs: 0, syncMs: 0 } : view;
 
 /**
  * Masks what a planned restart explains. During one, the node does not count as dead or fenced, because its containers keep

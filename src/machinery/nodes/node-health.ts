@@ -10,7 +10,7 @@ export interface NodeHealthView {
   agentReady: boolean | undefined;
   /** The daemon's last seen incarnation; later starts have higher numbers. */
   incarnation?: number;
-  /** The time of the last heartbeat in milliseconds (wall time); 0 before the first one. */
+  /** The time of the last heartbeat in milliseconds (wall time); 0 before the first one. In controllers, stale for a live node. */
   lastHeartbeatMs: number;
   /** The node's lease duration, from its last heartbeat. Until it expires, the node may assume contact with the quorum. */
   leaseMs?: number;
@@ -18,7 +18,7 @@ export interface NodeHealthView {
   diskLow?: boolean;
   /** The IP addresses of the node and of a clone that was refused recently. */
   clone?: { ip: string; cloneIp?: string };
-  /** The median latency of its recent log writes. */
+  /** The median latency of its recent log writes. In controllers, stale for a live node. */
   syncMs?: number;
   /** Its degraded links to other nodes, as it observes them. See src/gossip/types.ts for the kinds. */
   badLinks?: { to: string; failure: 'away' | 'loss' | 'delay'; amount: number }[];
