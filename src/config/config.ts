@@ -162,9 +162,7 @@ export function configOn(host: ConfigHost, content: Uint8Array | string, source:
   if (problems.length === 0) problems.push(...cgroupProblems(config.agent));
   if (problems.length === 0) problems.push(...mirrorProblems(config.agent));
   if (problems.length === 0) problems.push(...evictionProblems(config.agent.eviction));
-  if (problems.length === 0) problems.push(...lxcfsProblems(files, config.agent.lxcfs));
   if (problems.length === 0) problems.push(...deviceProblems(config.agent.devices));
-  if (problems.length === 0) problems.push(...resolverProblems(files, config.agent));
   if (problems.length === 0 && config.agent.underlayMtu !== 0 && config.agent.underlayMtu < underlayMtuMin) {
     problems.push(`agent.underlayMtu must be 0 or at least ${underlayMtuMin}`);
   }
@@ -219,6 +217,11 @@ function imageCollectionProblems(agent: NodeConfig['agent']): string[] {
 function cgroupProblems({ cgroupRoot }: NodeConfig['agent']): string[] {
   const isBelowRoot = !/^\.\.?(\/|$)/.test(normalize(cgroupRoot));
   return isBelowRoot ? [] : [`agent.cgroupRoot must be a cgroup below the root, such as kontiki; got "${cgroupRoot}"`];
+}
+
+/** A problem for each missing file without which no daemon starts. Commands that inspect or clean up a node do not need these files. */
+export function missingFileProblems(files: Files, { agent }: NodeConfig): string[] {
+  return [...lxcfsProblems(files, agent.lxcfs), ...resolverProblems(files, agent)];
 }
 
 function resolverProblems(files: Files, { resolvConf }: NodeConfig['agent']): string[] {

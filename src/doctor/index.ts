@@ -26,6 +26,7 @@ import { examineOldPrograms } from './old-programs.ts';
 import { examinePodNetwork } from './pod-network.ts';
 import { examineAppArmor } from './protection.ts';
 import { examineRegistries } from './registries.ts';
+import { examineRequiredFiles } from './settings.ts';
 import { examineStoredFiles } from './stored-files.ts';
 import { examineVolumeDisk } from './volume-disk.ts';
 
@@ -66,8 +67,8 @@ async function examineContainerStart(config: NodeConfig): Promise<Finding[]> {
 }
 
 async function examineStart(config: NodeConfig): Promise<Finding[]> {
-  const damaged = examineStoredFiles(config);
-  if (damaged.length > 0) return damaged;
+  const unusable = [...examineStoredFiles(config), ...examineRequiredFiles(config)];
+  if (unusable.length > 0) return unusable;
 
   const paths = pathsOf(config.dataDir);
   const pid = runningDaemon(paths);

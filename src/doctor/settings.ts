@@ -1,14 +1,20 @@
-/** Reports what this node lacks for the cluster settings, and which keys of its own file they override. */
+/** Reports what this node lacks for its configuration and the cluster settings, and which keys of its own file they override. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { receiverIo } from '../cluster/alerts/linux/index.ts';
 import { withSecrets } from '../cluster/alerts/receivers.ts';
+import { missingFileProblems, type NodeConfig } from '../config/config.ts';
 import { openIdSettings } from '../config/open-id.ts';
 import { linuxFiles } from '../host/linux/index.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { SettingsReport } from '../rpc/messages/settings.ts';
-import { type Finding, warning } from './finding.ts';
+import { type Finding, problem, warning } from './finding.ts';
+
+export function examineRequiredFiles(config: NodeConfig): Finding[] {
+  const fix = 'restore the file, or change the configuration; until then the daemon cannot start';
+  return missingFileProblems(linuxFiles, config).map((message) => problem('configuration', message, fix));
+}
 
 /** Any node that becomes the leader reads the repositories. */
 export function examineRepositories(repositories: readonly unknown[], path = process.env.PATH ?? ''): Finding[] {

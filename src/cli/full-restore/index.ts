@@ -6,7 +6,7 @@ import { isBucket } from '../../backup/target.ts';
 import { type Inventory, loadRestore } from '../../cluster/backup/cli.ts';
 import { loadReachable } from '../../cluster/membership/cli.ts';
 import type { NodeConfig } from '../../config/config.ts';
-import { loadConfig } from '../../config/linux/load.ts';
+import { loadStartableConfig } from '../../config/linux/load.ts';
 import { chooseNodeIp } from '../../config/linux/node-ip.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
@@ -74,7 +74,7 @@ class FullRestore {
 
     this.#options = options;
     this.#isJson = isJson;
-    this.#config = loadConfig(options.config, nodeKeysOf(options));
+    this.#config = loadStartableConfig(options.config, nodeKeysOf(options));
     this.#secrets = recoveryKeys(options);
     this.#choice = {
       secrets: this.#secrets,

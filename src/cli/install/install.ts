@@ -6,7 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { besideProgram, ensureRootOwns, installFile, installProgram } from '../../cluster/upgrade/cli.ts';
 import { type NodeKeys, type NodePaths, pathsOf } from '../../config/config.ts';
-import { installedConfig, loadConfig } from '../../config/linux/load.ts';
+import { installedConfig, loadStartableConfig } from '../../config/linux/load.ts';
 import { remembered } from '../../config/remembered.ts';
 import { readIfExists } from '../../host/linux/durable-file.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
@@ -81,7 +81,7 @@ export async function install(join: Joined | undefined, keys: NodeKeys = {}, kee
   const changesProxy = withProxy !== serviceOptions();
   const environment = environmentText(join, withProxy) || (changesProxy ? withProxy : '');
   const isKnown = !keepsOptions(join);
-  const { dataDir } = loadConfig();
+  const { dataDir } = loadStartableConfig();
   const isMember = () => remembered(linuxFiles, dataDir) !== undefined;
   const wasMember = isMember();
   const configured = configFiles(keys);

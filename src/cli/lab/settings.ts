@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import schema from '../../../cluster-config/schema.json' with { type: 'json' };
-import { loadConfig } from '../../config/linux/load.ts';
+import { loadConfig, loadStartableConfig } from '../../config/linux/load.ts';
 import { keysOf, setValueAt, valueAt } from '../../config/reference.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
 import { usageError } from '../terminal/errors.ts';
@@ -23,7 +23,7 @@ const controlledKeys = new Set([
 /** Throws NodeError 'InvalidConfig' for an invalid file, and CliError 'Usage' for one that sets a controlled key. */
 export function readSettings(file: string, warn: (text: string) => void): Setting[] {
   // Checked, and with the types that the schema wants.
-  const config = loadConfig(file);
+  const config = loadStartableConfig(file);
   const given = readYaml(readFileSync(file)).value;
   const settings = keysOf(schema)
     .filter(({ path }) => valueAt(given, path) != null)

@@ -1,7 +1,7 @@
 /** `kontiki config`: validates a node's configuration, and shows the effective values and their sources. */
 import type { Command } from 'commander';
 import { type ShownSetting, withCluster } from '../../cluster/settings/cli.ts';
-import { loadConfig, loadSettings } from '../../config/linux/load.ts';
+import { loadSettings, loadStartableConfig } from '../../config/linux/load.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { SettingsReport } from '../../rpc/messages/settings.ts';
 import { callDaemon } from '../client/control-client.ts';
@@ -12,7 +12,7 @@ export function addConfigCommands(program: Command): void {
   withOutput(config.command('check <file>').description('validate a configuration file. Needs no running daemon')).action(
     (file: string, output: { output?: string }) => {
       const isJson = wantsJson(output);
-      const { warnings } = loadConfig(file);
+      const { warnings } = loadStartableConfig(file);
       if (isJson) return print({ file, warnings });
       for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
       process.stdout.write(`${file} is valid\n`);

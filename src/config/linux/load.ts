@@ -8,7 +8,7 @@ import { defaultAddress, ownAddresses } from '../../host/linux/network.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { configOn, type NodeConfig, type NodeKeys } from '../config.ts';
+import { configOn, missingFileProblems, type NodeConfig, type NodeKeys } from '../config.ts';
 import { type Setting, settingsOf } from '../reference.ts';
 import { configVariable, installedConfig, usualConfig } from './config-file.ts';
 
@@ -21,12 +21,20 @@ export function loadConfig(file = usualConfig(), keys: NodeKeys = {}): NodeConfi
   return file === undefined ? parseConfig('', 'the defaults', keys) : parseConfig(readConfig(file), file, keys);
 }
 
+/** Like loadConfig, but also throws if a file is missing that the daemon needs to start. */
+export function loadStartableConfig(file = usualConfig(), keys: NodeKeys = {}): NodeConfig {
+  const config = loadConfig(file, keys);
+  const problems = missingFileProblems(linuxFiles, config);
+  if (problems.length > 0) throw new NodeError('InvalidConfig', `${file}: ${problems.join('; ')}`, { source: file, problems });
+  return config;
+}
+
 /**
  * The configuration of a daemon. Its name defaults to the hostname even if the data belongs to another node, so that a cloned or swapped disk is
  * refused. A container is the exception: it gets a new hostname each time it is created.
  */
 export function loadDaemonConfig(file?: string, keys: NodeKeys = {}): NodeConfig {
-  const config = loadConfig(file, keys);
+  const config = loadStartableConfig(file, keys);
   if (!config.isNodeNameGiven && !isContainer()) config.nodeName = hostname().toLowerCase();
   return config;
 }

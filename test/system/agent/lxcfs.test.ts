@@ -34,13 +34,10 @@ const containers = (volumeMounts: { name: string; mountPath: string }[] = []) =>
 const run = (pod: string, script: string) => lab!.shell(pod, script);
 const totalOf = (meminfo: string) => Number(/MemTotal:\s+(\d+)/.exec(meminfo)?.[1]);
 
-test('lxcfs can be off, optional or required; requiring it fails if it is missing', () => {
+test('lxcfs can be off, optional or required', () => {
   assert.equal(parseConfig('', 'x').agent.lxcfs, { mode: 'off', path: '/var/lib/lxcfs' });
   assert.is(parseConfig('agent: {lxcfs: {mode: auto, path: /nowhere}}', 'x').agent.lxcfs.path, '/nowhere');
-  assert.throws(
-    () => parseConfig('agent: {lxcfs: {mode: required, path: /nowhere}}', 'x.yaml'),
-    /x\.yaml: agent\.lxcfs\.mode is "required", but lxcfs is not mounted at \/nowhere/,
-  );
+  assert.is(parseConfig('agent: {lxcfs: {mode: required}}', 'x').agent.lxcfs.mode, 'required');
   assert.throws(() => parseConfig('agent: {lxcfs: {mode: on}}', 'x'), /agent\.lxcfs\.mode/);
 });
 

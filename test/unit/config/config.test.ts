@@ -138,13 +138,9 @@ test("the data directory is resolved to its real path, as in the kernel's mount 
   }
 });
 
-test('the agent’s network settings must exist or be possible', () => {
+test('the agent’s network settings must be possible', () => {
   const { agent } = parseConfig('', 'x');
   assert.equal([agent.resolvConf, agent.underlayMtu], ['/etc/resolv.conf', 0]);
-  assert.throws(
-    () => parseConfig('agent: {resolvConf: /nowhere/resolv.conf}', 'x'),
-    /agent\.resolvConf: file \S+ does not exist/,
-  );
   assert.throws(() => parseConfig('agent: {underlayMtu: 150}', 'x'), /agent\.underlayMtu must be 0 or at least 1280/);
 });
 

@@ -31,7 +31,7 @@ test.after.each(() => rmSync(root, { recursive: true }));
 /** Runs a package script on a host whose files are below `root`. What `before` mounts is gone afterwards. */
 function run(name: string, argument: string, before: string): void {
   const script = readFileSync(`scripts/package/${name}`, 'utf8').replaceAll(
-    /(?<=[ =])\/(?=(var|etc|run|opt|usr\/local)\/)/g,
+    /(?<=[ =])\/(?=(var|etc|run|opt|usr\/(local|lib))\/)/g,
     `${root}/`,
   );
   const commands = `${before}\nset -- ${argument}\n${script}`;
@@ -43,6 +43,11 @@ const purge = (before = ':') => run('postrm', 'purge', before);
 asRoot(test)('a mistake in the configuration does not keep the package from being removed', () => {
   run('prerm', 'remove', 'kontiki() { echo "$@" >> asked; [ "$*" = "reset --yes --keep-data --config /dev/null" ]; }');
   assert.match(readFileSync(join(root, 'asked'), 'utf8'), /^reset --yes --keep-data --config \/dev\/null$/m);
+});
+
+asRoot(test)('a removal uses a configuration that only config check refuses, as for a missing file', () => {
+  run('prerm', 'remove', 'kontiki() { echo "$@" >> asked; [ "$2" != check ]; }');
+  assert.match(readFileSync(join(root, 'asked'), 'utf8'), `reset --yes --keep-data --config ${root}/etc/kontiki/config.yaml`);
 });
 
 asRoot(test)('a purge takes the data also where a link leads to them, and the note of the cluster', () => {
