@@ -44,6 +44,9 @@ export interface StatusInput {
 /** The reason in DisruptionTarget when the node evicted the pod. */
 export const terminationByAgent = 'TerminationByKubelet';
 
+/** The reason of PodScheduled for a pod that was created with a `nodeName`, so that no scheduler has bound it. */
+export const nodeNameSet = 'NodeNameSet';
+
 type Phase = 'Pending' | 'Running' | 'Succeeded' | 'Failed';
 
 /** Kubelets sort containers by name, whatever their order in the pod. */
@@ -300,6 +303,11 @@ function conditions(
   }
   const ours = new Set([...own.map(({ type }) => type), ...resizeConditions]);
   const others = (pod.status?.conditions ?? []).filter(({ type }) => !ours.has(type));
+  if (!others.some(({ type }) => type === 'PodScheduled')) {
+    // Tolerations count from this time.
+    const lastTransitionTime = pod.metadata.creationTimestamp ?? undefined;
+    others.push({ type: 'PodScheduled', status: 'True', reason: nodeNameSet, lastTransitionTime });
+  }
   return [...own, ...others.map((one) => (one.type === 'PodScheduled' ? { ...one, ...observed(pod) } : one))];
 }
 

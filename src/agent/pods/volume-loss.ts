@@ -5,6 +5,7 @@ import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import { claimNameOf } from '../../machinery/volumes/pod-claims.ts';
 import type { VolumeFailure } from '../../storage/index.ts';
+import { nodeNameSet } from '../pod-facts/status.ts';
 import type { PodWorker } from './worker.ts';
 
 type Worker = Pick<PodWorker, 'pod' | 'paths' | 'evict'>;
@@ -40,6 +41,6 @@ export async function loseVolume(
 
 /** Whether a replacement could run on another node. With `nodeName` in the template, each new pod would be evicted here again. */
 function isReplaceable({ metadata, status }: Pod): boolean {
-  const isScheduled = status?.conditions?.some(({ type }) => type === 'PodScheduled') ?? false;
+  const isScheduled = status?.conditions?.some(({ type, reason }) => type === 'PodScheduled' && reason !== nodeNameSet) ?? false;
   return isScheduled && (metadata.ownerReferences?.some(({ controller }) => controller) ?? false);
 }

@@ -190,6 +190,13 @@ test('transition times stay while the status stays; conditions of others are kep
   assert.is(condition(third, 'Ready')?.lastTransitionTime, '1970-01-01T00:01:00Z');
 });
 
+test('a pod that was created with a nodeName is scheduled since its creation', () => {
+  const creationTimestamp = '1970-01-01T00:00:05Z';
+  const pod = { metadata: { name: 'p', uid: 'u', creationTimestamp } };
+  const { status, reason, lastTransitionTime } = condition(statusOf({}, {}, { pod }), 'PodScheduled') ?? {};
+  assert.equal([status, reason, lastTransitionTime], ['True', 'NodeNameSet', creationTimestamp]);
+});
+
 test('PodScheduled is about the current generation', () => {
   const status = { conditions: [{ type: 'PodScheduled', status: 'True', observedGeneration: 1 }] };
   const pod = { metadata: { name: 'p', uid: 'u', generation: 2 }, status };
