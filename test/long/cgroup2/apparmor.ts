@@ -67,7 +67,7 @@ export async function confinesContainers(lab: AgentLab): Promise<void> {
   assert.equal((await can('privileged')).trim().split('\n'), ['unconfined', 'unconfined', ...all]);
   await lab.deletePod('confined', 300);
   await until('it has ended', async () => (await lab.api.list(pods)).items.every(({ metadata }) => metadata.name !== 'confined'));
-  const last = lab.api.statusWrites.findLast(({ metadata }) => metadata.name === 'confined') as Pod;
+  const last = lab.nodeClient.statusWrites.findLast(({ metadata }) => metadata.name === 'confined') as Pod;
   const ended = last.status?.containerStatuses?.find(({ name }) => name === 'main');
   assert.is(ended?.state?.terminated?.exitCode, 7, 'its shell has ended the server');
 }

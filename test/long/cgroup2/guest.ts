@@ -36,7 +36,13 @@ const dirOf = (pod: Pod) => join(root, 'pods', pod.status!.qosClass!.toLowerCase
 const text = (...path: string[]) => readFileSync(join(...path), 'utf8').trim();
 const podNamed = (name: string) => lab.api.get(pods, name, { namespace: 'default' });
 const resize = (name: string, resources: object) =>
-  lab.api.patch(pods, name, 'strategic', { spec: { containers: [{ name: 'main', resources }] } }, { namespace: 'default' });
+  lab.api.patch(
+    pods,
+    name,
+    'strategic',
+    { spec: { containers: [{ name: 'main', resources }] } },
+    { namespace: 'default', subresource: 'resize' },
+  );
 
 async function exec(pod: string, script: string): Promise<string> {
   const query = ['sh', '-c', script].map((part) => `command=${encodeURIComponent(part)}`).join('&');
@@ -238,7 +244,7 @@ const checks: Record<string, () => Promise<void>> = {
   },
 
   'runc holds a container to its limits too, changes them, and reports its end': async () => {
-    await lab.api.create(runtimeClasses, { metadata: { name: 'plain' }, handler: 'runc' });
+    await lab.create(runtimeClasses, { metadata: { name: 'plain' }, handler: 'runc' });
     const spec = { runtimeClassName: 'plain', restartPolicy: 'Never' };
     await lab.createPod('runc', { ...spec, containers: [shell('exec sleep 1000', amounts('200m', '64Mi'))] });
     const pod = await lab.running('runc');

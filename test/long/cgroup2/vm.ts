@@ -1,6 +1,6 @@
 /**
  * A VM with cgroup v2 only: Debian's cloud kernel under qemu, without a disk or network. Its only file system is an initramfs
- * with the bundled agent, Node.js, runc, conmon and their dependencies.
+ * with the bundled agent and API, Node.js, runc, conmon and their dependencies.
  */
 
 import { execFileSync, spawn } from 'node:child_process';
@@ -15,9 +15,9 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
-import { build } from 'esbuild';
+import { bundle } from '../../../scripts/bundle.ts';
 import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { copyModule } from '../../support/kernel-modules.ts';
 
@@ -25,6 +25,12 @@ import { copyModule } from '../../support/kernel-modules.ts';
 const kernelDir = '/var/cache/kontiki-emulator/kernel';
 
 const perlModules = '/usr/lib/x86_64-linux-gnu/perl-base';
+
+/** What the bundle loads from node_modules. The API's store imports LevelDB even when it is in memory. */
+const addOnFiles = [
+  ...['@lydell/node-pty', '@lydell/node-pty-linux-x64', 'node-gyp-build'],
+  ...['classic-level/binding.js', 'classic-level/package.json', 'classic-level/prebuilds/linux-x64/classic-level.node'],
+];
 
 const programs = [
   ...['runc', 'crun', 'criu', 'conmon', 'tar', 'du', 'rm', 'cat', 'tee', 'sync', 'find', 'hostname', 'ip', 'sh', 'setsid'],
@@ -84,7 +90,7 @@ export async function runInVm(entry: string, dir: string, signal: AbortSignal, o
   if (!kernel) throw new Error(`there is no kernel in ${kernelDir}: npm run test:long -- cgroup2 brings it`);
   const root = join(dir, 'initramfs', 'machine');
   mkdirSync(root, { recursive: true });
-  await bundle(entry, join(root, 'kontiki'));
+  await buildGuest(entry, join(root, 'kontiki'));
   furnish(root, kernel.modules);
   const image = join(dir, 'initramfs.cpio');
   pack(dirname(root), image);
@@ -107,25 +113,10 @@ export async function runInVm(entry: string, dir: string, signal: AbortSignal, o
   });
 }
 
-async function bundle(entry: string, dir: string): Promise<void> {
-  await build({
-    entryPoints: { guest: entry, unpack: 'src/images/layers/unpack-process.ts' },
-    outdir: dir,
-    bundle: true,
-    splitting: true,
-    chunkNames: 'chunk-[hash]',
-    format: 'esm',
-    platform: 'node',
-    target: 'node26',
-    logLevel: 'error',
-    external: ['@lydell/node-pty', 'osx-temperature-sensor'],
-    banner: {
-      js: "import { createRequire as createRequireOfBundle } from 'node:module'; const require = createRequireOfBundle(import.meta.url);",
-    },
-  });
-  for (const name of ['node-pty', 'node-pty-linux-x64']) {
-    cpSync(realpathSync(`node_modules/@lydell/${name}`), join(dir, 'node_modules/@lydell', name), { recursive: true });
-  }
+async function buildGuest(entry: string, dir: string): Promise<void> {
+  await bundle({ guest: entry, unpack: 'src/images/layers/unpack-process.ts' }, relative('.', dir));
+  for (const path of addOnFiles)
+    cpSync(realpathSync(`node_modules/${path}`), join(dir, 'node_modules', path), { recursive: true });
   copyFileSync('dist/schemas.json', join(dir, 'schemas.json'));
   for (const program of globSync('src/host/linux/perl/*.pl')) copyFileSync(program, join(dir, basename(program)));
   writeFileSync(join(dir, 'package.json'), '{"type":"module"}');
@@ -151,7 +142,7 @@ function furnish(root: string, kernelModules: string[]): void {
   add(process.execPath, '/usr/bin/node');
   mkdirSync(join(root, 'sbin'));
   symlinkSync('/usr/bin/apparmor_parser', join(root, 'sbin/apparmor_parser'));
-  for (const module of globSync(join(root, 'kontiki/node_modules/@lydell/*/*.node'))) needs(module);
+  for (const module of globSync(join(root, 'kontiki/node_modules/**/*.node'))) needs(module);
   for (const library of libraries) {
     mkdirSync(join(root, dirname(library)), { recursive: true });
     copyFileSync(library, join(root, library));

@@ -9,7 +9,7 @@ import { terminationMessage } from '../../../src/agent/pods/containers/linux/ter
 import { RunObserver } from '../../../src/agent/pods/status/observe.ts';
 import { ContainerRuntime } from '../../../src/agent/runtime/container-runtime.ts';
 import { isAlive, processStart } from '../../../src/host/linux/processes/process-identity.ts';
-import { configMaps, pods, services } from '../../../src/machinery/resources/resources.ts';
+import { configMaps, pods } from '../../../src/machinery/resources/resources.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 import { getText } from './support/agent-client.ts';
@@ -32,11 +32,9 @@ const monitorOf = (uid: string) =>
 
 /** Blocks list requests for this resource until the returned function is called. */
 function holdList(held: string): () => void {
-  const list = lab.api.list.bind(lab.api);
   const answer = Promise.withResolvers<void>();
-  lab.api.list = async (resource, options) => {
-    if (resource.resource === held) await answer.promise;
-    return list(resource, options);
+  lab.nodeClient.intercept = async ({ verb, resource }) => {
+    if (verb === 'list' && resource === held) await answer.promise;
   };
   return answer.resolve;
 }
@@ -146,12 +144,12 @@ test('a pod deleted while the agent was down is torn down, but only once the API
   const pid = pidOf(metadata.uid!);
   await lab.stopAgent();
   await lab.deletePod('deleted');
-  lab.api.setAway(true);
+  lab.nodeClient.disconnect();
   const starting = lab.startAgent();
   // The agent serves before it has synced with the API.
   await until('the agent answers', async () => (await getText(lab.options.agentSocket, '/healthz')).code === 200);
   process.kill(pid, 0);
-  lab.api.setAway(false);
+  lab.nodeClient.reconnect();
   await starting;
   await until('the container is gone', () => {
     try {
@@ -166,19 +164,19 @@ test('a pod deleted while the agent was down is torn down, but only once the API
 test('pods keep running during an API outage, and report their status afterwards', async () => {
   await lab.createPod('alone', { containers: [shell('exec sleep 1000')] });
   const { metadata } = await lab.running('alone');
-  lab.api.setAway(true);
+  lab.nodeClient.disconnect();
   const before = pidOf(metadata.uid!);
   process.kill(before, 'SIGKILL');
   await until(
     'it was restarted',
     () => recordOf(metadata.uid!).containers.main?.current?.attempt === 1 && pidOf(metadata.uid!) !== before,
   );
-  lab.api.setAway(false);
+  lab.nodeClient.reconnect();
   await lab.podUntil('alone', 'shows the restart', ({ containerStatuses }) => containerStatuses?.[0]?.restartCount === 1);
 });
 
 test('optional files stay until the API confirms that their ConfigMap is gone', async () => {
-  await lab.api.create(configMaps, { metadata: { name: 'settings', namespace: 'default' }, data: { colour: 'red' } });
+  await lab.create(configMaps, { metadata: { name: 'settings', namespace: 'default' }, data: { colour: 'red' } });
   await lab.createPod('reader', {
     volumes: [
       { name: 'settings', configMap: { name: 'settings', optional: true } },
@@ -209,15 +207,13 @@ test('optional files stay until the API confirms that their ConfigMap is gone', 
 
 test('a hostNetwork pod waits until the Services for its environment variables are known', async () => {
   await lab.stopAgent();
-  const spec = { clusterIP: '10.96.0.1', ports: [{ port: 443 }] };
-  await lab.api.create(services, { metadata: { name: 'kubernetes', namespace: 'default' }, spec });
   const answer = holdList('services');
   await lab.startAgent();
   await lab.createPod('hosted', { hostNetwork: true, containers: [shell('exec sleep 1000')] });
   await lab.podUntil('hosted', 'was taken up', ({ startTime }) => startTime);
   answer();
   await lab.running('hosted');
-  assert.is(await lab.shell('hosted', 'echo $KUBERNETES_SERVICE_HOST'), '10.96.0.1\n');
+  assert.is(await lab.shell('hosted', 'echo $KUBERNETES_SERVICE_HOST'), '10.43.0.1\n');
 });
 
 test('a start that an agent did not live to finish is made again, and is no restart', async () => {

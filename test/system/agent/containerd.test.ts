@@ -148,7 +148,7 @@ test('probes, hooks, users, limits and files are as a pod wants them', async () 
       { name: 'config', mountPath: '/config' },
     ],
   };
-  await lab.api.create(configMaps, { metadata: { name: 'c', namespace: 'default' }, data: { key: 'value' } });
+  await lab.create(configMaps, { metadata: { name: 'c', namespace: 'default' }, data: { key: 'value' } });
   await lab.createPod('full', {
     containers: [main],
     securityContext: { fsGroup: 7, supplementalGroups: [8] },

@@ -14,7 +14,13 @@ test.after(() => lab.close());
 
 const container = (name: string, script: string, more: object = {}) => ({ name, image, command: ['sh', '-c', script], ...more });
 const add = (pod: string, ...ephemeralContainers: object[]) =>
-  lab.api.patch(pods, pod, 'strategic', { spec: { ephemeralContainers } }, { namespace: 'default' });
+  lab.api.patch(
+    pods,
+    pod,
+    'strategic',
+    { spec: { ephemeralContainers } },
+    { namespace: 'default', subresource: 'ephemeralcontainers' },
+  );
 const log = (pod: string, name: string, wanted: RegExp) =>
   until(`the log of ${name}`, async () =>
     wanted.test((await getText(lab.options.agentSocket, `/logs/default/${pod}/${name}`)).text),
@@ -23,7 +29,7 @@ const log = (pod: string, name: string, wanted: RegExp) =>
 test('one is started beside what runs, ends, and is not started again', async () => {
   await lab.createPod('debugged', { containers: [container('main', 'exec sleep 1234')] });
   await lab.running('debugged');
-  await lab.api.create(configMaps, { metadata: { name: 'late', namespace: 'default' }, data: { WORD: 'from-late' } });
+  await lab.create(configMaps, { metadata: { name: 'late', namespace: 'default' }, data: { WORD: 'from-late' } });
   const envFrom = [{ configMapRef: { name: 'late' } }];
   await add('debugged', container('brief', 'echo hello $WORD; cat /proc/[0-9]*/cmdline; exit 3', { envFrom }));
   const pod = await lab.podUntil(

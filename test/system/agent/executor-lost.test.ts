@@ -58,7 +58,7 @@ for (const [handler, dir, file] of [
   ['crun', 'runtime-crun', 'status'],
 ] as const) {
   test(`what ${handler} leaves that was killed while it began is no obstacle`, async () => {
-    await lab.api.create(runtimeClasses, { metadata: { name: handler }, handler });
+    await lab.create(runtimeClasses, { metadata: { name: handler }, handler });
     const spec = { runtimeClassName: handler, containers: [shell('exec sleep 1000')] };
     const { metadata } = await lab.createPod(`half-${handler}`, spec);
     await lab.running(`half-${handler}`);

@@ -42,7 +42,7 @@ test('hooks and signals come first, critical pods end last, and who ignores the 
       volumes: [{ name: 'report', hostPath: { path: reportDir } }],
     });
     const deaf = { name: 'main', image, command: ['sh', '-c', "trap '' TERM; echo set; sleep 1000 & wait; wait"] };
-    await lab.api.create(nodes, {
+    await lab.create(nodes, {
       metadata: { name: 'other' },
       status: { conditions: [{ type: 'Ready', status: 'True' }] },
     });

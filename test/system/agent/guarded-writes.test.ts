@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { nodes } from '../../../src/machinery/resources/resources.ts';
 import { forbidden } from '../../../src/machinery/values/status.ts';
-import type { GuardedWrite } from '../../support/fake-api.ts';
 import { test } from '../../support/uvu.ts';
+import type { Call } from '../../unit/api/test-client.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
 
 let lab: AgentLab;
@@ -19,17 +19,17 @@ test.after(async () => {
   rmSync(dir, { recursive: true });
 });
 
-const refuse = (...refused: Partial<GuardedWrite>[]) => {
-  lab.api.guard = (write) => {
-    const meant = (one: Partial<GuardedWrite>) =>
-      Object.entries(one).every(([field, value]) => write[field as keyof GuardedWrite] === value);
-    if (refused.some(meant)) throw forbidden({ group: '', resource: write.resource }, write.name, 'it is guarded');
+const refuse = (...refused: Partial<Call>[]) => {
+  lab.nodeClient.intercept = (call) => {
+    const meant = (one: Partial<Call>) => Object.entries(one).every(([field, value]) => call[field as keyof Call] === value);
+    if (refused.some(meant)) throw forbidden({ group: '', resource: call.resource }, call.name ?? '', 'it is guarded');
   };
 };
 
 test('a node whose Node object must not be changed still reports its labels and readiness', async () => {
   await lab.stopAgent();
-  refuse({ resource: 'nodes', verb: 'patch' }, { resource: 'nodes', verb: 'update' });
+  const node = { resource: 'nodes', subresource: undefined };
+  refuse({ ...node, verb: 'patch' }, { ...node, verb: 'update' });
   const conditions = [{ type: 'Ready', status: 'Unknown', reason: 'NodeStatusUnknown' }];
   await lab.api.patch(nodes, 'test-node', 'merge', { status: { conditions } }, { subresource: 'status' });
   lab.options.labels = { zone: 'b' };

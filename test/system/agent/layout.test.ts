@@ -14,6 +14,7 @@ import { persistentVolumeClaims, persistentVolumes, services } from '../../../sr
 import { test } from '../../support/uvu.ts';
 import { getText } from './support/agent-client.ts';
 import { AgentLab, image, mountsOf, until } from './support/agent-lab.ts';
+import { claimSpec, localVolume, volumeSpec } from './support/bound-volumes.ts';
 
 const foreign = ['log/pods/default_other_1234', 'log/containers/other.log', 'netns/cni-other'];
 let host: string;
@@ -78,7 +79,11 @@ test("a shipper and the host find a later pod's log and network namespace, until
 
   await remove(app, shipper);
   assert.equal(hostEntries(), foreign);
-  assert.equal(fs.readdirSync(join(lab.dataDir, 'logs'), { recursive: true }).sort(), ['containers', 'pods']);
+  const retained = [app, shipper].flatMap(({ paths }) =>
+    ['', 'main.0.log', 'pod.json'].map((file) => join('retained', paths.uid, file)),
+  );
+  const left = fs.readdirSync(join(lab.dataDir, 'logs'), { recursive: true });
+  assert.equal(left.sort(), ['containers', 'pods', 'retained', ...retained.sort()]);
 });
 
 test('the log of a pod from an earlier release moves while it runs; a reset removes only our entries', async () => {
@@ -129,13 +134,14 @@ test('pods start although /var/log is read-only, and /var/log/pods can still be 
 });
 
 test('a backup agent sees the volumes of earlier and later pods; their deletion keeps the data and ends its mounts', async () => {
-  const claim = await lab.api.create(persistentVolumeClaims, {
+  const claim = await lab.create(persistentVolumeClaims, {
     metadata: { name: 'data', namespace: 'default' },
-    spec: { volumeName: 'disk' },
+    spec: { ...claimSpec, volumeName: 'disk' },
     status: { phase: 'Bound' },
   });
-  const spec = { local: { path: join(host, 'disk') }, claimRef: { uid: claim.metadata.uid! } };
-  await lab.api.create(persistentVolumes, { metadata: { name: 'disk' }, spec });
+  const claimRef = { namespace: 'default', name: 'data', uid: claim.metadata.uid };
+  const spec = { ...volumeSpec, ...localVolume(lab, join(host, 'disk')), claimRef };
+  await lab.create(persistentVolumes, { metadata: { name: 'disk' }, spec });
   const kubelet = join(lab.dataDir, 'kubelet');
   const hostPath = { path: '/var/lib/kubelet/pods' };
 
@@ -169,7 +175,10 @@ test("a pod reads the node's settings in config.yaml, also where an earlier rele
   lab.options.disabled = ['dns'];
   await lab.startAgent();
 
-  await lab.api.create(services, { metadata: { name: 'kube-dns', namespace: 'kube-system' }, spec: { clusterIP: '10.43.0.10' } });
+  await lab.create(services, {
+    metadata: { name: 'kube-dns', namespace: 'kube-system' },
+    spec: { clusterIP: '10.43.0.10', ports: [{ port: 53 }] },
+  });
   await until('the DNS server', () => parse(fs.readFileSync(file, 'utf8')).clusterDNS[0] === '10.43.0.10');
 
   const reader = await run('reader', { '/config': { name: 'config', hostPath: { path: '/var/lib/kubelet/config.yaml' } } });

@@ -239,7 +239,7 @@ test('preStop has the grace period, and the program hears of its end however lon
   const container = (name: string, seconds: number) =>
     shell('main', untilTerm(name).replaceAll('order', `${name}.end`), { lifecycle: preStop({ seconds }) });
   await lab.createPod('short', { volumes: onHost(), containers: [container('short', 1)] });
-  await lab.createPod('long', { volumes: onHost(), containers: [container('long', 600)] });
+  await lab.createPod('long', { terminationGracePeriodSeconds: 600, volumes: onHost(), containers: [container('long', 600)] });
   for (const name of ['short', 'long']) await there(`${name}.up`);
   await lab.running('short');
   await lab.running('long');

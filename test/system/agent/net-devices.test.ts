@@ -25,7 +25,9 @@ test.before(async () => {
   writeFileSync(join(dir, 'nic.json'), JSON.stringify({ cdiVersion: '1.1.0', kind: name, devices }));
   await lab.stopAgent();
   Object.assign(lab.options, { cdiDirs: [dir], nodeIp: one.nodeIp, devices: [{ name, paths: [`${name}=wan`], count: 2 }] });
-  await lab.api.patch(nodes, lab.options.nodeName, 'merge', { spec: { podCIDR: one.podCidr } });
+  // A Node's pod CIDR is immutable.
+  await lab.api.delete(nodes, lab.options.nodeName);
+  await lab.create(nodes, { metadata: { name: lab.options.nodeName }, spec: { podCIDR: one.podCidr } });
   const { executor } = one;
   lab.parts = { executor, network: createNodeNetwork({ executor, dataDir: lab.dataDir, logger: silentLogger }) };
   await lab.startAgent();

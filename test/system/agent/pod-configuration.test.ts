@@ -4,7 +4,7 @@ import { release, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { PodSpec } from '../../../src/machinery/kinds/types.ts';
-import { configMaps, secrets } from '../../../src/machinery/resources/resources.ts';
+import { configMaps, secrets, tokenReviews } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
 import { getText } from './support/agent-client.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
@@ -28,11 +28,11 @@ async function outputOf(name: string, script: string, container: Container = {},
 const run = (pod: string, script: string) => lab.shell(pod, script);
 
 test('the environment comes from the image, objects, fields and resources, and is expanded', async () => {
-  await lab.api.create(configMaps, {
+  await lab.create(configMaps, {
     metadata: { name: 'settings', namespace: 'default' },
-    data: { COLOR: 'blue', 'not a name': 'x' },
+    data: { COLOR: 'blue', 'not-a.name': 'x' },
   });
-  await lab.api.create(secrets, {
+  await lab.create(secrets, {
     metadata: { name: 'keys', namespace: 'default' },
     data: { token: Buffer.from('s3cret').toString('base64') },
   });
@@ -52,7 +52,7 @@ test('the environment comes from the image, objects, fields and resources, and i
 
 test('a variable has the bytes of its Secret, for commands that come later, too; a NUL is refused', async () => {
   const data = { bytes: '//5b', broken: 'YQBi' };
-  await lab.api.create(secrets, { metadata: { name: 'binary', namespace: 'default' }, data });
+  await lab.create(secrets, { metadata: { name: 'binary', namespace: 'default' }, data });
   const variable = (key: string) => [{ name: 'K', valueFrom: { secretKeyRef: { name: 'binary', key } } }];
   const show = 'printf "%s" "$K" | busybox od -An -tx1';
   const command = ['sh', '-c', `${show} > /tmp/first; exec sleep 1000`];
@@ -104,14 +104,14 @@ test('a missing ConfigMap is waited for', async () => {
     ({ containerStatuses }) => containerStatuses?.[0]?.state?.waiting?.reason === 'CreateContainerConfigError',
   );
   assert.is(waiting.status?.containerStatuses?.[0]?.state?.waiting?.message, 'configmap "later" not found');
-  await lab.api.create(configMaps, { metadata: { name: 'later', namespace: 'default' }, data: { A: '1' } });
+  await lab.create(configMaps, { metadata: { name: 'later', namespace: 'default' }, data: { A: '1' } });
   const pod = await lab.running('early');
   assert.is(pod.status?.containerStatuses?.[0]?.restartCount, 0);
 });
 
 test('ConfigMap and Secret files track their objects; secrets never reach the disk', async () => {
-  await lab.api.create(configMaps, { metadata: { name: 'pages', namespace: 'default' }, data: { index: 'one', extra: 'x' } });
-  await lab.api.create(secrets, {
+  await lab.create(configMaps, { metadata: { name: 'pages', namespace: 'default' }, data: { index: 'one', extra: 'x' } });
+  await lab.create(secrets, {
     metadata: { name: 'cert', namespace: 'default' },
     data: { key: Buffer.from('abc').toString('base64') },
   });
@@ -166,7 +166,7 @@ test('ConfigMap and Secret files track their objects; secrets never reach the di
 
 test('a container restarts with the files of a ConfigMap that is gone', async () => {
   const of = { namespace: 'default' };
-  await lab.api.create(configMaps, { metadata: { name: 'brief', ...of }, data: { text: 'still here' } });
+  await lab.create(configMaps, { metadata: { name: 'brief', ...of }, data: { text: 'still here' } });
   const command = ['sh', '-c', 'while [ ! -e /dev/shm/end ]; do sleep 0.05; done; rm /dev/shm/end'];
   await lab.createPod('survivor', {
     volumes: [{ name: 'brief', configMap: { name: 'brief' } }],
@@ -180,7 +180,7 @@ test('a container restarts with the files of a ConfigMap that is gone', async ()
 });
 
 test('a running container finds a new token in its volume before the old one ends', async () => {
-  lab.api.tokenMs = 2_000;
+  lab.nodeClient.tokenMs = 2_000;
   await lab.createPod('known', {
     securityContext: { runAsUser: 1234 },
     volumes: [{ name: 'account', projected: { sources: [{ serviceAccountToken: { path: 'token' } }] } }],
@@ -189,10 +189,13 @@ test('a running container finds a new token in its volume before the old one end
   await lab.running('known');
   const seen = new Set<string>();
   await until('three tokens', async () => seen.add(await run('known', 'cat /account/token')).size === 3);
-  for (const token of seen) assert.match(token, /^token-\d+$/);
+  for (const token of seen) {
+    const { status } = await lab.api.create(tokenReviews, { metadata: {}, spec: { token } });
+    assert.is(status?.user?.username, 'system:serviceaccount:default:default');
+  }
   assert.is(await run('known', 'stat -Lc %a:%u /account/token'), '600:1234\n', 'of the one user of the pod alone');
   await lab.deletePod('known');
-  lab.api.tokenMs = 3_600_000;
+  lab.nodeClient.tokenMs = undefined;
 });
 
 test('a container gets no more than it was given', async () => {
@@ -269,7 +272,7 @@ test('users and groups come from the pod or the image, and root can be forbidden
   );
   const home = { securityContext: { runAsUser: 7 } };
   assert.is(await outputOf('homeless', 'echo $HOME', home), '/\n');
-  await lab.api.create(configMaps, {
+  await lab.create(configMaps, {
     metadata: { name: 'users', namespace: 'default' },
     data: { passwd: 'app:x:7:7::/srv/app:/bin/sh\n' },
   });

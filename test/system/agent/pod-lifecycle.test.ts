@@ -97,8 +97,8 @@ test('without restarts the phase is the outcome, and nothing but the log is kept
   assert.is((await getText(lab.options.agentSocket, '/logs/default/good/main')).text, 'done\n');
   assert.not.ok((await lab.cgroups.list()).includes(good.metadata.uid!));
   const { dir } = podPaths(lab.dataDir, good.metadata.uid!);
-  await until('the directory is what it will be', () => readdirSync(dir).length === 3);
-  assert.equal(readdirSync(dir).sort(), ['_run', 'main', 'state.json']);
+  await until('the directory is what it will be', () => readdirSync(dir).length === 4);
+  assert.equal(readdirSync(dir).sort(), ['_run', 'main', 'namespace.uid', 'state.json']);
   assert.equal(mountsOf(dir), []);
 });
 
@@ -112,7 +112,7 @@ test('a program that is not there is a start error', async () => {
   await lab.createPod('nope-again', { containers: [{ name: 'main', image, command: ['/no/such/program'] }] });
   const waits = (reason: string) => (status: PodStatus) => status.containerStatuses?.[0]?.state?.waiting?.reason === reason;
   await lab.podUntil('nope-again', 'backs off', waits('CrashLoopBackOff'));
-  const reportedPods = lab.api.statusWrites.filter(({ metadata }) => metadata.name === 'nope-again') as Pod[];
+  const reportedPods = lab.nodeClient.statusWrites.filter(({ metadata }) => metadata.name === 'nope-again') as Pod[];
   assert.ok(
     reportedPods.some(({ status }) => waits('RunContainerError')(status!)),
     'the failure has a name before the back-off has',
@@ -146,7 +146,7 @@ test('a stop is polite within the grace period, and SIGKILL after it', async () 
   await lab.deletePod('deaf', 1);
   await Promise.all([gone('polite'), gone('deaf')]);
   const last = (name: string) =>
-    lab.api.statusWrites.findLast(({ metadata }) => metadata.name === name) as {
+    lab.nodeClient.statusWrites.findLast(({ metadata }) => metadata.name === name) as {
       status?: { containerStatuses?: { state?: { terminated?: { exitCode: number } } }[] };
     };
   assert.is(last('polite').status?.containerStatuses?.[0]?.state?.terminated?.exitCode, 0);
@@ -215,11 +215,12 @@ test('a memory hog is killed and reported', async () => {
 });
 
 test("only the container that is killed for the pod's memory limit is reported as such", async () => {
-  const resources = { limits: { cpu: '1', memory: '200Mi' } };
+  const resources = { requests: { cpu: '100m', memory: '10Mi' }, limits: { cpu: '1', memory: '30Mi' } };
   // Spawns nothing: while the victim's memory is being freed, the kernel kills any other process that allocates.
   const quiet = { ...shell('echo set; read line'), stdin: true, resources };
   const hog = { ...shell('read line; exec dd if=/dev/zero of=/dev/null bs=100M count=1'), name: 'hog', stdin: true, resources };
-  const shared = { limits: { cpu: '1', memory: '30Mi' } };
+  // The pod's limit is reached first, since it counts both containers.
+  const shared = { limits: resources.limits };
   await lab.createPod('shared', { restartPolicy: 'Never', resources: shared, containers: [quiet, hog] });
   const { metadata } = await lab.trapped('shared');
   const session = await Session.open(lab.options.agentSocket, '/attach/default/shared/hog?stdin=true');

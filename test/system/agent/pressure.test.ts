@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { PodSpec } from '../../../src/machinery/kinds/types.ts';
-import { nodes } from '../../../src/machinery/resources/resources.ts';
+import { nodes, priorityClasses } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
 
@@ -54,7 +54,8 @@ const conditionOfNode = async (type: string) => {
 
 test('under memory pressure the pod above its request is evicted, and the node reports the pressure until it ends', async () => {
   await lab.createPod('modest', sleeper({ memory: '1Gi' }));
-  await lab.createPod('greedy', { ...sleeper({}), priority: 1 });
+  await lab.create(priorityClasses, { metadata: { name: 'higher' }, value: 1 });
+  await lab.createPod('greedy', { ...sleeper({}), priorityClassName: 'higher' });
   await Promise.all([lab.running('modest'), lab.running('greedy')]);
   const enough = await conditionOfNode('MemoryPressure');
   assert.equal([enough?.status, enough?.reason], ['False', 'KubeletHasSufficientMemory']);

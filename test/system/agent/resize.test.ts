@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Pod, PodSpec } from '../../../src/machinery/kinds/types.ts';
-import { pods } from '../../../src/machinery/resources/resources.ts';
+import { nodes, pods } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
 
@@ -22,7 +22,13 @@ const container = (resources: object, more: object = {}) => ({
   ...more,
 });
 const resize = (pod: string, resources: object) =>
-  lab.api.patch(pods, pod, 'strategic', { spec: { containers: [{ name: 'main', resources }] } }, { namespace: 'default' });
+  lab.api.patch(
+    pods,
+    pod,
+    'strategic',
+    { spec: { containers: [{ name: 'main', resources }] } },
+    { namespace: 'default', subresource: 'resize' },
+  );
 const mainOf = (pod: Pod) => pod.status!.containerStatuses![0]!;
 const conditionOf = (pod: Pod, type: string) => pod.status?.conditions?.find((condition) => condition.type === type);
 
@@ -91,7 +97,13 @@ test('a memory limit below current usage is rejected, and nothing is killed', as
   await lab.stopAgent();
   await lab.startAgent();
   const debugContainer = { name: 'look', image, command: ['sleep', '1000'] };
-  await lab.api.patch(pods, 'full', 'strategic', { spec: { ephemeralContainers: [debugContainer] } }, { namespace: 'default' });
+  await lab.api.patch(
+    pods,
+    'full',
+    'strategic',
+    { spec: { ephemeralContainers: [debugContainer] } },
+    { namespace: 'default', subresource: 'ephemeralcontainers' },
+  );
   const debuggedPod = await lab.podUntil(
     'full',
     'can be looked at',
@@ -126,7 +138,9 @@ test('a container that wants a restart for it gets one, whatever its exit code a
   assert.is(mainOf(pod).lastState?.terminated?.exitCode, 0);
   assert.ok(lab.events.some(({ message }) => message === 'Container main resize requires restart'));
   assert.not.ok(
-    lab.api.statusWrites.some(({ metadata, ...rest }) => metadata.name === 'anew' && (rest as Pod).status?.phase === 'Succeeded'),
+    lab.nodeClient.statusWrites.some(
+      ({ metadata, ...rest }) => metadata.name === 'anew' && (rest as Pod).status?.phase === 'Succeeded',
+    ),
   );
 });
 
@@ -135,7 +149,12 @@ test('infeasible and deferred resizes are reported; a new agent continues them',
   await lab.createPod('other', { containers: [container({ requests: { cpu: '2' } })] });
   await lab.running('grows');
   await lab.running('other');
+  // Admission refuses what exceeds the Node's allocatable resources, so the node shrinks after the resize.
+  await lab.stopAgent();
+  const larger = { capacity: { cpu: '8' }, allocatable: { cpu: '8' } };
+  await lab.api.patch(nodes, lab.options.nodeName, 'merge', { status: larger }, { subresource: 'status' });
   await resize('grows', { requests: { cpu: '5' } });
+  await lab.startAgent();
   const never = await lab.podUntil('grows', 'is reported', (_status, pod) => conditionOf(pod, 'PodResizePending'));
   const condition = conditionOf(never, 'PodResizePending')!;
   assert.is(condition.reason, 'Infeasible');

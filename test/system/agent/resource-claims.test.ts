@@ -30,9 +30,8 @@ test.after(async () => {
 async function createPair(pod: string, devices: [string, string]): Promise<void> {
   const results = devices.map((device, index) => ({ request: ['small', 'large'][index]!, driver: name, pool: 'here', device }));
   const status = { allocation: { devices: { results } } };
-  const claim = await lab.api.create(resourceClaims, { metadata: { name: pod, namespace }, spec: {}, status } as never, {
-    namespace,
-  });
+  const requests = results.map(({ request }) => ({ name: request, exactly: { deviceClassName: name } }));
+  const claim = await lab.create(resourceClaims, { metadata: { name: pod, namespace }, spec: { devices: { requests } }, status });
   const shell = (container: string, request?: string) => ({
     name: container,
     image,
@@ -45,7 +44,7 @@ async function createPair(pod: string, devices: [string, string]): Promise<void>
     containers,
   } as never);
   const reservedFor = [{ resource: 'pods', name: pod, uid: metadata.uid }];
-  await lab.api.patch(resourceClaims, pod, 'merge', { status: { ...status, reservedFor } }, { namespace });
+  await lab.api.patch(resourceClaims, pod, 'merge', { status: { ...status, reservedFor } }, { namespace, subresource: 'status' });
   assert.ok((claim as ResourceClaim).metadata.uid);
 }
 

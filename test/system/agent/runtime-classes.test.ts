@@ -15,8 +15,8 @@ test.before(async () => {
     ['fast', 'crun'],
     ['plain', 'runc'],
     ['exotic', 'gvisor'],
-  ]) {
-    await lab.api.create(runtimeClasses, { metadata: { name }, handler });
+  ] as const) {
+    await lab.create(runtimeClasses, { metadata: { name }, handler });
   }
 });
 test.after(() => lab.close());
@@ -129,7 +129,7 @@ test('under crun: limits are in force, changed while it runs, and a memory hog i
   const idSized = await idOf('sized');
   assert.is(await limit(), 64 * 2 ** 20);
   const spec = { containers: [{ name: 'main', resources: amounts('300m', '128Mi') }] };
-  await lab.api.patch(pods, 'sized', 'strategic', { spec }, { namespace: 'default' });
+  await lab.api.patch(pods, 'sized', 'strategic', { spec }, { namespace: 'default', subresource: 'resize' });
   await lab.podUntil('sized', 'has more', ({ containerStatuses }) => containerStatuses?.[0]?.resources?.limits?.cpu === '300m');
   assert.is(await limit(), 128 * 2 ** 20);
   assert.is(await idOf('sized'), idSized, 'it was not restarted');
@@ -175,7 +175,7 @@ test('under crun: the end is as polite, and nothing is left of a program that ca
   const id = await idOf('fast');
   await lab.deletePod('fast', 30);
   const exitCodes = () =>
-    lab.api.statusWrites.flatMap((written) => {
+    lab.nodeClient.statusWrites.flatMap((written) => {
       const { metadata, status } = written as Pod;
       return metadata.name === 'fast' ? [status?.containerStatuses?.[0]?.state?.terminated?.exitCode] : [];
     });
@@ -189,7 +189,12 @@ test('under crun: the end is as polite, and nothing is left of a program that ca
 });
 
 test('a missing handler and a missing RuntimeClass are reported as the kubelet reports them', async () => {
+  // Admission needs the class, so it is deleted before the agent sees the pod.
+  await lab.stopAgent();
+  await lab.create(runtimeClasses, { metadata: { name: 'missing' }, handler: 'crun' });
   await create('gone', 'missing', { containers: [shell('sleep 1000')] });
+  await lab.api.delete(runtimeClasses, 'missing');
+  await lab.startAgent();
   await create('odd', 'exotic', { containers: [shell('sleep 1000')] });
   const messages = {
     gone: 'Failed to create pod sandbox: runtimeclass.node.k8s.io "missing" not found',
@@ -201,7 +206,7 @@ test('a missing handler and a missing RuntimeClass are reported as the kubelet r
     assert.is((await lab.api.get(pods, name, { namespace: 'default' })).status?.phase, 'Pending');
   }
   // Once the class exists, the pod starts by itself.
-  await lab.api.create(runtimeClasses, { metadata: { name: 'missing' }, handler: 'crun' });
+  await lab.create(runtimeClasses, { metadata: { name: 'missing' }, handler: 'crun' });
   await lab.running('gone');
 });
 

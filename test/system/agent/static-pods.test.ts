@@ -79,11 +79,11 @@ test('it runs, and its mirror pod shows it and is recreated after deletion', asy
 
 test('without the API a changed file is another pod, and a broken one changes nothing', async () => {
   const before = await lab.running(name);
-  lab.api.setAway(true);
+  lab.nodeClient.disconnect();
   put(manifest('two'));
   await waitForLog('two');
   put('kind: {');
-  lab.api.setAway(false);
+  lab.nodeClient.reconnect();
   await until('the Node reports the broken file', async () =>
     lab.events.some(
       ({ pod, reason, message }) => pod === 'test-node' && reason === 'InvalidStaticPod' && message.startsWith(`${file}: yaml: `),
@@ -116,11 +116,8 @@ test('a new agent takes it up again, and removes mirrors of what is not here', a
 });
 
 test('a mirror pod that the API rejects is reported, and does not block the others', async () => {
-  const { create } = lab.api;
-  lab.api.create = (resource, object, options) => {
-    const { name = '' } = (object as { metadata: { name?: string } }).metadata;
-    if (name.startsWith('a-refused')) return Promise.reject(badRequest('spec.x: Invalid value: 7'));
-    return create.call(lab.api, resource, object, options) as never;
+  lab.nodeClient.intercept = ({ verb, name }) => {
+    if (verb === 'create' && name?.startsWith('a-refused')) throw badRequest('spec.x: Invalid value: 7');
   };
   const refused = join(dir, 'a.yaml');
   writeFileSync(refused, manifest('one').replace('name: own', 'name: a-refused'));
@@ -130,7 +127,7 @@ test('a mirror pod that the API rejects is reported, and does not block the othe
   await lab.deletePod(name, 30);
   await lab.podUntil(name, 'is mirrored again', ({ phase }, pod) => phase === 'Running' && !pod.metadata.deletionTimestamp);
   rmSync(refused);
-  lab.api.create = create;
+  lab.nodeClient.intercept = undefined;
 });
 
 test('without its file it ends, and its mirror with it', async () => {

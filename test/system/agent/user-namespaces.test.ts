@@ -34,8 +34,8 @@ test('root in such a pod is unprivileged on the host, and still owns its files a
   writeFileSync(join(host, 'page'), 'of the node');
   chownSync(join(host, 'page'), 7, 8);
   const namespace = 'default';
-  await lab.api.create(configMaps, { metadata: { name: 'own', namespace }, data: { a: 'config' } });
-  await lab.api.create(secrets, { metadata: { name: 'own', namespace }, data: { b: Buffer.from('hush').toString('base64') } });
+  await lab.create(configMaps, { metadata: { name: 'own', namespace }, data: { a: 'config' } });
+  await lab.create(secrets, { metadata: { name: 'own', namespace }, data: { b: Buffer.from('hush').toString('base64') } });
   const volumeMounts = ['disk', 'memory', 'config', 'secret', 'all', 'host'].map((name) => ({ name, mountPath: `/${name}` }));
   try {
     await lab.createPod(

@@ -14,6 +14,7 @@ import { type Call, CsiDriver } from '../../support/csi-driver.ts';
 import { suite } from '../../support/uvu.ts';
 import { getText } from '../agent/support/agent-client.ts';
 import { AgentLab, image, mountsOf, until } from '../agent/support/agent-lab.ts';
+import { claimSpec, volumeSpec } from '../agent/support/bound-volumes.ts';
 import { openDriverVolumes } from '../agent/support/driver-volumes.ts';
 
 const test = suite('csi');
@@ -54,16 +55,16 @@ async function bound(volume: string, csi: object = {}, spec: object = {}): Promi
   const handle = `id-${volume}`;
   driver.state.volumes.delete(handle);
   await call('csi.v1.Controller/CreateVolume', created);
-  const claim = await lab.api.create(r.persistentVolumeClaims, {
+  const claim = await lab.create(r.persistentVolumeClaims, {
     metadata: { name: volume, namespace },
-    spec: { volumeName: volume, accessModes: ['ReadWriteOnce'] },
+    spec: { ...claimSpec, volumeName: volume },
     status: { phase: 'Bound' },
   });
   const source = { driver: name, volumeHandle: handle, volumeAttributes: { made: volume }, fsType: 'ext4', ...csi };
-  await lab.api.create(r.persistentVolumes, {
+  await lab.create(r.persistentVolumes, {
     metadata: { name: volume },
     spec: {
-      accessModes: ['ReadWriteOnce'],
+      ...volumeSpec,
       claimRef: { namespace, name: volume, uid: claim.metadata.uid },
       csi: source,
       ...spec,
@@ -75,9 +76,11 @@ async function bound(volume: string, csi: object = {}, spec: object = {}): Promi
 
 async function attach(handle: string): Promise<void> {
   const request = { volumeId: handle, nodeId: 'machine-7', volumeCapability: { accessMode: { mode: 1 } } };
-  const { publishContext } = (await call('csi.v1.Controller/ControllerPublishVolume', request)) as { publishContext: object };
+  const { publishContext } = (await call('csi.v1.Controller/ControllerPublishVolume', request)) as {
+    publishContext: Record<string, string>;
+  };
   const nodeName = lab.options.nodeName;
-  await lab.api.create(r.volumeAttachments, {
+  await lab.create(r.volumeAttachments, {
     metadata: { name: attachmentName(name, handle, nodeName) },
     spec: { attacher: name, nodeName, source: { persistentVolumeName: handle } },
     status: { attached: true, attachmentMetadata: publishContext },
@@ -121,7 +124,9 @@ test('a volume is staged once for all pods, waits for its attachment, and outliv
   await lab.running('two');
   await lab.stopAgent();
   const written: string[] = [];
-  lab.api.guard = ({ resource }) => written.push(resource);
+  lab.nodeClient.intercept = ({ verb, resource }) => {
+    if (!['get', 'list', 'watch'].includes(verb)) written.push(resource);
+  };
   await lab.startAgent();
   await lab.deletePod('one');
   await until('one is gone', () => podsHere().length === 1);
@@ -131,7 +136,7 @@ test('a volume is staged once for all pods, waits for its attachment, and outliv
   const { staged, published } = driver.state.volumes.get(handle)!;
   assert.equal([...staged, ...published], []);
   assert.not(written.includes('csinodes'), 'the driver was known all the time');
-  lab.api.guard = () => {};
+  lab.nodeClient.intercept = undefined;
 });
 
 test("an inline volume passes the pod's identity to its driver, and is deleted with the pod", async () => {
@@ -142,11 +147,12 @@ test("an inline volume passes the pod's identity to its driver, and is deleted w
     tokenRequests: [{ audience: 'vault' }],
     fsGroupPolicy: 'None',
   };
-  await lab.api.create(r.csiDrivers, { metadata: { name }, spec });
-  await lab.api.create(r.secrets, {
+  await lab.create(r.csiDrivers, { metadata: { name }, spec });
+  await lab.create(r.secrets, {
     metadata: { name: 'key', namespace },
     data: { password: Buffer.from('ü').toString('base64') },
   });
+  await lab.create(r.serviceAccounts, { metadata: { name: 'runner', namespace } });
   const csi = { driver: name, volumeAttributes: { size: '1' }, nodePublishSecretRef: { name: 'key' } };
   const made = await lab.createPod('inline', pod('', { volumes: [{ name: 'data', csi }], serviceAccountName: 'runner' }));
   await lab.running('inline');

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { readBoundingSet } from '../../../src/agent/runtime/capabilities.ts';
-import type { PersistentVolume, PersistentVolumeClaim } from '../../../src/machinery/kinds/kind-types.ts';
+import type { PersistentVolume } from '../../../src/machinery/kinds/kind-types.ts';
 import type { PodSpec } from '../../../src/machinery/kinds/types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources/resources.ts';
 import { bindCompleted } from '../../../src/machinery/volumes/binding.ts';
@@ -13,6 +13,7 @@ import { localFinalizer, localSize, localSource, wantedSize } from '../../../src
 import { suite } from '../../support/uvu.ts';
 import { getText } from '../agent/support/agent-client.ts';
 import { AgentLab, image, until } from '../agent/support/agent-lab.ts';
+import { claimSpec, localVolume, releaseVolume, volumeSpec } from '../agent/support/bound-volumes.ts';
 
 const test = suite('persistent volumes');
 const namespace = 'default';
@@ -39,16 +40,16 @@ const volumeNamed = (name: string) => lab.api.get<PersistentVolume>(persistentVo
 /** A PVC and its PV, as the controller binds them. */
 async function bound(name: string, source: object, storage = '32Mi', more: object = {}): Promise<void> {
   const status = { phase: 'Bound' };
-  const spec = { volumeName: name, accessModes: ['ReadWriteOnce'] };
-  const claim = await lab.api.create<PersistentVolumeClaim>(persistentVolumeClaims, {
+  const spec = { ...claimSpec, volumeName: name };
+  const claim = await lab.create(persistentVolumeClaims, {
     metadata: { name, namespace },
     spec,
     status,
   });
   const claimRef = { namespace, name, uid: claim.metadata.uid };
-  await lab.api.create<PersistentVolume>(persistentVolumes, {
+  await lab.create(persistentVolumes, {
     metadata: { name, finalizers: [localFinalizer] },
-    spec: { capacity: { storage }, claimRef, persistentVolumeReclaimPolicy: 'Delete', ...source, ...more },
+    spec: { ...volumeSpec, capacity: { storage }, claimRef, persistentVolumeReclaimPolicy: 'Delete', ...source, ...more },
     status,
   });
 }
@@ -71,13 +72,7 @@ async function end(pod: string): Promise<void> {
   await until('its directory is gone', () => readdirSync(join(lab.dataDir, 'pods')).length === 0);
 }
 
-/** Deletes the PV after its PVC; it then waits for its finalizers. */
-async function release(name: string): Promise<void> {
-  const patch = { metadata: { deletionTimestamp: new Date().toISOString() }, status: { phase: 'Released' } };
-  await lab.api.patch(persistentVolumes, name, 'merge', patch);
-}
-const letGo = (name: string) =>
-  until('the agent has let it go', async () => (await volumeNamed(name)).metadata.finalizers?.length === 0);
+const letGo = (name: string) => until('the agent has let it go', () => !lab.api.find(persistentVolumes, name));
 
 test('a file outlives its pod, in a volume of the declared size', async () => {
   await made('db');
@@ -131,8 +126,8 @@ test('its files go when it is released, but not under a pod, and not when they a
   await made('used');
   await made('retained', '16Mi', { persistentVolumeReclaimPolicy: 'Retain' });
   await run('user', 'used');
-  await release('used');
-  await release('retained');
+  await releaseVolume(lab, 'used');
+  await releaseVolume(lab, 'retained');
   await letGo('retained');
   assert.ok(existsSync(fileOf('retained')));
   assert.is(await lab.shell('user', 'echo still > /data/file; cat /data/file'), 'still\n');
@@ -182,7 +177,7 @@ test('a host directory is used as it is, and outlives pods and volumes', async (
   const host = mkdtempSync(join(tmpdir(), 'kontiki-host-'));
   try {
     await bound('path', { hostPath: { path: join(host, 'made'), type: 'DirectoryOrCreate' } });
-    await bound('disk', { local: { path: host } });
+    await bound('disk', localVolume(lab, host));
     await run('a', 'path');
     await lab.shell('a', 'echo one > /data/file');
     await end('a');
@@ -198,7 +193,7 @@ test('a host directory is used as it is, and outlives pods and volumes', async (
 test('a pod does not wait for the phase of its claim, which is written last', async () => {
   await bound('early', { hostPath: { path: tmpdir() } });
   const patch = { metadata: { annotations: { [bindCompleted]: 'yes' } }, status: { phase: 'Pending' } };
-  await lab.api.patch(persistentVolumeClaims, 'early', 'merge', patch, { namespace });
+  await lab.api.patch(persistentVolumeClaims, 'early', 'merge', patch, { namespace, subresource: 'status' });
   await run('early', 'early');
   assert.equal(
     lab.events.filter(({ pod, reason }) => pod === 'early' && reason === 'FailedMount'),
@@ -208,7 +203,7 @@ test('a pod does not wait for the phase of its claim, which is written last', as
 });
 
 test('an ephemeral volume uses its own PVC, never one that something else has created', async () => {
-  const volumes = [{ name: 'data', ephemeral: { volumeClaimTemplate: { spec: {} } } }];
+  const volumes = [{ name: 'data', ephemeral: { volumeClaimTemplate: { spec: claimSpec } } }];
   const container = { name: 'main', image, command: ['sleep', '1000'], volumeMounts: [{ name: 'data', mountPath: '/data' }] };
   await made('web-data', '16Mi');
   const { metadata } = await lab.createPod('web', { volumes, containers: [container] });
@@ -224,8 +219,8 @@ test('an ephemeral volume uses its own PVC, never one that something else has cr
 
 test('a volume that belongs to another claim is not given out', async () => {
   await made('theirs');
-  const spec = { volumeName: 'theirs' };
-  await lab.api.create(persistentVolumeClaims, { metadata: { name: 'thief', namespace }, spec, status: { phase: 'Bound' } });
+  const spec = { ...claimSpec, volumeName: 'theirs' };
+  await lab.create(persistentVolumeClaims, { metadata: { name: 'thief', namespace }, spec, status: { phase: 'Bound' } });
   await lab.createPod('thief', {
     volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'thief' } }],
     containers: [{ name: 'main', image }],

@@ -4,13 +4,13 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { PersistentVolume, PersistentVolumeClaim } from '../../../src/machinery/kinds/kind-types.ts';
 import type { Container, PodSpec } from '../../../src/machinery/kinds/types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources/resources.ts';
 import { localFinalizer, localSize, localSource, wantedSize } from '../../../src/machinery/volumes/local.ts';
 import { suite } from '../../support/uvu.ts';
 import { getText } from '../agent/support/agent-client.ts';
 import { AgentLab, image, until } from '../agent/support/agent-lab.ts';
+import { claimSpec, localVolume, releaseVolume, volumeSpec } from '../agent/support/bound-volumes.ts';
 
 const namespace = 'default';
 const mebibyte = 1 << 20;
@@ -35,15 +35,23 @@ for (const runtime of ['crun', 'runc'] as const) {
   /** A PVC and its PV, as the controller binds them. */
   async function bound(name: string, source: object, more: object = {}): Promise<void> {
     const [status, volumeMode] = [{ phase: 'Bound' }, 'Block'];
-    const claim = await lab.api.create<PersistentVolumeClaim>(persistentVolumeClaims, {
+    const claim = await lab.create(persistentVolumeClaims, {
       metadata: { name, namespace },
-      spec: { volumeName: name, accessModes: ['ReadWriteOnce'], volumeMode },
+      spec: { ...claimSpec, volumeName: name, volumeMode },
       status,
     });
     const claimRef = { namespace, name, uid: claim.metadata.uid };
-    await lab.api.create<PersistentVolume>(persistentVolumes, {
+    await lab.create(persistentVolumes, {
       metadata: { name, finalizers: [localFinalizer] },
-      spec: { capacity: { storage: '8Mi' }, claimRef, persistentVolumeReclaimPolicy: 'Delete', volumeMode, ...source, ...more },
+      spec: {
+        ...volumeSpec,
+        capacity: { storage: '8Mi' },
+        claimRef,
+        persistentVolumeReclaimPolicy: 'Delete',
+        volumeMode,
+        ...source,
+        ...more,
+      },
       status,
     });
   }
@@ -139,8 +147,7 @@ for (const runtime of ['crun', 'runc'] as const) {
     await run('writer', pod('secret'));
     await lab.shell('writer', 'yes secret | head -c 8388608 > /dev/xvda; sync');
     await end('writer');
-    const patch = { metadata: { deletionTimestamp: new Date().toISOString() }, status: { phase: 'Released' } };
-    await lab.api.patch(persistentVolumes, 'secret', 'merge', patch);
+    await releaseVolume(lab, 'secret');
     await until('it is gone', () => !existsSync(join(lab.dataDir, 'volumes', 'secret.raw')));
     await made('next');
     await run('reader', pod('next'));
@@ -154,12 +161,12 @@ for (const runtime of ['crun', 'runc'] as const) {
     execFileSync('truncate', ['--size', '4M', file]);
     const device = execFileSync('losetup', ['--find', '--show', file], { encoding: 'utf8' }).trim();
     try {
-      await bound('disk', { local: { path: device } });
+      await bound('disk', localVolume(lab, device));
       await run('user', pod('disk', { securityContext: { privileged: true } }));
       assert.is(await lab.shell('user', write('there')), 'there');
       await end('user');
       assert.is(execFileSync('head', ['-c', '5', device], { encoding: 'utf8' }), 'there');
-      await bound('folder', { local: { path: host } });
+      await bound('folder', localVolume(lab, host));
       await lab.createPod('wrong', pod('folder'));
       const failedMountEvent = () => lab.events.find((event) => event.pod === 'wrong' && event.reason === 'FailedMount');
       const why = `MapVolume.SetUpDevice failed for volume "data" : path "${host}" is not a block device`;

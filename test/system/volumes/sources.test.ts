@@ -19,6 +19,7 @@ import type { Pod, PodSpec, Volume } from '../../../src/machinery/kinds/types.ts
 import { configMaps, persistentVolumeClaims, persistentVolumes, secrets } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
 import { AgentLab, image, until } from '../agent/support/agent-lab.ts';
+import { claimSpec, volumeSpec } from '../agent/support/bound-volumes.ts';
 
 type Container = Partial<PodSpec['containers'][number]>;
 
@@ -64,11 +65,11 @@ test('volumes without a plugin, and PVCs, are reported as by a kubelet without a
     ['bound', { phase: 'Bound' }, noPlugin('pv-volume')],
   ];
   for (const [name, status] of claims) {
-    const claim = { metadata: { name, namespace }, spec: { volumeName: 'pv-volume' }, status };
-    const { uid } = (await lab.api.create(persistentVolumeClaims, claim)).metadata;
+    const claim = { metadata: { name, namespace }, spec: { ...claimSpec, volumeName: 'pv-volume' }, status };
+    const { uid } = (await lab.create(persistentVolumeClaims, claim)).metadata;
     if (name !== 'bound') continue;
-    const spec = { claimRef: { uid }, rbd: { image: 'foo', monitors: ['10.16.154.78:6789'] } };
-    await lab.api.create(persistentVolumes, { metadata: { name: 'pv-volume' }, spec });
+    const spec = { ...volumeSpec, claimRef: { namespace, name, uid }, rbd: { image: 'foo', monitors: ['10.16.154.78:6789'] } };
+    await lab.create(persistentVolumes, { metadata: { name: 'pv-volume' }, spec });
   }
   const missing = 'failed to fetch PVC from API server: persistentvolumeclaims "missing" not found';
   const messages = await Promise.all([
@@ -129,8 +130,8 @@ test('a hostPath must match its type, and is created if the type requests it', a
 });
 
 test('what a volume must hold and does not is waited for; what is optional comes when it is there', async () => {
-  await lab.api.create(configMaps, { metadata: { name: 'has', namespace }, data: { a: 'A' }, binaryData: { b: 'AAE=' } });
-  await lab.api.create(secrets, { metadata: { name: 'has', namespace }, immutable: true, data: { s: 'cw==' } });
+  await lab.create(configMaps, { metadata: { name: 'has', namespace }, data: { a: 'A' }, binaryData: { b: 'AAE=' } });
+  await lab.create(secrets, { metadata: { name: 'has', namespace }, immutable: true, data: { s: 'cw==' } });
   const items = [{ key: 'none', path: 'none' }];
   const sources: [Volume, string][] = [
     [{ name: 'v', configMap: { name: 'none' } }, 'configmap "none" not found'],
@@ -179,7 +180,7 @@ test('what a volume must hold and does not is waited for; what is optional comes
     await run('optional', 'ls /late; cd /all; stat -L -c "%n %a %g" . deep deep/b s ca.pem; cat s ca.pem'),
     '. 2755 9\ndeep 2755 9\ndeep/b 640 9\ns 440 9\nca.pem 440 9\ns',
   );
-  await lab.api.create(configMaps, { metadata: { name: 'late', namespace }, data: { now: 'here' } });
+  await lab.create(configMaps, { metadata: { name: 'late', namespace }, data: { now: 'here' } });
   await until('it comes', async () => (await run('optional', 'cat /late/now')) === 'here');
 });
 

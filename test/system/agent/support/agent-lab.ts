@@ -1,5 +1,5 @@
 /**
- * A test node: data directory, cgroup tree, executor, image store and a real agent, with an in-memory cluster and a loopback-only
+ * A test node: data directory, cgroup tree, executor, image store and a real agent, with the in-memory API and a loopback-only
  * pod network. `close` fails if anything leaks.
  */
 import { execFileSync } from 'node:child_process';
@@ -21,14 +21,16 @@ import { createImageStore, type OwnImageStore } from '../../../../src/images/ima
 import { createLogger, type Logger } from '../../../../src/lib/logging/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
-import type { NodeCondition, Pod, PodSpec, PodStatus } from '../../../../src/machinery/kinds/types.ts';
-import { nodes, pods } from '../../../../src/machinery/resources/resources.ts';
+import type { NewObject } from '../../../../src/machinery/client/client.ts';
+import type { KubeObject, NodeCondition, Pod, PodSpec, PodStatus } from '../../../../src/machinery/kinds/types.ts';
+import { nodes, pods, type Resource } from '../../../../src/machinery/resources/resources.ts';
 import { withNetDevices } from '../../../../src/network/cni/net-devices.ts';
 import type { PodNetwork } from '../../../../src/network/pod/types.ts';
-import { FakeApi } from '../../../support/fake-api.ts';
 import { untilWith } from '../../../support/until.ts';
+import type { TestClient } from '../../../unit/api/test-client.ts';
 import { getText, Session } from './agent-client.ts';
 import { busyboxArchive } from './busybox-archive.ts';
+import { type LabApi, type NodeClient, openLabApi } from './lab-api.ts';
 
 export const image = 'docker.io/library/kontiki-test:1';
 
@@ -58,7 +60,10 @@ export interface RecordedEvent {
 }
 
 export class AgentLab {
-  readonly api = new FakeApi();
+  /** An administrator's client. No controller or scheduler runs. */
+  readonly api: TestClient;
+  /** The agent's client, with a node's permissions. Inject faults here. */
+  readonly nodeClient: NodeClient;
   readonly events: RecordedEvent[] = [];
   readonly dataDir: string;
   readonly options: AgentOptions;
@@ -68,6 +73,7 @@ export class AgentLab {
   readonly cgroups: Cgroups;
   readonly images: OwnImageStore;
   readonly #logger: Logger;
+  readonly #closeApi: () => Promise<void>;
   readonly #attached = new Map<string, string>();
   #agent: Agent | undefined;
   #disk: (() => Promise<DiskUsage>) | undefined;
@@ -79,7 +85,11 @@ export class AgentLab {
     cgroups: Cgroups,
     images: OwnImageStore,
     logger: Logger,
+    api: LabApi,
   ) {
+    this.api = api.admin;
+    this.nodeClient = api.node;
+    this.#closeApi = api.close;
     this.dataDir = dataDir;
     this.options = options;
     this.executor = executor;
@@ -112,7 +122,8 @@ export class AgentLab {
     const others = firstImages;
     if (others) execFileSync('cp', ['-a', others, join(dataDir, 'images')]);
     const images = await createImageStore({ dataDir, executor, insecureRegistries: [], logger, clock: systemClock });
-    const lab = new AgentLab(dataDir, options, executor, cgroups, images, logger);
+    const api = await openLabApi(options.nodeName, logger);
+    const lab = new AgentLab(dataDir, options, executor, cgroups, images, logger, api);
     lab.#disk = disk;
     if (!others) firstImages = await importFirst(images, dataDir);
     await lab.startAgent();
@@ -124,7 +135,7 @@ export class AgentLab {
     const { options, executor, cgroups, images } = this;
     this.#agent = await createAgent({
       options,
-      client: this.api,
+      client: this.nodeClient,
       events: {
         record: (about, type, reason, message) => this.events.push({ pod: about.metadata.name, type, reason, message }),
       },
@@ -157,23 +168,22 @@ export class AgentLab {
     await this.#agent?.endPods();
   }
 
+  /** Creates an object in the namespace that it names. Then writes its status, as its controller would. */
+  create<T extends KubeObject>(resource: Resource<T>, object: NewObject<T> & { status?: unknown }): Promise<T> {
+    const options = { namespace: object.metadata.namespace };
+    return object.status ? this.api.createWithStatus(resource, object, options) : this.api.create(resource, object, options);
+  }
+
   /** Creates a pod bound to this node. */
   createPod(
     name: string,
     spec: Partial<PodSpec> & Pick<PodSpec, 'containers'>,
     metadata: Partial<Pod['metadata']> = {},
   ): Promise<Pod> {
-    const full: PodSpec = {
-      nodeName: this.options.nodeName,
-      restartPolicy: 'Always',
-      terminationGracePeriodSeconds: 30,
-      ...spec,
-    };
-    const conditions = [{ type: 'PodScheduled', status: 'True' }];
-    return this.api.create(pods, {
+    return this.create(pods, {
       metadata: { name, namespace: 'default', ...metadata },
-      spec: full,
-      status: { phase: 'Pending', conditions },
+      // The lab has no cluster DNS, and no controller publishes the CA certificate for the token's volume.
+      spec: { nodeName: this.options.nodeName, dnsPolicy: 'Default', automountServiceAccountToken: false, ...spec },
     });
   }
 
@@ -248,6 +258,7 @@ export class AgentLab {
       });
     } finally {
       await this.stopAgent();
+      await this.#closeApi();
       await this.executor.close();
       await this.cgroups.removeAll();
     }
