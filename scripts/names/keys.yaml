@@ -21,6 +21,7 @@ Annotations that you set:
     ]
   backup: [PVC, "`true` or `false`: whether it gets [scheduled backups](../user/volume-backups.md)"]
   backup-request: [PVC, each new value requests one backup]
+  needs-caller: [Compose service, "whether it must be [reachable](../user/compose.md#names-and-traffic) to become healthy"]
   bind-mounts:
     [
       "Pod; a label in Compose files",
@@ -93,6 +94,8 @@ Annotations that Kontiki sets on workloads:
   compose-content: [Pod, "changes with the content that Compose copies into the cluster, which causes a rollout"]
   compose-directory: [Compose objects, the directory from which they were deployed]
   compose-docker-build: [workload, "its image is built from the files that Docker reads, also by Podman and Buildah"]
+  compose-standby: [Job, "the Compose project whose unfinished release keeps an earlier version in this suspended Job"]
+  compose-standby-of: [Job, the workload of that version]
   compose-fallback: [workload, the revision to return to if its Compose release is interrupted]
   compose-release-holder: [Secret, the command that works on a Compose release]
   compose-release-renewed: [Secret, the last heartbeat of that command]
@@ -104,6 +107,8 @@ Annotations that Kontiki sets on workloads:
   compose-version: [Pod, identifies a version of a Compose service that has dependencies]
   compose-stopped: [workload, "stopped by `kontiki compose stop`; the replicas that it had"]
   dns-scope: [Pod, "its Compose project's names take precedence in DNS"]
+  trial-seconds: [Service, "with `prefer-ready`: how long the first version is withheld, to see if it needs a caller"]
+  first-ready: [Service, "with `prefer-ready`: a pod has been ready; `after-trial` if only once it was reachable"]
   withhold-updates: [Service, "with `prefer-ready`: a new version is no endpoint until it is ready"]
   prefer-ready: [Service, "its unready pods get [traffic](../user/compose.md#names-and-traffic) as a last resort"]
   virtual-ip: [Service, the Service whose cluster IP its names resolve to]

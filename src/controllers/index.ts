@@ -14,6 +14,7 @@ import { certificateSigningRequestController } from './certificate-signing-reque
 import { podCertificateRequestCleaner } from './certificate-signing-request/pod-requests.ts';
 import { clusterRoleAggregationController } from './clusterrole-aggregation/index.ts';
 import { composeRollbackController } from './compose-rollback/index.ts';
+import { composeTrialController } from './compose-trial/index.ts';
 import { type Controller, ControllerContext, type StartControllersOptions } from './context.ts';
 import { cronJobController } from './cronjob/index.ts';
 import { csiControllers } from './csi/index.ts';
@@ -100,6 +101,7 @@ const all = [
   tagDigestsController,
   startAfterController,
   composeRollbackController,
+  composeTrialController,
   bindMountsController,
   unlessDisabled('acme', acmeController),
   gatewayController,

@@ -23,7 +23,7 @@ import { deleteObject } from './queue-controller.ts';
 export const revisionLabel = 'controller-revision-hash';
 const hashLabel = 'controller.kubernetes.io/hash';
 /** On a revision of which a pod has been available. */
-const provenAnnotation = 'kontiki.io/was-available';
+export const provenAnnotation = 'kontiki.io/was-available';
 
 export const revisionOfPod = ({ metadata }: Pod): string => metadata.labels?.[revisionLabel] ?? '';
 

@@ -14,7 +14,7 @@ import { sameJson } from '../machinery/values/same-json.ts';
 import type { ControllerContext } from './context.ts';
 import { isFinished } from './pod-state.ts';
 import { onReachabilityChange } from './unreachable-pods.ts';
-import { type FormerVersionOf, publishedPods, runsAsIntended, watchFormerVersions } from './unready-backends.ts';
+import { publishedPods, runsAsIntended, type VersionStateOf, watchVersionStates } from './unready-backends.ts';
 
 export interface Backend {
   pod: Pod;
@@ -52,7 +52,7 @@ function matches(selector: Record<string, string>, labels: Record<string, string
 export function backendsOf(
   service: Service,
   pods: readonly Pod[],
-  formerVersionOf: FormerVersionOf = () => 'none',
+  versionStateOf: VersionStateOf = () => 'proven',
   family: string = service.spec?.ipFamilies?.[0] ?? 'IPv4',
 ): Backend[] {
   const selector = selectorOf(service);
@@ -71,7 +71,7 @@ export function backendsOf(
 
   if (prefersReady(service)) {
     const selected = backends.map(({ pod }) => pod);
-    const published = new Set(publishedPods(service, selected, formerVersionOf));
+    const published = new Set(publishedPods(service, selected, versionStateOf));
     for (const backend of backends) backend.ready = published.has(backend.pod);
   }
   return backends.sort((a, b) => (a.pod.metadata.name < b.pod.metadata.name ? -1 : 1));
@@ -103,7 +103,7 @@ export function podReference(pod: Pod) {
 }
 
 /** Enqueues a service whenever it changes, or one of its pods does in a relevant way. The result is for `backendsOf`. */
-export function watchServiceBackends(context: ControllerContext, queue: WorkQueue): FormerVersionOf {
+export function watchServiceBackends(context: ControllerContext, queue: WorkQueue): VersionStateOf {
   const { services, pods } = context;
   const servicesOf = selectorsIn(services, selectorOf);
   services.onChange(({ object }) => queue.add(keyOf(object)));
@@ -118,7 +118,7 @@ export function watchServiceBackends(context: ControllerContext, queue: WorkQueu
     for (const pod of previous ? [object, previous] : [object]) enqueueServicesOf(pod);
   });
   onReachabilityChange(context, enqueueServicesOf);
-  return watchFormerVersions(context, enqueueServicesOf);
+  return watchVersionStates(context, enqueueServicesOf);
 }
 
 function relevant(pod: Pod) {

@@ -1,37 +1,42 @@
 /** Chooses the endpoints of a Service with `kontiki.io/prefer-ready` (docs/adr/0098-compose-virtual-ips.md). */
 
-import type { Pod, ReplicaSet, Service } from '../machinery/kinds/types.ts';
-import { withholdUpdatesAnnotation } from '../machinery/network/compose-services.ts';
+import type { KubeObject, Pod, ReplicaSet, Service } from '../machinery/kinds/types.ts';
+import { hasBeenReady, withholdsNewVersions } from '../machinery/network/compose-services.ts';
 import { isConditionTrue, isReady } from '../machinery/objects/conditions.ts';
 import * as r from '../machinery/resources/resources.ts';
 import type { ControllerContext } from './context.ts';
 import { addControllerIndex, controllerIndex, controllerOf } from './ownership.ts';
 import { wasReadyCondition } from './replicaset/plan.ts';
-import { revisionLabel } from './revisions.ts';
+import { provenAnnotation, revisionOfPod } from './revisions.ts';
 
-/** For a pod whose version has never been ready: what has become of a version that was. Otherwise `none`. */
-export type FormerVersion = 'wanted' | 'stopped' | 'none';
-export type FormerVersionOf = (pod: Pod) => FormerVersion;
+/** `proven`: the pod's version has been ready. `overlapping`: it has not, and its Deployment still wants one that has. */
+export type VersionState = 'proven' | 'new' | 'overlapping';
+export type VersionStateOf = (pod: Pod) => VersionState;
 
 /** The pods whose endpoints count as ready. Pure. */
-export function publishedPods({ metadata, spec }: Service, pods: readonly Pod[], formerVersionOf: FormerVersionOf): Pod[] {
+export function publishedPods(service: Service, pods: readonly Pod[], versionStateOf: VersionStateOf): Pod[] {
   const ready = pods.filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp);
-  if (spec?.clusterIP !== 'None') {
+  const isProven = (pod: Pod) => runsAsIntended(pod) || versionStateOf(pod) === 'proven';
+
+  if (service.spec?.clusterIP !== 'None') {
     if (ready.length > 0) return ready;
-    return pods.filter((pod) => !isLeaving(pod) && (runsAsIntended(pod) || formerVersionOf(pod) === 'none'));
+    // It may become healthy only when somebody has set it up through this port.
+    const awaitsSetup = (pod: Pod) => !hasBeenReady(service) && versionStateOf(pod) === 'new' && mayStayUnready(pod);
+    return pods.filter((pod) => !isLeaving(pod) && (isProven(pod) || awaitsSetup(pod)));
   }
 
   // Replicas may need to find each other to become ready. The virtual IP prefers the ready ones among these.
   const readyOwners = new Set(ready.map((pod) => controllerOf(pod)?.uid));
   const eligible = pods.filter((pod) => {
     if (readyOwners.size > 0) return readyOwners.has(controllerOf(pod)?.uid);
-    if (metadata.annotations?.[withholdUpdatesAnnotation] === 'true')
-      return runsAsIntended(pod) || formerVersionOf(pod) === 'none';
-    return formerVersionOf(pod) !== 'wanted';
+    return withholdsNewVersions(service) ? isProven(pod) : versionStateOf(pod) !== 'overlapping';
   });
   const staying = eligible.filter((pod) => !isLeaving(pod));
   return staying.length > 0 ? staying : eligible;
 }
+
+/** Any other pod becomes ready just by staying up. */
+const mayStayUnready = ({ spec }: Pod) => spec!.containers.length > 1 || spec!.containers[0]!.readinessProbe !== undefined;
 
 /** `unreadyIfUnreachable` empties the conditions. */
 const isLeaving = ({ metadata, status }: Pod) => metadata.deletionTimestamp !== undefined || status?.conditions?.length === 0;
@@ -45,35 +50,34 @@ export function runsAsIntended({ status }: Pod): boolean {
 }
 
 const wasReady = (set: ReplicaSet) => isConditionTrue(set, wasReadyCondition);
+const wasAvailable = (revision: KubeObject | undefined) => revision?.metadata.annotations?.[provenAnnotation] !== undefined;
 const isWanted = ({ spec }: ReplicaSet) => spec?.replicas !== 0;
 
 /** Calls `onChange` with the pod template of a workload for whose pods the answer may have changed. */
-export function watchFormerVersions(context: ControllerContext, onChange: (template: Pod) => void): FormerVersionOf {
+export function watchVersionStates(context: ControllerContext, onChange: (template: Pod) => void): VersionStateOf {
   const { replicaSets } = context;
-  const statefulSets = context.informer(r.statefulSets);
+  const revisions = context.informer(r.controllerRevisions);
   addControllerIndex(replicaSets);
 
-  const changed = ({ metadata, spec }: Pick<ReplicaSet, 'metadata' | 'spec'>) =>
-    onChange({ apiVersion: 'v1', kind: 'Pod', metadata: { ...metadata, labels: spec?.template?.metadata?.labels } });
-  replicaSets.onChange(({ object }) => wasReady(object) && changed(object));
-  statefulSets.onChange(({ object, previous }) => {
-    if (previous && object.status?.currentRevision !== previous.status?.currentRevision) changed(object);
+  const changed = (metadata: KubeObject['metadata']) => onChange({ apiVersion: 'v1', kind: 'Pod', metadata });
+  replicaSets.onChange(({ object }) => {
+    if (wasReady(object)) changed({ ...object.metadata, labels: object.spec?.template?.metadata?.labels });
   });
+  revisions.onChange(({ object }) => wasAvailable(object) && changed(object.metadata));
 
   return (pod) => {
-    const { namespace, labels } = pod.metadata;
+    const { namespace } = pod.metadata;
     const owner = controllerOf(pod);
-    if (owner?.kind === 'StatefulSet') {
-      const current = statefulSets.get(namespace, owner.name)?.status?.currentRevision;
-      return current && current !== labels?.[revisionLabel] ? 'stopped' : 'none';
+    if (owner?.kind !== 'ReplicaSet') {
+      const name = owner?.kind === 'DaemonSet' ? `${owner.name}-${revisionOfPod(pod)}` : revisionOfPod(pod);
+      return wasAvailable(revisions.get(namespace, name)) ? 'proven' : 'new';
     }
 
-    const own = owner?.kind === 'ReplicaSet' ? replicaSets.get(namespace, owner.name) : undefined;
-    const deployment = own && controllerOf(own);
-    if (!deployment || wasReady(own)) return 'none';
+    const own = replicaSets.get(namespace, owner.name);
+    if (own && wasReady(own)) return 'proven';
 
-    const former = replicaSets.byIndex(controllerIndex, deployment.uid).filter(wasReady);
-    if (former.length === 0) return 'none';
-    return former.some(isWanted) ? 'wanted' : 'stopped';
+    const deployment = own && controllerOf(own);
+    const others = deployment ? replicaSets.byIndex(controllerIndex, deployment.uid) : [];
+    return others.filter(wasReady).some(isWanted) ? 'overlapping' : 'new';
   };
 }

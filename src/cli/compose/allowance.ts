@@ -24,11 +24,11 @@ export const isForbidden = (api: Api, object: KubeObject): Promise<boolean> =>
   );
 
 /** How many more objects fit. Infinity also if the user may not read the quotas. */
-export async function freeQuota({ client, namespace }: Api, { resource }: r.Resource): Promise<number> {
+export async function freeQuota({ client, namespace }: Api, { resource, group }: r.Resource): Promise<number> {
   const quotas = (await ifAllowed(client.list(r.resourceQuotas, { namespace })))?.items ?? [];
   const free = quotas.flatMap(({ spec, status }) =>
     Object.entries(spec?.hard ?? {})
-      .filter(([key]) => key === resource || key === `count/${resource}`)
+      .filter(([key]) => key === resource || key === `count/${resource}${group && `.${group}`}`)
       .map(([key, limit]) => quantityValue(limit) - quantityValue(status?.used?.[key] ?? 0)),
   );
   return Math.max(0, Math.min(...free));

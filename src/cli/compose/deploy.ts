@@ -162,15 +162,16 @@ export async function changeOf(
   const present = before.map(({ object }) => object);
   const cutover = planCutover(others, present, running);
 
-  async function perform({ guarded, signal }: Attempt): Promise<void> {
+  async function perform(attempt: Attempt): Promise<void> {
+    const { guarded, signal } = attempt;
     const removed = [...stale, ...dropped].filter(({ resource }) => resource.kind === 'Service' || routeKinds.includes(resource));
     const traffic = trafficSteps(api, cutover, { project, force, removed, guarded, signal });
     const liftedPolicies = stale.filter(({ object }) => object.kind === 'NetworkPolicy');
     await removeAll(api, liftedPolicies);
     await traffic.begin();
-    await stopExclusive(api, project, dropped, guarded);
+    await stopExclusive(api, project, dropped, attempt);
 
-    const write = (workload: KubeObject) => writeWorkload(api, workload, writes, guarded);
+    const write = (workload: KubeObject) => writeWorkload(api, workload, writes, attempt);
     const unwritten = checked.changed.filter(templateOf);
     // Where nothing runs yet, the pods' scheduling gates keep the order, also if this command is interrupted.
     if (!before.some(({ object }) => templateOf(object))) for (const workload of unwritten.splice(0)) await write(workload);
@@ -206,13 +207,14 @@ async function writable(api: Api, objects: readonly KubeObject[], before: readon
 }
 
 /** A renamed service must not run beside its former self on the same volume, device or port. */
-async function stopExclusive(api: Api, project: string, orphans: readonly Made[], guarded: Attempt['guarded']): Promise<void> {
+async function stopExclusive(api: Api, project: string, orphans: readonly Made[], { guarded, preserve }: Attempt): Promise<void> {
   const exclusive = orphans.filter(({ object }) => {
     const { hostNetwork, volumes = [] } = templateOf(object)?.spec ?? {};
     return hostNetwork || volumes.some((one) => one.persistentVolumeClaim ?? one.hostPath ?? one.nfs);
   });
 
   for (const one of exclusive) {
+    await preserve(one.object);
     if (one.object.kind === 'Job') await removeAll(api, [one]);
     else await stopWorkload(api, one, (await guarded(one.object)).metadata.annotations);
   }
@@ -234,9 +236,12 @@ interface Writes extends Checked {
 /** A pod that outlasts this is probably on a node that is down, so its successor starts anyway. */
 const terminationMsMax = 120_000;
 
-async function writeWorkload(api: Api, workload: KubeObject, writes: Writes, guarded: Attempt['guarded']): Promise<void> {
+async function writeWorkload(api: Api, workload: KubeObject, writes: Writes, { guarded, preserve }: Attempt): Promise<void> {
   const wanted = await guarded(workload);
   const isSame = ({ object }: Made) => keyOf(object) === keyOf(wanted);
+  const present = writes.workloads.find(isSame);
+  if (present && wanted.kind !== 'Job') await preserve(present.object, wanted);
+
   for (const one of writes.toRecreate.filter(isSame))
     await patchUnowned(api, one, { spec: { strategy: { type: 'Recreate', rollingUpdate: null } } });
 
@@ -244,6 +249,7 @@ async function writeWorkload(api: Api, workload: KubeObject, writes: Writes, gua
     .filter(({ resource, object }) => resource.kind === 'Pod' || templateOf(object))
     .filter(({ object }) => servicesIn(wanted).includes(serviceOf(object) ?? ''));
   for (const one of removed) {
+    await preserve(one.object);
     if (writes.retired.includes(one)) await stopWorkload(api, one, (await guarded(one.object)).metadata.annotations);
     else await removeAll(api, [one]);
   }
@@ -253,7 +259,6 @@ async function writeWorkload(api: Api, workload: KubeObject, writes: Writes, gua
   await awaitPodsGone(api, writes.project, onHost, terminationMsMax);
   await apply(api, wanted, { force: writes.force });
 
-  const present = writes.workloads.find(isSame);
   if (!present || removed.some(isSame)) return;
   await startWorkload(api, present, (wanted as Deployment).spec?.replicas);
   const digests = writes.outdated.get(present);

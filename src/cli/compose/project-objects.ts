@@ -14,10 +14,12 @@ import { anonymousVolumesAnnotation } from '../../machinery/pods/anonymous-volum
 import * as r from '../../machinery/resources/resources.ts';
 import { compareQuantities } from '../../machinery/values/quantity.ts';
 import { ifFound, isReason } from '../../machinery/values/status.ts';
+import { fieldManager } from '../../machinery/workloads/compose-release.ts';
 import type { Api } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 
-export const fieldManager = 'kontiki-compose';
+export { fieldManager };
+
 /** On workloads that were created after release 1.0. Podman and Buildah build the others from their own files. */
 export const dockerBuildAnnotation = 'kontiki.io/compose-docker-build';
 

@@ -72,9 +72,9 @@ export const isStuck = ({ metadata, status }: Pod): boolean =>
 const crashesMax = 3;
 
 /** Whether a new pod keeps crashing, and no other service is still starting that it could be waiting for. */
-export function onlyCrashesRemain(progress: readonly Progress[], newPods: readonly Pod[]): boolean {
+export function onlyCrashesRemain(progress: readonly Progress[], newPods: readonly Pod[], excused = 0): boolean {
   const crashes = (pod: Pod) =>
-    containersIn(pod).some(({ status }) => status && status.restartCount >= crashesMax && !status.state?.running);
+    containersIn(pod).some(({ status }) => status && status.restartCount >= crashesMax + excused && !status.state?.running);
   const isGated = ({ spec }: Pod) => Boolean(spec?.schedulingGates?.length);
   const late = progress.filter((one) => !isReady(one)).map(({ name }) => podsOfService(newPods, name));
   return late.flat().some(crashes) && late.every((pods) => pods.some(crashes) || pods.some(isGated));

@@ -3,11 +3,13 @@
 import { setTimeout as passed } from 'node:timers/promises';
 import type { Converted } from '../../compose/convert.ts';
 import { retry } from '../../lib/async/retry.ts';
-import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Pod, Service } from '../../machinery/kinds/types.ts';
+import * as r from '../../machinery/resources/resources.ts';
 import type { Api } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
-import { textTable } from '../terminal/output.ts';
+import { say, textTable } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { ifAllowed } from './allowance.ts';
 import { podsOf } from './containers.ts';
 import { diagnosisOf, lastLinesOf } from './diagnosis.ts';
 import { failedChecks, HealthWatch } from './health-watch.ts';
@@ -16,6 +18,7 @@ import { keyOf, labelled, serviceOf, workloadKinds } from './project-objects.ts'
 import { type Unpublished, unpublished } from './published-ports.ts';
 import { failingContainers, failuresOf, isReady, isStuck, onlyCrashesRemain, type Progress, progressOf } from './readiness.ts';
 import { downServices, healthyServices, isDue, isRenewed, isReplacing, Uptimes } from './stages.ts';
+import { exposureWarnings, runningTrials, unreachableServices, withholdingHints } from './withholding.ts';
 
 type Wanted = Pick<Converted, 'project' | 'objects' | 'awaitedServices'> & Partial<Pick<Converted, 'healthTimings'>>;
 
@@ -44,7 +47,7 @@ export interface Waiting {
 
 /** Throws CliError unless all become ready, after printing the causes and logs. */
 export async function awaitRollout(api: Api, wanted: Wanted, applied: Applied, waiting: Waiting): Promise<void> {
-  let state: State = { progress: [], ports: [], pods: [], unwritten: [] };
+  let state: State = { progress: [], ports: [], pods: [], services: [], unwritten: [] };
   const ready = waitReady(api, wanted, { ...applied, ...waiting }, (now) => {
     state = now;
   });
@@ -52,6 +55,7 @@ export async function awaitRollout(api: Api, wanted: Wanted, applied: Applied, w
   if (state.progress.length + state.ports.length > 0) await report(api, state, waiting.output);
   if (state.unwritten.length > 0)
     throw new CliError('NotReady', `the dependencies of ${state.unwritten.map(serviceOf).join(', ')} are not met`);
+  if (applied.staged) for (const warning of exposureWarnings(state.services)) say(warning, process.stderr);
 }
 
 /** Throws CliError unless the ports of these Services are published. */
@@ -64,6 +68,7 @@ interface State {
   progress: Progress[];
   ports: Unpublished[];
   pods: Pod[];
+  services: Service[];
   unwritten: readonly KubeObject[];
 }
 
@@ -83,30 +88,38 @@ async function waitReady(
   const keys = new Set(objects.map(keyOf));
   const wereHealthy = mustStayUp ? healthyServices(podsBefore) : [];
   const needsHealth = (workload: KubeObject) => health || wereHealthy.includes(serviceOf(workload) ?? '');
-  const read = () => Promise.all([labelled(api, project, workloadKinds), podsOf(api, project), unpublished(api, objects)]);
+  const read = () =>
+    Promise.all([
+      labelled(api, project, workloadKinds),
+      podsOf(api, project),
+      unpublished(api, objects),
+      servicesOf(api, project),
+    ]);
   const uptimes = new Uptimes(podsBefore);
   const notAmong = (others: readonly Pod[]) => (pod: Pod) => !others.some(({ metadata }) => metadata.uid === pod.metadata.uid);
   const watch = new HealthWatch(healthTimings, (container) => failedChecks(api, container));
   let end = performance.now() + limitMs;
   let unwritten = staged?.unwritten ?? [];
+  let trials = new Map<string, number>();
   let stuckSince = new Map<string, number>();
 
   while (true) {
     signal?.throwIfAborted();
-    const [made, allPods, ports] = await retry({ ...outageRetry(), signal }, read);
+    const [made, allPods, ports, services] = await retry({ ...outageRetry(), signal }, read);
     const pods = allPods.filter(notAmong(formerPods));
     const written = made
       .map(({ object }) => object)
       .filter((object) => keys.has(keyOf(object)) && !unwritten.some((one) => keyOf(one) === keyOf(object)));
     const progress = written.map((object) => progressOf(object, pods, { health: needsHealth(object), awaited: awaitedServices }));
-    onState({ progress, ports, pods, unwritten });
+    onState({ progress, ports, pods, services, unwritten });
     if (progress.flatMap(failuresOf).length > 0) return;
 
     const newPods = pods.filter(notAmong(podsBefore));
     for (const workload of written.filter((one) => isRenewed(one, pods, newPods)))
       await retry({ ...outageRetry(), signal }, async () => staged?.onHealthy(workload));
 
-    const due = unwritten.filter((workload) => isDue(workload, { written, unwritten, pods }));
+    const unreachable = unreachableServices(services, pods);
+    const due = unwritten.filter((workload) => isDue(workload, { written, unwritten, pods, unreachable }));
     for (const workload of due) await retry({ ...outageRetry(), signal }, () => staged!.write(workload));
     unwritten = unwritten.filter((workload) => !due.includes(workload));
     if (due.length > 0) continue;
@@ -121,7 +134,13 @@ async function waitReady(
     // With --detach, the timeout is for starting containers. Their health checks say how long they may take then.
     const isSlow = starting.some((pod) => wereHealthy.includes(serviceOf(pod) ?? ''));
     if (!health && isSlow) end = Math.max(end, now + stuckMsMin);
-    if (now >= end + (areReady ? settlingMsMax : 0) || onlyCrashesRemain(progress, newPods)) return;
+
+    // A service that needs a caller loses the time of its trial, and may crash in it.
+    const running = runningTrials(services, own);
+    trials = new Map([...trials, ...running]);
+    const trialMs = [...trials.values()].reduce((sum, ms) => sum + ms, 0);
+    if (now >= end + trialMs + (areReady ? settlingMsMax : 0)) return;
+    if (onlyCrashesRemain(progress, newPods, running.size > 0 ? 1 : 0)) return;
 
     const stuck = [
       ...downServices(progress, pods, unhealthy).filter((name) => wereHealthy.includes(name)),
@@ -134,7 +153,12 @@ async function waitReady(
   }
 }
 
-async function report(api: Api, { progress, ports, pods }: State, output: NodeJS.WritableStream): Promise<void> {
+async function servicesOf(api: Api, project: string): Promise<Service[]> {
+  const found = (await ifAllowed(labelled(api, project, [r.services]))) ?? [];
+  return found.map(({ object }) => object as Service);
+}
+
+async function report(api: Api, { progress, ports, pods, services }: State, output: NodeJS.WritableStream): Promise<void> {
   const rows = progress.map(({ name, ready, wanted, exited }) => {
     const exits = exited.map(({ service, exitCode }) => `${service === name ? '' : `${service} `}exited (${exitCode})`);
     return [name, `${ready}/${wanted}`, [...new Set(exits)].join(', ')];
@@ -160,5 +184,5 @@ async function report(api: Api, { progress, ports, pods }: State, output: NodeJS
     if (problem || failures.length === 0)
       problems.push(`the ports of the Service ${name} are not published: ${problem ?? 'it has no external address yet'}`);
   }
-  if (problems.length > 0) throw new CliError('NotReady', problems.join('\n'));
+  if (problems.length > 0) throw new CliError('NotReady', [...problems, ...withholdingHints(services, pods)].join('\n'));
 }

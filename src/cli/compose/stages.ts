@@ -13,10 +13,12 @@ export interface Stage {
   written: readonly KubeObject[];
   unwritten: readonly KubeObject[];
   pods: readonly Pod[];
+  /** The services that get no traffic yet. They count as started only when they are healthy. */
+  unreachable?: readonly string[];
 }
 
 /** Whether the new versions of its dependencies meet their conditions. One outside the release is left to the scheduling gate. */
-export function isDue(workload: KubeObject, { written, unwritten, pods }: Stage): boolean {
+export function isDue(workload: KubeObject, { written, unwritten, pods, unreachable = [] }: Stage): boolean {
   return dependenciesOf(workload).every(({ name, state }) => {
     const isNamed = ({ metadata }: KubeObject) => metadata.name === name;
     const dependency = written.find(isNamed);
@@ -25,7 +27,8 @@ export function isDue(workload: KubeObject, { written, unwritten, pods }: Stage)
     if (restartsWith(workload).includes(name) && isReplacing(dependency, pods)) return false;
 
     const awaited = state === 'completed' ? servicesIn(dependency) : [];
-    const progress = progressOf(dependency, pods, { health: state === 'ready', awaited });
+    const health = state === 'ready' || unreachable.includes(serviceOf(dependency) ?? '');
+    const progress = progressOf(dependency, pods, { health, awaited });
     // The other replicas may start only when the first is healthy, for which it may need this service.
     return isReady(progress) || (state === 'started' && progress.ready > 0);
   });

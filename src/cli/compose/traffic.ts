@@ -18,9 +18,10 @@ import {
   servicesIn,
   workloadKinds,
 } from './project-objects.ts';
+import { removeStandbys } from './releases/fallback.ts';
 import type { Attempt } from './releases/release.ts';
 
-interface TrafficOptions extends Attempt {
+interface TrafficOptions extends Pick<Attempt, 'guarded' | 'signal'> {
   project: string;
   force: boolean;
   /** The Services, routes and policies that the release removes. */
@@ -37,12 +38,13 @@ export function trafficSteps(api: Api, cutover: Cutover, { project, force, remov
   let waiting = cutover.whenHealthy;
 
   /** The cluster cannot restore ports and routes. So if this command dies, it must keep the healthy version that they fit. */
-  async function keepVersions(isKept: (workload: KubeObject) => boolean): Promise<void> {
+  async function keepVersions(isKept: (service: string) => boolean): Promise<void> {
     for (const workload of await labelled(api, project, workloadKinds)) {
-      if (!isKept(workload.object) || !workload.object.metadata.annotations?.[fallbackAnnotation]) continue;
+      if (!isKept(serviceOf(workload.object) ?? '') || !workload.object.metadata.annotations?.[fallbackAnnotation]) continue;
       await guarded(workload.object);
       await patchUnowned(api, workload, { metadata: { annotations: { [fallbackAnnotation]: null } } });
     }
+    await removeStandbys(api, project, isKept);
   }
 
   return {
@@ -56,7 +58,7 @@ export function trafficSteps(api: Api, cutover: Cutover, { project, force, remov
       const isOwn = (object: KubeObject) => servicesIn(healthy).includes(serviceOf(object) ?? '');
       if (!waiting.some(isOwn)) return;
 
-      await keepVersions(isOwn);
+      await keepVersions((service) => servicesIn(healthy).includes(service));
       for (const object of waiting.filter(isOwn)) await write(object);
       waiting = waiting.filter((object) => !isOwn(object));
     },

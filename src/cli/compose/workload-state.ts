@@ -3,12 +3,12 @@ import { directoryAnnotation } from '../../compose/names.ts';
 import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { Deployment, KubeObject } from '../../machinery/kinds/types.ts';
 import { imageDigestsAnnotation, requiredDigests } from '../../machinery/pods/image-digests.ts';
+import { stoppedKey } from '../../machinery/workloads/compose-release.ts';
+import { jobCopy } from '../../machinery/workloads/compose-standby.ts';
 import type { Api } from '../client/api-access.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { apply, dryRun, keysOf, type Made, patchUnowned, removeAll, renamed, templateOf } from './project-objects.ts';
 
-/** On a stopped workload, with the replicas that it had. Also a node label that no node has, which stops a DaemonSet. */
-const stoppedKey = 'kontiki.io/compose-stopped';
 const restartedAnnotation = 'kubectl.kubernetes.io/restartedAt';
 
 export const isStopped = ({ metadata }: KubeObject): boolean => metadata.annotations?.[stoppedKey] !== undefined;
@@ -63,24 +63,6 @@ export async function rerunJob(api: Api, workload: Made): Promise<void> {
   await dryRun(api, renamed(copy), false);
   await removeAll(api, [workload]);
   await apply(api, copy, {});
-}
-
-/** Without what the API server has derived from its UID. */
-export function jobCopy(job: KubeObject): KubeObject {
-  const { apiVersion, kind, metadata, spec } = job as Job;
-  const { name, labels = {}, annotations = {} } = metadata;
-  const { template, backoffLimit, suspend } = spec!;
-  const podLabels = Object.entries(template.metadata?.labels ?? {}).filter(
-    ([key]) => !/(^|\/)(controller-uid|job-name)$/.test(key),
-  );
-  const podMetadata = { labels: Object.fromEntries(podLabels), annotations: template.metadata?.annotations ?? {} };
-  const copy = {
-    apiVersion,
-    kind,
-    metadata: { name, labels, annotations },
-    spec: { backoffLimit, ...(suspend && { suspend }), template: { ...template, metadata: podMetadata } },
-  };
-  return copy;
 }
 
 /** Starts a rollout. `digests`, by image, make nodes pull that have an older one. An imported image has no digest. */

@@ -65,8 +65,8 @@ function dependenciesOf(scope: Scope): Dependency[] {
   });
 }
 
-/** Whether it can become healthy without being called: each other service starts after it is healthy, or is its own dependency. */
-export function needsNoCaller({ project, service }: Scope): boolean {
+/** Whether each other service starts after it is healthy, or is its own dependency. */
+export function isHealthyBeforeOthers({ project, service }: Scope): boolean {
   const dependencies = (one: string) => namedBy(project, one).map(([name]) => name);
   const all = [...project.services.keys()];
   const waiting = all.filter((one) =>

@@ -25,6 +25,7 @@ export function restartsMaxOf(scope: Scope): number | undefined {
 
 export const replicasOf = ({ fields }: Scope): number => numberOf(at(fields, 'deploy', 'replicas') ?? fields.get('scale')) ?? 1;
 export const isGlobal = ({ fields }: Scope): boolean => wordOf(at(fields, 'deploy', 'mode')) === 'global';
+export const isSingle = (scope: Scope): boolean => replicasOf(scope) <= 1 && !isGlobal(scope);
 
 /** Whether another service waits for its successful exit. */
 export const isAwaited = ({ project, service }: Scope): boolean =>

@@ -1,22 +1,21 @@
 /** A service's Services: its DNS names, its virtual IP and its published ports (docs/adr/0098-compose-virtual-ips.md). */
 
 import { createHash } from 'node:crypto';
-import type { Service } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
 import {
   ownNamesAnnotation,
   podAliasesAnnotation,
   preferReadyAnnotation,
   virtualIpAnnotation,
   virtualIpOfAnnotation,
-  withholdUpdatesAnnotation,
 } from '../../machinery/network/compose-services.ts';
 import { dnsAliasesAnnotation, preferLocalAnnotation } from '../../machinery/pods/compose-options.ts';
 import { wordOf } from '../value.ts';
-import { needsNoCaller } from './dependencies.ts';
+import { withholdingOf } from './callers.ts';
 import { healthSource, healthTestOf } from './health.ts';
 import type { Aliases } from './networks.ts';
 import { forwardedPorts, type Published, publishing } from './ports.ts';
-import { isAwaited, isGlobal, isJob, replicasOf } from './restart.ts';
+import { isAwaited, isJob, isSingle } from './restart.ts';
 import { at, objectNameOf, reportField, type Scope, selectorOf } from './scope.ts';
 
 const nameLengthMax = 63;
@@ -24,19 +23,19 @@ const preferReady = { [preferReadyAnnotation]: 'true' };
 /** Earlier releases ignore the annotations. There a name resolves to the containers as soon as they run. */
 const headless = { clusterIP: 'None', publishNotReadyAddresses: true };
 
-const isSingle = (scope: Scope) => replicasOf(scope) <= 1 && !isGlobal(scope);
-
-export function nameServicesOf(scope: Scope, ports: readonly Published[], aliases: Aliases): Service[] {
+export function nameServicesOf(scope: Scope, ports: readonly Published[], aliases: Aliases, workload: KubeObject): Service[] {
   const { naming, name, service } = scope;
   const virtualIp = hasVirtualIp(scope) ? virtualIpService(objectNameOf(scope)) : undefined;
-  const common = { ...preferReady, ...(virtualIp && { [virtualIpAnnotation]: virtualIp.metadata.name }) };
+  const common = {
+    ...preferReady,
+    ...(virtualIp && { [virtualIpAnnotation]: virtualIp.metadata.name, ...withholdingOf(scope, workload) }),
+  };
 
   const names = [...aliases.names, ...aliases.scoped.map((alias) => naming.scoped(alias))];
   const ownNames = ownNamesOf(scope, aliases);
   const tasks = `tasks.${service.toLowerCase()}`;
   const annotations = {
     ...common,
-    ...(virtualIp && isSingle(scope) && needsNoCaller(scope) && { [withholdUpdatesAnnotation]: 'true' }),
     ...(names.length > 0 && { [dnsAliasesAnnotation]: names.join(',') }),
     ...(ownNames.length > 0 && { [ownNamesAnnotation]: ownNames.join(',') }),
     [podAliasesAnnotation]: aliases.scoped.includes(name) ? naming.scoped(tasks) : tasks,

@@ -4,6 +4,7 @@ import type { KubeObject, PodTemplateSpec } from '../../machinery/kinds/types.ts
 import { isTraefikLabel } from '../names.ts';
 import { contentKeysOf } from '../pod-content.ts';
 import { pairsOf, wordOf } from '../value.ts';
+import { needsCaller } from './callers.ts';
 import { isGlobal, isJob, replicasOf, restartsMaxOf } from './restart.ts';
 import { at, isEarlier, isOnHost, objectNameOf, reportField, reportUnknownKeys, type Scope, selectorOf } from './scope.ts';
 
@@ -54,7 +55,8 @@ export function workloadOf(scope: Scope, { kind, replicas }: Shape, template: Po
     metadata.annotations = { 'kontiki.io/restart-on-change': 'true' };
   const common = { selector: { matchLabels: selectorOf(scope) }, template };
   const { keepsData, claimTemplate } = storage;
-  const order = wordOf(at(fields, 'deploy', 'update_config', 'order'));
+  // Beside the old version, the new one gets no calls.
+  const order = needsCaller(scope) ? 'stop-first' : wordOf(at(fields, 'deploy', 'update_config', 'order'));
   if (kind === 'DaemonSet') {
     const canOverlap = !keepsData && !isOnHost(scope) && !fields.has('devices') && !isEarlier(scope);
     const updateStrategy = { type: 'RollingUpdate', rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } };

@@ -1,20 +1,32 @@
 /** Returns workloads to their earlier revision when the `kontiki compose` command that changed them is gone. */
+import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/kinds/types.ts';
-import { composeProjectLabel } from '../../machinery/pods/anonymous-volumes.ts';
+import { isConditionTrue } from '../../machinery/objects/conditions.ts';
+import { composeProjectLabel, composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 import {
   type Fallback,
   fallbackAnnotation,
+  fieldManager,
   holderAnnotation,
   releaseLabel,
   releaseLeaseMs,
   servesMigration,
   stateAnnotation,
+  stoppedKey,
   templateDigest,
 } from '../../machinery/workloads/compose-release.ts';
+import {
+  jobFrom,
+  serviceOfStandby,
+  standbyLabel,
+  standbyName,
+  standbyOfAnnotation,
+} from '../../machinery/workloads/compose-standby.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
+import { isFinished } from '../pod-state.ts';
+import { deleteObject, deleteUnchanged, queueController } from '../queue-controller.ts';
 import { templateOf } from '../revisions.ts';
 import { type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
 import { fallbackOf, planReturn } from './plan.ts';
@@ -22,12 +34,26 @@ import { fallbackOf, planReturn } from './plan.ts';
 /** Records are read only during a release, so they need no informer. */
 const pollMs = 2_000;
 
-const projectOf = ({ metadata }: KubeObject) => metadata.labels?.[composeProjectLabel];
+const projectOf = ({ metadata }: KubeObject) => metadata.labels?.[composeProjectLabel] ?? metadata.labels?.[standbyLabel];
+
+function withoutFallback(workload: Workload): Workload {
+  const copy = structuredClone(workload);
+  delete copy.metadata.annotations![fallbackAnnotation];
+  return copy;
+}
+
+/** As `compose stop` does. */
+function stopDaemonSet({ metadata, spec }: Workload): void {
+  const pod = spec!.template.spec!;
+  metadata.annotations![stoppedKey] = '1';
+  pod.nodeSelector = { ...pod.nodeSelector, [stoppedKey]: 'true' };
+}
 
 export function composeRollbackController(context: ControllerContext): Controller {
   const { client, clock, pods } = context;
   const recorder = context.recorder('compose-rollback');
-  const kinds = workloadKinds(context);
+  const jobs = r.jobs as unknown as r.Resource<Workload>;
+  const kinds = [...workloadKinds(context), { resource: jobs, informer: context.informer(jobs) }];
   const replicaSets = context.informer(r.replicaSets);
   const revisions = context.informer(r.controllerRevisions);
   /** By workload key: when its record's version was first seen. The client's clock plays no part. */
@@ -54,17 +80,64 @@ export function composeRollbackController(context: ControllerContext): Controlle
     const state = isOwn && record.metadata.annotations?.[stateAnnotation];
     if (state === 'pending') return expire(key, record!, signal);
 
-    const ofProject = pods.list(ref.namespace).filter((pod) => projectOf(pod) === projectOf(workload));
-    if (state === 'interrupted' && servesMigration(workload, fallback.migrations, ofProject)) return;
+    const original = workload.metadata.annotations?.[standbyOfAnnotation];
+    if (original && ref.resource === jobs && ref.name === standbyName(fallback, original)) {
+      const isDone = state !== 'interrupted' || (await useStandby(workload as Job, original, fallback, signal));
+      if (isDone) await ifFound(deleteObject(client, jobs, workload, { propagationPolicy: 'Background', signal }));
+    } else if (state === 'interrupted') await rollBack(ref.resource, workload, fallback, signal);
+    else await client.update(ref.resource, withoutFallback(workload), { signal });
+  }
 
-    const next = structuredClone(workload);
-    const template = state === 'interrupted' && earlierTemplate(workload, fallback);
+  async function rollBack(
+    resource: r.Resource<Workload>,
+    workload: Workload,
+    fallback: Fallback,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { namespace, name } = workload.metadata;
+    const ofProject = pods.list(namespace).filter((pod) => projectOf(pod) === projectOf(workload));
+    if (servesMigration(workload, fallback.migrations, ofProject)) return;
+
+    const standby = await ifFound(client.get(r.jobs, standbyName(fallback, `${resource.kind}/${name}`), { namespace, signal }));
+    const next = withoutFallback(workload);
+    if (resource === jobs) {
+      // One that has completed was no server. It stays, which keeps its earlier version from running again.
+      const givesWay = (standby || fallback.replicas === 0) && !isConditionTrue(workload as Job, 'Complete');
+      if (givesWay) await ifFound(deleteUnchanged(client, jobs, workload, { propagationPolicy: 'Background', signal }));
+      else await client.update(jobs, next, { signal });
+      return;
+    }
+
+    const template = earlierTemplate(workload, fallback, standby);
     if (template) next.spec!.template = template;
-    if (state === 'interrupted' && 'replicas' in next.spec!) next.spec.replicas = fallback.replicas ?? next.spec.replicas;
-    delete next.metadata.annotations![fallbackAnnotation];
-    await client.update(ref.resource, next, { signal });
-    if (template)
-      recorder.record(workload, 'Warning', 'ReleaseRolledBack', 'Rolled back, because its Compose release was interrupted');
+    if ('replicas' in next.spec!) next.spec.replicas = fallback.replicas ?? next.spec.replicas;
+    else if (fallback.replicas === 0) stopDaemonSet(next);
+    await client.update(resource, next, { signal });
+    if (template) reportRollback(workload);
+  }
+
+  /** Creates a deleted Job again. Returns false while the standby is still needed. */
+  async function useStandby(standby: Job, original: string, fallback: Fallback, signal: AbortSignal): Promise<boolean> {
+    const { namespace } = standby.metadata;
+    const [kind, name] = original.split('/');
+    const resource = kinds.find((one) => one.resource.kind === kind)?.resource;
+    if (!resource || !name) return true;
+
+    const present = await ifFound(client.get(resource, name, { namespace, signal }));
+    if (present) return fallbackOf(present)?.uid !== fallback.uid;
+    if (resource !== jobs) return true;
+
+    // The service's other versions may use the same volume or port.
+    const others = pods.list(namespace).filter((pod) => !isFinished(pod) && projectOf(pod) === projectOf(standby));
+    if (others.some((pod) => pod.metadata.labels?.[composeServiceLabel] === serviceOfStandby(standby))) return false;
+
+    // `up` and `down` know their objects by the field manager.
+    reportRollback(await client.patch(r.jobs, name, 'apply', jobFrom(standby, name), { namespace, fieldManager, signal }));
+    return true;
+  }
+
+  function reportRollback(workload: KubeObject): void {
+    recorder.record(workload, 'Warning', 'ReleaseRolledBack', 'Rolled back, because its Compose release was interrupted');
   }
 
   /** The update conflicts with a renewal or a commit, so a release cannot both succeed and be rolled back. */
@@ -80,7 +153,7 @@ export function composeRollbackController(context: ControllerContext): Controlle
     queue.add(key);
   }
 
-  function earlierTemplate(workload: Workload, fallback: Fallback): PodTemplateSpec | undefined {
+  function earlierTemplate(workload: Workload, fallback: Fallback, standby: Job | undefined): PodTemplateSpec | undefined {
     const { namespace, uid } = workload.metadata;
     const present = workload.spec!.template;
     if (!fallback.template || templateDigest(present) === fallback.template) return undefined;
@@ -88,7 +161,7 @@ export function composeRollbackController(context: ControllerContext): Controlle
     const isOwned = ({ metadata }: KubeObject) => metadata.ownerReferences?.some((owner) => owner.uid === uid);
     const ofSets = replicaSets.list(namespace).flatMap((set) => (isOwned(set) && set.spec?.template) || []);
     const ofRevisions = revisions.list(namespace).flatMap((revision) => (isOwned(revision) && templateOf(revision)) || []);
-    const plan = planReturn(present, [...ofSets, ...ofRevisions], fallback);
+    const plan = planReturn(present, [...ofSets, ...ofRevisions], fallback, standby?.spec?.template);
     if ('template' in plan) return plan.template;
 
     const message = `Its Compose release was interrupted, and ${plan.refusal}; run kontiki compose rollback`;

@@ -1,10 +1,9 @@
 /** The template to which a workload returns. The annotation is user input, so it can only choose among revisions. Pure. */
 import { isObject } from '../../lib/collections/json.ts';
-import type { Pod, PodTemplateSpec } from '../../machinery/kinds/types.ts';
+import type { PodTemplateSpec } from '../../machinery/kinds/types.ts';
 import { jsonIn } from '../../machinery/objects/annotation-json.ts';
-import { permissionUses } from '../../machinery/pods/compose-permissions.ts';
-import { sameJson } from '../../machinery/values/same-json.ts';
 import { type Fallback, fallbackAnnotation, plainTemplate, templateDigest } from '../../machinery/workloads/compose-release.ts';
+import { addedPermission } from '../../machinery/workloads/compose-standby.ts';
 import type { Workload } from '../workload.ts';
 
 /** Undefined also for a malformed annotation. */
@@ -19,24 +18,29 @@ export function fallbackOf(workload: Workload): Fallback | undefined {
   return isValid ? (value as unknown as Fallback) : undefined;
 }
 
-/** `revisions`: the templates that the workload has had. */
+/** `revisions`: the templates that the workload has had. `standby`: the template of its standby. */
 export function planReturn(
   present: PodTemplateSpec,
   revisions: readonly PodTemplateSpec[],
   fallback: Pick<Fallback, 'template' | 'digests'>,
+  standby?: PodTemplateSpec,
 ): { template: PodTemplateSpec } | { refusal: string } {
   const found = revisions.find((template) => templateDigest(template) === fallback.template);
   if (!found) return { refusal: 'the earlier revision is gone' };
 
   // Admission checks these against the writer, and controllers have them all.
-  const held = permissionUses(present as Pod);
-  const added = permissionUses(found as Pod).find((use) => use.exceedsSpec && !held.some((one) => sameJson(one, use)));
+  const added = addedPermission(found, standby ? [present, standby] : [present]);
   if (added) return { refusal: `the earlier revision needs the Compose permission ${added.permission}` };
 
   const template = structuredClone(plainTemplate(found));
+  // An image that was imported on a node has only an ID, which could stand for any repository.
+  for (const { name, image } of standby?.spec?.containers ?? []) {
+    const container = template.spec?.containers.find((one) => one.name === name);
+    if (container && image?.startsWith('sha256:')) container.image = image;
+  }
   for (const [name, digest] of Object.entries(fallback.digests)) {
     const container = template.spec?.containers.find((one) => one.name === name);
-    if (container && !container.image?.includes('@')) container.image = `${container.image}@${digest}`;
+    if (container && !container.image?.includes('sha256:')) container.image = `${container.image}@${digest}`;
   }
   return { template };
 }

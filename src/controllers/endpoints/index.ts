@@ -15,7 +15,7 @@ export function endpointsController(context: ControllerContext): Controller {
   const { client, services, pods } = context;
   const stored = context.informer(r.endpoints);
   const controller = queueController(context, { name: 'endpoints', keysOf: r.services, concurrency: 4, reconcile });
-  const formerVersionOf = watchServiceBackends(context, controller.queue);
+  const versionStateOf = watchServiceBackends(context, controller.queue);
   stored.onChange(({ object, type }) => {
     // The Endpoints were changed or deleted, or their Service is gone.
     if (type !== 'added' || !services.get(object.metadata.namespace, object.metadata.name)) controller.queue.add(keyOf(object));
@@ -33,7 +33,7 @@ export function endpointsController(context: ControllerContext): Controller {
     }
     if (!selectorOf(service) || service.metadata.deletionTimestamp) return;
     const candidates = unreadyIfUnreachable(context, candidatesByLabels(pods, namespace, selectorOf(service)));
-    const { subsets, labels, annotations } = planEndpoints(service, candidates, formerVersionOf);
+    const { subsets, labels, annotations } = planEndpoints(service, candidates, versionStateOf);
     const metadata = { name, namespace, labels, annotations };
     if (!existing) {
       const created = await unless('AlreadyExists', client.create(r.endpoints, { metadata, subsets }, { namespace, signal }));

@@ -12,7 +12,7 @@ import {
   podReference,
   portsOf,
 } from '../service-backends.ts';
-import type { FormerVersionOf } from '../unready-backends.ts';
+import type { VersionStateOf } from '../unready-backends.ts';
 
 export type Subset = NonNullable<Endpoints['subsets']>[number];
 export type Address = NonNullable<Subset['addresses']>[number];
@@ -31,9 +31,9 @@ export interface EndpointsPlan {
 export function planEndpoints(
   service: Service,
   pods: Parameters<typeof backendsOf>[1],
-  formerVersionOf?: FormerVersionOf,
+  versionStateOf?: VersionStateOf,
 ): EndpointsPlan {
-  const backends = backendsOf(service, pods, formerVersionOf).filter(({ terminating, ready }) => ready || !terminating);
+  const backends = backendsOf(service, pods, versionStateOf).filter(({ terminating, ready }) => ready || !terminating);
   // If there are too many, ready ones are kept.
   const kept = [...backends].sort((a, b) => Number(b.ready) - Number(a.ready)).slice(0, addressesMax);
   const groups = new Map<string, { ports: BackendPort[]; backends: Backend[] }>();

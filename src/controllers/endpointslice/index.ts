@@ -27,7 +27,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
   const reported = new Map<string, Record<string, string>>();
   slices.addIndex(byService, (slice) => [serviceKey(slice) ?? []].flat());
   const controller = queueController(context, { name: 'endpointslice', keysOf: r.services, concurrency: 4, reconcile });
-  const formerVersionOf = watchServiceBackends(context, controller.queue);
+  const versionStateOf = watchServiceBackends(context, controller.queue);
   nodes.onChange(({ type, object, previous }) => {
     // The initial list enqueues all Services.
     if (!nodes.isSynced) return;
@@ -61,7 +61,7 @@ export function endpointSliceController(context: ControllerContext): Controller 
       of: (nodeName) => zoneOf(nodes.get(undefined, nodeName)),
       shares: () => zoneShares(nodes.list()),
     };
-    const plan = planSlices(service, candidates, existing, zones, formerVersionOf);
+    const plan = planSlices(service, candidates, existing, zones, versionStateOf);
     reportHints(service, plan.zoneHints);
     // Create and extend slices first, since an address can move between slices.
     for (const { addressType, ports, endpoints, labels } of plan.create) {

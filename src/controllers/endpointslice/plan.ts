@@ -8,7 +8,7 @@ import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from '.
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { canonical } from '../same.ts';
 import { type Backend, backendsOf, hostnameOf, isHeadless, podReference, portsOf } from '../service-backends.ts';
-import type { FormerVersionOf } from '../unready-backends.ts';
+import type { VersionStateOf } from '../unready-backends.ts';
 import { assignToZones, wantsZoneHints, type ZoneShares } from './zone-hints.ts';
 
 export type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
@@ -45,14 +45,14 @@ export function planSlices(
   pods: Parameters<typeof backendsOf>[1],
   existing: readonly EndpointSlice[],
   zones: Zones = { of: () => undefined, shares: () => '' },
-  formerVersionOf?: FormerVersionOf,
+  versionStateOf?: VersionStateOf,
 ): SlicesPlan {
   const families = service.spec?.ipFamilies?.length ? service.spec.ipFamilies : ['IPv4'];
   const plan: SlicesPlan = { create: [], update: [], delete: [] };
   const alive = existing.filter(({ metadata }) => !metadata.deletionTimestamp);
   for (const family of families) {
     const own = alive.filter(({ addressType }) => addressType === family);
-    const backends = backendsOf(service, pods, formerVersionOf, family);
+    const backends = backendsOf(service, pods, versionStateOf, family);
     const hints = wantsZoneHints(service) ? hintsByZones(backends, zones) : hintsByDistance(service, backends, zones);
     if (hints.why !== undefined) plan.zoneHints = { ...plan.zoneHints, [family]: hints.why };
     const endpoint = (backend: Backend) => endpointOf(service, backend, zones, hints.of.get(backend));

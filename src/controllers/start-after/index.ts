@@ -2,6 +2,7 @@
 
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
+import { isOnTrial } from '../../machinery/network/compose-services.ts';
 import { awaitedBy, isHeldBack, restartsWith, startAfter } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
@@ -36,7 +37,8 @@ export function startAfterController(context: ControllerContext): Controller {
 
   pods.addIndex(serviceIndex, (pod) => (versionOf(pod) ? [serviceKeyOf(pod)] : []));
   services.addIndex(serviceIndex, (service) => (holdsRecord(service) ? [serviceKeyOf(service)] : []));
-  services.onChange(({ object }) => {
+  services.onChange(({ object, previous }) => {
+    if (previous && isOnTrial(previous)) enqueueWaiting(object.metadata.namespace);
     for (const pod of pods.byIndex(serviceIndex, serviceKeyOf(object))) queue.add(keyOf(pod));
   });
 
@@ -77,7 +79,11 @@ export function startAfterController(context: ControllerContext): Controller {
       const job = jobs.get(namespace, awaited.name);
       const workloads = kinds.flatMap(({ informer }) => informer.get(namespace, awaited.name) ?? []);
       if (restartsWith(pod).includes(awaited.name) && !workloads.every(isUpdated)) return false;
-      return isReached(awaited, { workloads, jobs: job ? [job] : [], pods: here });
+
+      // A service on trial would refuse this pod's connections.
+      const service = services.get(namespace, awaited.name);
+      const state = awaited.state === 'started' && service && isOnTrial(service) ? 'ready' : awaited.state;
+      return isReached({ state }, { workloads, jobs: job ? [job] : [], pods: here });
     });
   }
 

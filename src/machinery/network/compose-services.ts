@@ -13,11 +13,40 @@ export const ownNamesAnnotation = 'kontiki.io/own-names';
 export const preferReadyAnnotation = 'kontiki.io/prefer-ready';
 /** A new version gets no traffic until it is ready, even if the old one has stopped. */
 export const withholdUpdatesAnnotation = 'kontiki.io/withhold-updates';
+/** The first version gets no traffic for up to this many seconds. If it becomes ready so, updates are withheld too. */
+export const trialSecondsAnnotation = 'kontiki.io/trial-seconds';
+/** A `FirstReady`, which the compose-trial controller writes. */
+export const firstReadyAnnotation = 'kontiki.io/first-ready';
+/** In a Compose file, in place of the trial: whether the service must be reachable to become healthy. */
+export const needsCallerLabel = 'kontiki.io/needs-caller';
+
+/** `after-trial`: ready only once it was reachable. `waiting:UID`: that pod has outlasted its trial, and is not ready yet. */
+export type FirstReady = 'true' | 'after-trial' | `waiting:${string}`;
 
 /** A container that exits earlier never becomes ready. */
 export const uptimeMsMin = 5_000;
 
 export const prefersReady = ({ metadata }: Service): boolean => metadata.annotations?.[preferReadyAnnotation] === 'true';
+
+export const firstReadyOf = ({ metadata }: Service) => metadata.annotations?.[firstReadyAnnotation] as FirstReady | undefined;
+export const hasBeenReady = (service: Service): boolean => ['true', 'after-trial'].includes(firstReadyOf(service) ?? '');
+
+/** A longer trial is cut to this, since a service that needs a caller waits for all of it. */
+const trialSecondsMax = 120;
+
+/** 0: it has no trial. */
+export function trialMsOf({ metadata }: Service): number {
+  const seconds = Number(metadata.annotations?.[trialSecondsAnnotation]);
+  return seconds > 0 ? Math.min(seconds, trialSecondsMax) * 1_000 : 0;
+}
+
+export const isOnTrial = (service: Service): boolean => trialMsOf(service) > 0 && !firstReadyOf(service);
+
+/** Whether a version that has never been ready is unreachable by name, even if no other version runs. */
+export function withholdsNewVersions(service: Service): boolean {
+  if (trialMsOf(service) > 0) return isOnTrial(service) || firstReadyOf(service) === 'true';
+  return service.metadata.annotations?.[withholdUpdatesAnnotation] === 'true' && hasBeenReady(service);
+}
 
 /** Those of a namespace's Services that select the pod and prefer ready pods. */
 export function composeServicesOf({ metadata: { labels } }: Pod, services: readonly Service[]): Service[] {

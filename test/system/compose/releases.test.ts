@@ -17,7 +17,7 @@ const volumes = ['data:/data'];
 const depends_on = { migrate: { condition: 'service_completed_successfully' } };
 
 async function importImage(name: string, version: string): Promise<void> {
-  const file = join(lab.dir, 'image.tar');
+  const file = join(lab.dir, `image-${version}.tar`);
   writeImageArchive(file, busyboxImage(name, { cmd: ['sleep', '9999'], files: { version: { text: version } } }));
   await lab.dev('image', 'import', file);
 }
@@ -135,6 +135,45 @@ async function interruptedChangeOfKind(): Promise<void> {
   await stateful.up(0, '2');
 }
 
+async function killedWithStandbys(): Promise<void> {
+  const stopFirst = { healthcheck, deploy: { update_config: { order: 'stop-first' } } };
+  const withDevices = (...devices: string[]) =>
+    project('standby', {
+      server: { healthcheck, restart: 'no' },
+      tagged: { ...stopFirst, image: 'again:1' },
+      radio: { ...stopFirst, devices },
+    });
+  const rules = [{ apiGroups: ['kontiki.io'], resources: ['composepermissions'], verbs: ['use'] }];
+  await lab.ask((client) => client.create(r.roles, { metadata: { name: 'devices' }, rules }, { namespace }));
+  await lab.ok(['create', 'rolebinding', 'devices', '--role', 'devices', '--user', 'ann', '-n', namespace]);
+
+  const { up, ok, runs } = withDevices('/dev/zero:/dev/radio');
+  const allRun = (version: string) => Promise.all(['server', 'tagged', 'radio'].map((service) => runs(service, version)));
+  await importImage('again:1', 'before');
+  await up(0, '1');
+  await importImage('again:1', 'after');
+
+  const command = withDevices().start('bad');
+  await allRun('bad').finally(() => command.kill('SIGKILL'));
+  await allRun('1');
+  assert.is(await ok('exec', 'tagged', 'cat', '/version'), 'before');
+  await ok('exec', 'radio', 'busybox', 'test', '-c', '/dev/radio');
+  await up(0, '2');
+}
+
+/** `seeded` is healthy only after a call, and `seed` tries only once. */
+async function neededCaller(): Promise<void> {
+  const seeded = {
+    command: ['sh', '-c', 'busybox httpd -f -vv -p 80 -h / 2> /calls'],
+    healthcheck: { test: 'busybox test -s /calls', interval: '1s', retries: 60 },
+    volumes: ['seeds:/data'],
+  };
+  const seed = { command: ['sh', '-c', 'sleep 3; busybox wget -qO- seeded/version'], restart: 'no', depends_on: ['seeded'] };
+  const { up } = project('caller', { seeded, seed }, { volumes: { seeds: {} } });
+  await up(0, '1');
+  await up(0, '2');
+}
+
 async function changedPorts(): Promise<void> {
   const withPorts = (name: string, ...ports: string[]) => project('ports', { [name]: { healthcheck, ports } });
   const published = async (name: string) => {
@@ -172,6 +211,8 @@ test('projects survive a crashing version, failed and slow migrations, and inter
     failedAndSlowMigrations(),
     interruptions(),
     interruptedChangeOfKind(),
+    killedWithStandbys(),
+    neededCaller(),
     changedPorts(),
     slowAndUnhealthy(),
   ]);

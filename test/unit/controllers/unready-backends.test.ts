@@ -1,6 +1,7 @@
 /** Which versions of a Compose service get traffic. */
 import * as assert from 'uvu/assert';
-import type { Deployment, Service } from '../../../src/machinery/kinds/types.ts';
+import { resourceOf, templateOf } from '../../../src/cli/compose/project-objects.ts';
+import type { Service } from '../../../src/machinery/kinds/types.ts';
 import { serviceNameLabel } from '../../../src/machinery/network/slice-labels.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { frontendsOf } from '../../../src/network/services/frontends.ts';
@@ -17,10 +18,8 @@ async function withProject(image: string, more: string, run: (cluster: Cluster) 
   cluster.brokenImages.add('broken').add('other');
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);
-    for (const object of project(image, more, others).objects) {
-      if (object.kind === 'Service') await cluster.client.create(r.services, object as Service, { namespace });
-      else await cluster.client.create(r.deployments, object as Deployment, { namespace });
-    }
+    for (const object of project(image, more, others).objects)
+      await cluster.client.create(resourceOf(object), object, { namespace });
     await started(cluster, image);
     await run(cluster);
   } finally {
@@ -35,10 +34,10 @@ async function started(cluster: Cluster, image: string): Promise<void> {
   await cluster.clock.advance(1_000);
 }
 
-async function update(cluster: Cluster, image: string): Promise<void> {
-  const deployment = structuredClone(cluster.deployment('web'));
-  deployment.spec!.template.spec!.containers[0]!.image = image;
-  await cluster.client.update(r.deployments, deployment);
+async function update(cluster: Cluster, image: string, resource: r.Resource = r.deployments): Promise<void> {
+  const workload = structuredClone(await cluster.client.get(resource, 'web', { namespace }));
+  templateOf(workload)!.spec!.containers[0]!.image = image;
+  await cluster.client.update(resource, workload);
   await started(cluster, image);
 }
 
@@ -57,11 +56,11 @@ function served(cluster: Cluster): string[] {
   });
 }
 
-test('a service that has never been ready is reachable, also in its next version', () =>
+test('a service that has never been ready is reachable by name, also in its next version', () =>
   withProject('broken', '', async (cluster) => {
-    assert.equal(served(cluster), ['broken', 'broken']);
+    assert.equal(served(cluster), ['broken', '']);
     await update(cluster, 'other');
-    assert.equal(served(cluster), ['broken,other', 'broken,other']);
+    assert.equal(served(cluster), ['broken,other', '']);
   }));
 
 test("a broken version gets nothing when the good one's node dies, whose replacement serves before it is ready", () =>
@@ -82,25 +81,77 @@ test("a broken version gets nothing when the good one's node dies, whose replace
     assert.equal(served(cluster), ['good', 'good']);
   }));
 
-test('after the old version has stopped, the new one is reachable by name, but not from outside until it is ready', () =>
-  withProject('good', 'deploy: {update_config: {order: stop-first}}', async (cluster) => {
-    await update(cluster, 'broken');
-    assert.equal(served(cluster), ['broken', '']);
-  }));
+const stopFirst = 'deploy: {update_config: {order: stop-first}}';
+const checked = `${stopFirst}, healthcheck: {test: check}`;
+const proxy = 'proxy: {image: proxy, depends_on: [web]}';
 
-const checked = 'deploy: {update_config: {order: stop-first}}, healthcheck: {test: check}';
-const waiter = 'app: {image: app, depends_on: {web: {condition: service_healthy}}}';
-for (const [name, others, byName] of [
-  ['gets nothing if all other services wait for its health', `${waiter}, proxy: {image: proxy, depends_on: [app]}`, ''],
-  ['stays reachable for a service that may have to set it up', `${waiter}, init: {image: init, depends_on: [web]}`, 'broken'],
-]) {
+for (const [name, more, others, byName] of [
+  ['gets nothing without a check', stopFirst, proxy, ''],
+  ['gets nothing if its first version needed no caller', checked, proxy, ''],
+  [
+    'gets nothing if the others wait for its health',
+    checked,
+    'app: {image: app, depends_on: {web: {condition: service_healthy}}}',
+    '',
+  ],
+  ['is reachable by name on request', 'healthcheck: {test: check}, labels: [kontiki.io/needs-caller=true]', proxy, 'broken'],
+] as const) {
   const run = async (cluster: Cluster) => {
     await update(cluster, 'broken');
+    await cluster.clock.advance(40_000);
     assert.equal(served(cluster), [byName, '']);
     await update(cluster, 'fixed');
     assert.equal(served(cluster), ['fixed', 'fixed']);
   };
-  test(`after the old version has stopped, an unready one ${name}`, () => withProject('good', checked, run, others));
+  test(`after the old version has stopped, an unready one ${name}`, () => withProject('good', more, run, others));
 }
+
+test("a global service's new version gets nothing until it is ready", () =>
+  withProject('good', 'deploy: {mode: global, placement: {constraints: [node.hostname == one]}}', async (cluster) => {
+    await update(cluster, 'broken', r.daemonSets);
+    assert.equal(served(cluster), ['', '']);
+
+    cluster.brokenImages.add('good');
+    await update(cluster, 'good', r.daemonSets);
+    assert.equal(served(cluster), ['good', 'good']);
+  }));
+
+test('a new workload of a service that has been ready is withheld too', () =>
+  withProject('good', '', async (cluster) => {
+    await cluster.change('web', ({ spec }) => Object.assign(spec!, { replicas: 0 }));
+    const next = objectOf(project('broken', 'deploy: {mode: global}'), 'DaemonSet/web');
+    await cluster.client.create(resourceOf(next), next, { namespace });
+    await started(cluster, 'broken');
+    assert.equal(served(cluster), ['', '']);
+  }));
+
+test('a service that outlasts its trial gets its callers then, and at once in its updates', () => {
+  const run = async (cluster: Cluster) => {
+    assert.equal(served(cluster), ['', '']);
+    await cluster.clock.advance(31_000);
+    assert.equal(served(cluster), ['broken', '']);
+
+    const status = { conditions: [{ type: 'Ready', status: 'True' }] };
+    await cluster.client.patch(
+      r.pods,
+      podOf(cluster, 'broken')!.metadata.name,
+      'merge',
+      { status },
+      { namespace, subresource: 'status' },
+    );
+    await cluster.clock.advance(1_000);
+    await update(cluster, 'other');
+    assert.equal(served(cluster), ['other', '']);
+  };
+  return withProject('broken', checked, run, proxy);
+});
+
+test('a first version that never became ready does not count as needing a caller', () =>
+  withProject('broken', checked, async (cluster) => {
+    await cluster.clock.advance(31_000);
+    await update(cluster, 'good');
+    await update(cluster, 'other');
+    assert.equal(served(cluster), ['', '']);
+  }));
 
 test.run();

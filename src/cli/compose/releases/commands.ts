@@ -72,7 +72,12 @@ async function prepareRollback({ api, project, limitMs, output }: ReleaseOptions
   await refuseTakenPorts(api, project, objects);
   await refuseMissingImages(api, replaced, live, limitMs);
 
-  async function perform({ guarded, signal }: Attempt): Promise<void> {
+  async function perform({ guarded, preserve, signal }: Attempt): Promise<void> {
+    for (const next of replaced) {
+      const present = counterpart(live.objects, next);
+      if (present) await preserve(present, next);
+    }
+
     const write: KubeObject[] = [];
     // If this is interrupted, a workload that it has brought back must stay: its successor may be gone.
     for (const object of objects) write.push(counterpart(live.objects, object) ? await guarded(object) : object);

@@ -3,14 +3,9 @@
 import { poll } from '../../../lib/async/poll.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { systemClock as clock } from '../../../lib/time/clock.ts';
-import type { Deployment, KubeObject, Pod } from '../../../machinery/kinds/types.ts';
+import type { KubeObject, Pod } from '../../../machinery/kinds/types.ts';
 import * as r from '../../../machinery/resources/resources.ts';
-import {
-  type Fallback,
-  fallbackAnnotation,
-  runningPodsOf,
-  templateDigest,
-} from '../../../machinery/workloads/compose-release.ts';
+import { runningPodsOf } from '../../../machinery/workloads/compose-release.ts';
 import type { Api } from '../../client/api-access.ts';
 import { CliError, commandFailed } from '../../terminal/errors.ts';
 import { say } from '../../terminal/output.ts';
@@ -20,21 +15,13 @@ import { isRefusal } from '../outage.ts';
 import { keyOf, labelled, type Made, removeAll, serviceOf, templateOf } from '../project-objects.ts';
 import { isReady, progressOf } from '../readiness.ts';
 import { awaitRollout } from '../rollout.ts';
+import { createStandby, withFallback } from './fallback.ts';
 import { dataEffects, dataNotice, isGood, isUnfinished, type Release } from './history.ts';
 import { acquire, type ReleaseLock } from './lock.ts';
 import { prune, removeExposedRevisions } from './prune.ts';
 import { type ReleaseRecord, recordsOf } from './records.ts';
 import { readProject, restore } from './restore.ts';
-import {
-  counterpart,
-  hadCompleted,
-  isSameSnapshot,
-  type Live,
-  migrationsIn,
-  planRestore,
-  type Snapshot,
-  snapshotOf,
-} from './snapshot.ts';
+import { counterpart, isSameSnapshot, type Live, migrationsIn, planRestore, type Snapshot, snapshotOf } from './snapshot.ts';
 
 export interface ReleaseOptions {
   api: Api;
@@ -64,6 +51,8 @@ export interface Attempt {
   signal: AbortSignal;
   /** Adds what the cluster needs to roll a workload back by itself. Rejects if the release may not write any more. */
   guarded(object: KubeObject): Promise<KubeObject>;
+  /** Call it before a workload is updated to `next`, or a Job is deleted. It keeps what revisions cannot restore. */
+  preserve(present: KubeObject, next?: KubeObject): Promise<void>;
 }
 
 /** `recovered`: an interrupted release was just rolled back. */
@@ -146,7 +135,7 @@ async function performUnrecorded(options: ReleaseOptions, prepare: Prepare, sign
 
   const change = await prepared(options, undefined, (records) => prepare(records, false), signal);
   try {
-    await change.perform({ signal, guarded: async (object) => object });
+    await change.perform({ signal, guarded: async (object) => object, preserve: async () => undefined });
     await removeAll(api, change.obsolete);
   } finally {
     await tidy(options, undefined, undefined, change.objects);
@@ -239,8 +228,13 @@ async function perform(options: ReleaseOptions, lock: ReleaseLock, change: Chang
     if (templateOf(object)) await lock.renew();
     return fallback ? withFallback(object, fallback, lock.record) : object;
   };
+  const addedJobs = change.objects.filter((object) => object.kind === 'Job' && !counterpart(before.objects, object)).length;
+  const preserve = async (present: KubeObject, next?: KubeObject) => {
+    if (fallback) await createStandby(api, { snapshot: fallback, record: lock.record, addedJobs }, present, next);
+  };
+
   try {
-    await change.perform({ signal, guarded });
+    await change.perform({ signal, guarded, preserve });
   } catch (error) {
     const failure = `${description}: ${errorMessage(error).split('\n')[0]}`.slice(0, descriptionLengthMax);
     let outcome = 'there is no good release to return to, so its services stay as they are';
@@ -288,25 +282,6 @@ function fallbackSnapshot(before: Live, change: Change): Snapshot {
     images: Object.fromEntries(moved),
     migrations: [...new Set([...migrations, ...migrationsIn(change.objects)])],
   };
-}
-
-function withFallback(object: KubeObject, snapshot: Snapshot, { secret }: ReleaseRecord): KubeObject {
-  if (!templateOf(object) || object.kind === 'Job') return object;
-
-  const { objects, images, migrations } = snapshot;
-  const earlier = counterpart(objects, object);
-  const digests = Object.entries(images).flatMap(([service, id]) => (id.includes('@') ? [[service, id.split('@')[1]]] : []));
-  const { name: record, uid = '' } = secret.metadata;
-  const fallback: Fallback = {
-    record,
-    uid,
-    template: earlier && templateDigest(templateOf(earlier)!),
-    replicas: earlier && !hadCompleted(earlier, snapshot) ? (earlier as Deployment).spec?.replicas : 0,
-    digests: Object.fromEntries(digests),
-    migrations,
-  };
-  const annotations = { ...object.metadata.annotations, [fallbackAnnotation]: JSON.stringify(fallback) };
-  return { ...object, metadata: { ...object.metadata, annotations } };
 }
 
 interface Failed {

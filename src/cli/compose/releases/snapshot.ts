@@ -3,14 +3,16 @@
 import { isVersioned } from '../../../compose/pod-content.ts';
 import type { Job } from '../../../machinery/kinds/kind-types.ts';
 import type { Deployment, KubeObject, Pod } from '../../../machinery/kinds/types.ts';
+import { firstReadyAnnotation } from '../../../machinery/network/compose-services.ts';
 import { isConditionTrue } from '../../../machinery/objects/conditions.ts';
 import { type Awaited, awaitedText, startAfter } from '../../../machinery/pods/start-after.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
 import { fallbackAnnotation, runningPodsOf, servesMigration } from '../../../machinery/workloads/compose-release.ts';
+import { jobCopy } from '../../../machinery/workloads/compose-standby.ts';
 import { containersIn } from '../containers.ts';
 import { isVip, keyOf, serviceOf, servicesIn, templateOf } from '../project-objects.ts';
 import { dependenciesOf } from '../start-order.ts';
-import { hasFinished, jobCopy, stoppedCopy } from '../workload-state.ts';
+import { hasFinished, stoppedCopy } from '../workload-state.ts';
 
 export interface Snapshot {
   /** With their field managers. Without volumes, content, migrations and Jobs that have ended. */
@@ -42,6 +44,7 @@ export const controllerAnnotations = [
   'deprecated.daemonset.template.generation',
   'kontiki.io/compose-started',
   'kontiki.io/configuration-seen',
+  firstReadyAnnotation,
 ];
 const transientAnnotations = [fallbackAnnotation, ...controllerAnnotations];
 
@@ -125,9 +128,9 @@ export function planRestore(target: Snapshot, live: Live): RestorePlan {
       (name) => running[name] && target.images[name] && running[name] !== target.images[name],
     );
     const keepsPods = hasSameTemplate(object, present) && !hasMoved;
-    if (isHeld(object) || (object.kind === 'Job' && keepsPods)) return [];
-
     const restored = keepsPods ? object : withImages(object, target.images);
+    if (isHeld(object) || (object.kind === 'Job' && hasSameTemplate(restored, present))) return [];
+
     const startsPods = !keepsPods || (present as Deployment).spec?.replicas === 0;
     return startsPods && hadCompleted(object, target) ? stoppedCopy(restored) : restored;
   });
@@ -144,7 +147,7 @@ export function planRestore(target: Snapshot, live: Live): RestorePlan {
   return { write, remove: added.filter((object) => !isHeld(object) && !(object.kind === 'Job' && isLeft(object))), held };
 }
 
-function withImages(object: KubeObject, images: Record<string, string>): KubeObject {
+export function withImages(object: KubeObject, images: Record<string, string>): KubeObject {
   const pinned = structuredClone(object);
   for (const container of templateOf(pinned)?.spec?.containers ?? []) {
     if (Object.hasOwn(images, container.name)) container.image = images[container.name]!;

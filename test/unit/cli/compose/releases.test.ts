@@ -82,6 +82,14 @@ test("a workload is due only after this release's migration", () => {
   assert.equal([due([], [migrate()]), due([migrate()], []), due([migrate(ended('Complete'))], [])], [false, false, true]);
 });
 
+test('a dependency that gets no traffic yet counts as started only when it is healthy', () => {
+  const cache = workload('StatefulSet', 'cache', 'cache', { status: { observedGeneration: 0, replicas: 1, updatedReplicas: 1 } });
+  const app = workload('Deployment', 'app', 'app', { after: 'cache=started' });
+  const due = (unreachable: string[], ready: boolean) =>
+    isDue(app, { written: [cache], unwritten: [], pods: [podOf(cache, { ready })], unreachable });
+  assert.equal([due([], false), due(['cache'], false), due(['cache'], true)], [true, false, true]);
+});
+
 test('a container must stay up, and longer after a crash', () => {
   const uptimes = new Uptimes([]);
   const at = (ms: number, restartCount: number) =>

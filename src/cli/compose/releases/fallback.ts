@@ -1,0 +1,98 @@
+/** What a release leaves in the cluster, so that the compose-rollback controller can undo it without this command. */
+import { errorMessage } from '../../../lib/errors.ts';
+import type { Deployment, KubeObject } from '../../../machinery/kinds/types.ts';
+import * as r from '../../../machinery/resources/resources.ts';
+import { ifFound, isReason } from '../../../machinery/values/status.ts';
+import { type Fallback, fallbackAnnotation, templateDigest } from '../../../machinery/workloads/compose-release.ts';
+import { addedPermission, serviceOfStandby, standbyLabel, standbyOf } from '../../../machinery/workloads/compose-standby.ts';
+import type { Api } from '../../client/api-access.ts';
+import { say } from '../../terminal/output.ts';
+import { freeQuota, ifAllowed } from '../allowance.ts';
+import { isRefusal } from '../outage.ts';
+import { removeAll, serviceOf, servicesIn, templateOf } from '../project-objects.ts';
+import { hasFinished, isStopped } from '../workload-state.ts';
+import type { ReleaseRecord } from './records.ts';
+import { counterpart, hadCompleted, type Snapshot, withImages } from './snapshot.ts';
+
+export function withFallback(object: KubeObject, snapshot: Snapshot, record: ReleaseRecord): KubeObject {
+  if (!templateOf(object) || (object.kind === 'Job' && !wasServer(object, snapshot))) return object;
+
+  const annotations = {
+    ...object.metadata.annotations,
+    [fallbackAnnotation]: JSON.stringify(fallbackOf(object, snapshot, record)),
+  };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}
+
+/** Any other Job may be a migration, which the cluster must neither end nor repeat. */
+function wasServer(job: KubeObject, { objects, migrations, completed = [] }: Snapshot): boolean {
+  const service = serviceOf(job)!;
+  if ([...migrations, ...completed].includes(service)) return false;
+  return objects.some((one) => templateOf(one) && serviceOf(one) === service && !isStopped(one));
+}
+
+function fallbackOf(workload: KubeObject, snapshot: Snapshot, { secret }: ReleaseRecord): Fallback {
+  const { objects, images, migrations } = snapshot;
+  const earlier = counterpart(objects, workload);
+  const digests = Object.entries(images).flatMap(([service, id]) => (id.includes('@') ? [[service, id.split('@')[1]]] : []));
+  const { name: record, uid = '' } = secret.metadata;
+  return {
+    record,
+    uid,
+    template: earlier && templateDigest(templateOf(earlier)!),
+    replicas: earlier && !hadCompleted(earlier, snapshot) ? (earlier as Deployment).spec?.replicas : 0,
+    digests: Object.fromEntries(digests),
+    migrations,
+  };
+}
+
+interface Pending {
+  snapshot: Snapshot;
+  record: ReleaseRecord;
+  /** How many Jobs the release adds. Under a quota, they come first. */
+  addedJobs: number;
+}
+
+/** Does nothing if the workload needs no standby. A refusal is only a warning. */
+export async function createStandby(api: Api, pending: Pending, present: KubeObject, next?: KubeObject): Promise<void> {
+  const { snapshot, record, addedJobs } = pending;
+  const earlier = counterpart(snapshot.objects, present);
+  if (!earlier || !(await needsStandby(api, snapshot, earlier, next))) return;
+
+  const warn = (cause: string) =>
+    say(`${serviceOf(earlier)}: the cluster cannot restore it if this command is killed: ${cause}`, process.stderr);
+  if ((await freeQuota(api, r.jobs)) <= addedJobs) return warn('a quota allows no further Job');
+
+  const standby = standbyOf(withImages(earlier, snapshot.images), fallbackOf(earlier, snapshot, record));
+  try {
+    await api.client.create(r.jobs, standby, { namespace: api.namespace });
+  } catch (error) {
+    if (isRefusal(error)) warn(errorMessage(error));
+    else if (!isReason(error, 'AlreadyExists')) throw error;
+  }
+}
+
+async function needsStandby(
+  { client, namespace }: Api,
+  snapshot: Snapshot,
+  earlier: KubeObject,
+  next?: KubeObject,
+): Promise<boolean> {
+  if (earlier.kind === 'Job') {
+    // It may have ended since the snapshot.
+    const job = await ifFound(client.get(r.jobs, earlier.metadata.name, { namespace }));
+    return job !== undefined && !hasFinished(job) && wasServer(earlier, snapshot);
+  }
+  if (!next) return false;
+
+  const needsImageId = Object.entries(snapshot.images).some(
+    ([name, id]) => servicesIn(earlier).includes(name) && !id.includes('@'),
+  );
+  return needsImageId || addedPermission(templateOf(earlier)!, [templateOf(next)!]) !== undefined;
+}
+
+export async function removeStandbys(api: Api, project: string, isOf: (service: string) => boolean): Promise<void> {
+  const { items } = await api.client.list(r.jobs, { namespace: api.namespace, labelSelector: `${standbyLabel}=${project}` });
+  const standbys = items.filter((job) => isOf(serviceOfStandby(job))).map((object) => ({ resource: r.jobs, object }));
+  await ifAllowed(removeAll(api, standbys));
+}
