@@ -17,10 +17,13 @@ export interface DeviceFacts {
 
 /** The limit on a device's attributes plus capacities, which bounds the cost of expressions. */
 const factsMax = 32;
-const byDomain = (value: CelType) => mapOf(celTypes.string, mapOf(celTypes.string, value, factsMax), factsMax);
+/** Validation limits names and values to this length, or less. Without it, `matches` would exceed the cost limit. */
+const maxSize = 64;
+const nameType = { ...celTypes.string, maxSize };
+const byDomain = (value: CelType) => mapOf(nameType, mapOf(nameType, value, factsMax), factsMax);
 const deviceType = objectOf('kubernetes.DRADevice', {
-  driver: celTypes.string,
-  attributes: byDomain(celTypes.dyn),
+  driver: nameType,
+  attributes: byDomain({ ...celTypes.dyn, maxSize }),
   capacity: byDomain(celTypes.quantity),
   allowMultipleAllocations: celTypes.bool,
 });

@@ -1,0 +1,12 @@
+import * as assert from 'uvu/assert';
+import { compileDeviceSelector, deviceSelectorCost } from '../../../src/cel/devices.ts';
+import { celCosts } from '../../../src/cel/index.ts';
+import { test } from '../../support/uvu.ts';
+
+test('a device selector may match a pattern against the driver or an attribute', () => {
+  for (const text of ['device.driver', "device.attributes['gpu.example.com']['model']"]) {
+    assert.ok(deviceSelectorCost(compileDeviceSelector(`${text}.matches('^.*a100.*$')`)) <= celCosts.perCall, text);
+  }
+});
+
+test.run();
