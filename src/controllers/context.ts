@@ -225,7 +225,7 @@ export class ControllerContext implements StartControllersOptions {
 
   recorder(component: string): EventRecorder {
     const { client, clock, logger, signal } = this;
-    const recorder = new EventRecorder({ client, component, clock, logger, signal });
+    const recorder = new EventRecorder({ client, component, clock, logger, signal }, this.#recorders[0]);
     this.#recorders.push(recorder);
     return recorder;
   }

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import { isObject } from '../../lib/collections/json.ts';
 import type { DefinitionVersion } from '../../machinery/custom/definition.ts';
 import { itemSchema, type JsonSchema, memberSchema, parts, propertyOf } from '../../machinery/custom/json-schema.ts';
@@ -51,18 +52,14 @@ export interface SchemaContext {
  * Digests of valid schemas. Every CRD status update revalidates its schemas, as does a new leader for the built-in CRDs, and a
  * large schema takes tens of milliseconds.
  */
-const validDigests = new Set<string>();
-const validDigestsMax = 1_000;
+const validDigests = new BoundedMap<string, true>('valid schemas', 1_000);
 
 /** `path` is that of the schema, for example `spec.versions[0].schema.openAPIV3Schema`. */
 export function schemaErrors(schema: JsonSchema, path: string, context: SchemaContext = {}): FieldError[] {
   const digest = digestOf(schema, context.hasStatus);
   if (validDigests.has(digest)) return [];
   const errors = findErrors(schema, path, context);
-  if (errors.length === 0 && !context.rulesAreKnown) {
-    if (validDigests.size === validDigestsMax) validDigests.clear();
-    validDigests.add(digest);
-  }
+  if (errors.length === 0 && !context.rulesAreKnown) validDigests.set(digest, true);
   return errors;
 }
 
@@ -73,7 +70,7 @@ function digestOf(schema: JsonSchema, hasStatus = false): string {
 /** Marks built-in schemas as valid. Tests have checked them, so nodes need not. */
 export function markSchemasValid(versions: readonly DefinitionVersion[]): void {
   for (const { schema, subresources } of versions) {
-    if (schema?.openAPIV3Schema) validDigests.add(digestOf(schema.openAPIV3Schema, subresources?.status !== undefined));
+    if (schema?.openAPIV3Schema) validDigests.set(digestOf(schema.openAPIV3Schema, subresources?.status !== undefined), true);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Content negotiation by the Accept header. */
 
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import { compressedEventsType } from '../../machinery/network/compressed-events.ts';
 import { failure } from '../../machinery/values/status.ts';
 import { dashboardHeader } from '../access/page-request.ts';
@@ -67,9 +68,8 @@ export function parseAccept(header: string): MediaRange[] {
 }
 
 /** A cache of parsed headers, since clients repeat them. */
-const known = new Map<string, readonly MediaRange[]>();
-/** Limits on the number and length of cached Accept headers. */
-const knownMax = 64;
+const known = new BoundedMap<string, readonly MediaRange[]>('Accept headers', 64);
+/** Longer headers are not cached. */
 const knownLengthMax = 512;
 
 function rangesOf(header: string): readonly MediaRange[] {
@@ -77,7 +77,6 @@ function rangesOf(header: string): readonly MediaRange[] {
   if (ranges) return ranges;
   ranges = parseAccept(header);
   if (header.length > knownLengthMax) return ranges;
-  if (known.size >= knownMax) known.delete(known.keys().next().value as string);
   known.set(header, ranges);
   return ranges;
 }

@@ -1,5 +1,7 @@
 /** Finds the clients that still use certificates of former CAs, or trust only these. Pure. */
+
 import { isTrusted, type KnownCertificate } from '../../api/access/certificates/records.ts';
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import { caId } from '../../machinery/access/credentials.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import type { CaRecord, FormerCa } from '../../records/cluster-records.ts';
@@ -11,13 +13,11 @@ const publishedIn = 'kube-root-ca.crt';
 const copyMs = 30 * 86_400_000;
 
 /** Cached: needed for each request, and expensive. */
-const ids = new Map<string, string>();
-const idsMax = 16;
+const ids = new BoundedMap<string, string>('CA IDs', 16);
 
 function idOf(cert: string): string {
   const known = ids.get(cert);
   if (known !== undefined) return known;
-  if (ids.size >= idsMax) ids.clear();
   const id = caId(cert);
   ids.set(cert, id);
   return id;

@@ -3,6 +3,7 @@
  * image from any peer without trusting it (docs/adr/0040-shared-images.md).
  */
 
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import type { TaggedImage } from '../../machinery/pods/tag-digests.ts';
@@ -13,15 +14,15 @@ import { objectController } from '../queue-controller.ts';
 
 /** Minimum delay before resolving a tag again, after the registry was down or the tag moved back. */
 const againMs = 10 * 60_000;
-/** More images than clusters run. Beyond this, all are resolved again. */
+/** More images than clusters run. Beyond this, the oldest are resolved again. */
 const askedMax = 50_000;
 
 export function tagDigestsController(context: ControllerContext): Controller {
   const { client, clock, pods, options } = context;
   /** When an image may be resolved again, by image and digest. */
-  const dueMs = new Map<string, number>();
+  const dueMs = new BoundedMap<string, number>('tag lookups', askedMax);
   /** Each image's digest at its last successful lookup. */
-  const last = new Map<string, string>();
+  const last = new BoundedMap<string, string>('resolved tags', askedMax);
   const controller = objectController(context, r.pods, { name: 'tag-digests', concurrency: 2, reconcile });
   const { queue } = controller;
   const leftMs = (one: Tagged) => Math.max(0, (dueMs.get(markOf(one)) ?? 0) - clock.monotonicMs());
@@ -42,7 +43,6 @@ export function tagDigestsController(context: ControllerContext): Controller {
     const secrets = found.filter((secret) => secret !== undefined);
     for (const one of images) {
       const isKnown = await options.keepTag?.({ ...one, secrets });
-      if (dueMs.size >= askedMax) for (const known of [dueMs, last]) known.clear();
       dueMs.set(markOf(one), clock.monotonicMs() + againMs);
       if (isKnown) last.set(one.image, one.digest);
       else queue.addAfter(key, againMs);

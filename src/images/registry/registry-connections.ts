@@ -1,6 +1,8 @@
 /** HTTP requests to registries and their token services: trusted CAs, proxies, and connection error messages. */
+
 import { readFile } from 'node:fs/promises';
 import type { Dispatcher } from 'undici';
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { outgoingFetch } from '../../lib/http/fetch.ts';
 import { hasProxy, isLoopback } from '../../lib/net/proxy.ts';
@@ -16,9 +18,9 @@ export interface RegistryTls {
   skipVerify: boolean;
 }
 
-/** Limit on distinct TLS settings. Beyond it all connections are reopened. */
+/** Limit on distinct TLS settings. Beyond it, the least recently used connects again. */
 const dispatchersMax = 64;
-const dispatchers = new Map<string, Dispatcher>();
+const dispatchers = new BoundedMap<string, Dispatcher>('registry connection pools', dispatchersMax);
 
 /** The files are read each time, since certificates are renewed in place. */
 async function dispatcherFor(tls: RegistryTls | undefined): Promise<Dispatcher> {
@@ -28,7 +30,6 @@ async function dispatcherFor(tls: RegistryTls | undefined): Promise<Dispatcher> 
   );
   const options = tls && { ca, cert, key, rejectUnauthorized: !tls.skipVerify };
   const id = JSON.stringify(options ?? null);
-  if (dispatchers.size >= dispatchersMax) dispatchers.clear();
   const dispatcher = dispatchers.get(id) ?? openDispatcher(options, process.env[rehearsalVariable]);
   dispatchers.set(id, dispatcher);
   return dispatcher;

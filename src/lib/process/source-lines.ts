@@ -6,7 +6,9 @@
  * name ended by a newline. A record is four 32-bit numbers: line and column in the bundle, the offset of the source's name in the body, and
  * the line in the source. All count from 1 but the offset. A bundle's records are sorted, and each holds until the next.
  */
+
 import { readSync } from 'node:fs';
+import { BoundedMap } from '../collections/bounded-map.ts';
 
 export const sourceLinesFile = 'source-lines.bin';
 export const recordBytes = 16;
@@ -50,10 +52,9 @@ export function sourceLookup(fd: number, directory: { path: string; url: string 
     return `${source}:${found.readUInt32LE(12)}`;
   };
   // Node reads the stack of each error that destroys a stream, and a search takes 15 reads. Lost connections cause thousands.
-  const cached = new Map<string, string | undefined>();
+  const cached = new BoundedMap<string, string | undefined>('source lines', cachedMax);
   return (file, line, column) => {
     const key = `${file}:${line}:${column}`;
-    if (cached.size >= cachedMax) cached.clear();
     if (!cached.has(key)) cached.set(key, search(file, line, column));
     return cached.get(key);
   };

@@ -3,6 +3,7 @@
  * hour, because an unschedulable pod is retried many times.
  */
 
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { decisionRecordCodec } from '../codecs.ts';
 import { type DecisionRecord, decisionKey, type RecordDecision } from '../diagnosis/decisions.ts';
@@ -29,7 +30,7 @@ export interface DecisionRecorderOptions {
 }
 
 export function decisionRecorder({ clock, send }: DecisionRecorderOptions): RecordDecision {
-  const last = new Map<string, Last>();
+  const last = new BoundedMap<string, Last>('last decisions', rememberedMax);
   let waiting: string[] = [];
 
   return (resource, { metadata }, decision) => {
@@ -40,7 +41,6 @@ export function decisionRecorder({ clock, send }: DecisionRecorderOptions): Reco
     if (decision.type !== 'placed') {
       const text = `${metadata.uid} ${JSON.stringify(decision)}`;
       const before = last.get(key);
-      last.delete(key);
       if (before?.text === text && atMs - before.atMs < sameMs) {
         before.times += 1;
         last.set(key, before);
@@ -48,7 +48,6 @@ export function decisionRecorder({ clock, send }: DecisionRecorderOptions): Reco
       }
       if (before?.text === text && before.times > 0) record.times = before.times + 1;
       last.set(key, { text, atMs, times: 0 });
-      if (last.size > rememberedMax) last.delete(last.keys().next().value as string);
     }
     if (waiting.length === 0) {
       clock.setTimer(gatherMs, () => {

@@ -2,6 +2,7 @@
  * Limits the number of events about an object, like client-go: repeated events increase a count, many events that differ only in their
  * message are merged, and too frequent ones are dropped.
  */
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 
 export interface Happening {
@@ -34,8 +35,8 @@ interface Tokens {
 
 export class EventCorrelator {
   readonly #clock: Clock;
-  readonly #similar = new Map<string, Similar>();
-  readonly #tokens = new Map<string, Tokens>();
+  readonly #similar = new BoundedMap<string, Similar>('similar Events', rememberedMax);
+  readonly #tokens = new BoundedMap<string, Tokens>('Event rate limits', rememberedMax);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -51,7 +52,7 @@ export class EventCorrelator {
     const similar = known && nowMs - known.lastMs <= similarMs ? known : { messages: new Set<string>(), lastMs: nowMs };
     similar.lastMs = nowMs;
     similar.messages.add(message);
-    remember(this.#similar, kind, similar);
+    this.#similar.set(kind, similar);
     if (similar.messages.size < similarMax) return { key: JSON.stringify([object, type, reason, message, fieldPath]), message };
     similar.messages.delete(similar.messages.values().next().value!);
     return { key: kind, message: `(combined from similar events): ${message}` };
@@ -61,13 +62,7 @@ export class EventCorrelator {
     const nowMs = this.#clock.monotonicMs();
     const { left, atMs } = this.#tokens.get(key) ?? { left: burst, atMs: nowMs };
     const now = Math.min(burst, left + (nowMs - atMs) / refillMs);
-    remember(this.#tokens, key, { left: now < 1 ? now : now - 1, atMs: nowMs });
+    this.#tokens.set(key, { left: now < 1 ? now : now - 1, atMs: nowMs });
     return now >= 1;
   }
-}
-
-function remember<T>(map: Map<string, T>, key: string, value: T): void {
-  map.delete(key);
-  map.set(key, value);
-  if (map.size > rememberedMax) map.delete(map.keys().next().value!);
 }

@@ -5,6 +5,7 @@
  */
 
 import { retry } from '../../lib/async/retry.ts';
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { cutText } from '../../lib/text/cut-text.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -67,7 +68,7 @@ export const eventFlushMsMax = 1_000;
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
   readonly #queued = new Map<string, Occurrence>();
-  readonly #written = new Map<string, Written>();
+  readonly #written: Map<string, Written>;
   #sending: Promise<void> | undefined;
   #isFlushing = false;
   #endPause: (() => void) | undefined;
@@ -76,9 +77,11 @@ export class EventRecorder {
   /** Events dropped since the queue became full. */
   #dropped = 0;
 
-  constructor(options: EventRecorderOptions) {
+  /** With `shared`, both use the same caches for deduplication. Full ones take 3 MiB. */
+  constructor(options: EventRecorderOptions, shared?: EventRecorder) {
     this.#options = options;
-    this.#correlator = new EventCorrelator(options.clock);
+    this.#correlator = shared ? shared.#correlator : new EventCorrelator(options.clock);
+    this.#written = shared ? shared.#written : new BoundedMap('written Events', writtenMax);
     // Other components may record events about objects with the same name at the same moment, so each starts with another number.
     for (const character of options.component) this.#names = (this.#names * 31 + character.charCodeAt(0)) % namesMax;
   }
@@ -92,13 +95,13 @@ export class EventRecorder {
     fieldPath?: string,
     finding?: Finding,
   ): void {
-    const { clock, logger, signal } = this.#options;
+    const { component, clock, logger, signal } = this.#options;
     if (signal?.aborted) return;
     const nowMs = clock.wallMs();
     const text = shortened(message);
     const found = finding && JSON.stringify(finding, (_, value) => (typeof value === 'string' ? shortened(value) : value));
     const { uid, namespace, name } = about.metadata;
-    const object = `${about.kind} ${uid ?? `${namespace}/${name}`}`;
+    const object = `${component} ${about.kind} ${uid ?? `${namespace}/${name}`}`;
     const correlated = this.#correlator.correlate({ object, type, reason, message: text, fieldPath });
     if (!correlated) return;
     const { key, message: reported } = correlated;
@@ -199,7 +202,7 @@ export class EventRecorder {
         const metadata = { annotations: { [findingAnnotation]: finding ?? null } };
         const changes = { count, lastTimestamp: timestamp(lastMs), message, ...(finding !== known.finding && { metadata }) };
         await client.patch(events, known.name, 'merge', changes, options);
-        this.#remember(key, { name: known.name, count, finding });
+        this.#written.set(key, { name: known.name, count, finding });
         return;
       } catch (error) {
         if (!isReason(error, 'NotFound')) throw error;
@@ -210,7 +213,7 @@ export class EventRecorder {
     const { count, finding } = occurrence;
     const annotations = finding === undefined ? {} : { annotations: { [findingAnnotation]: finding } };
     await client.create(events, { ...this.#body(occurrence), metadata: { name, namespace, ...annotations } }, options);
-    this.#remember(key, { name, count, finding });
+    this.#written.set(key, { name, count, finding });
   }
 
   #body(occurrence: Occurrence) {
@@ -244,16 +247,6 @@ export class EventRecorder {
     this.#names = (this.#names + 1) % namesMax;
     const suffix = `${occurrence.firstMs.toString(16)}${this.#names.toString(16).padStart(5, '0')}`;
     return `${occurrence.about.metadata.name.slice(0, 230)}.${suffix}`;
-  }
-
-  #remember(key: string, written: Written): void {
-    this.#written.delete(key);
-    this.#written.set(key, written);
-    if (this.#written.size <= writtenMax) return;
-    for (const oldest of this.#written.keys()) {
-      this.#written.delete(oldest);
-      return;
-    }
   }
 }
 

@@ -4,6 +4,7 @@
  * first amount of each resource. Pure.
  */
 
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import type { Container, PodSpec } from '../kinds/types.ts';
 import { isQualifiedName } from '../values/names.ts';
 import { addQuantities, compareQuantities, quantityMilli, quantityValue } from '../values/quantity.ts';
@@ -74,18 +75,14 @@ export function measuresOf({ cpu, memory, 'ephemeral-storage': storage }: Amount
   };
 }
 
-/**
- * Parsing exact amounts takes microseconds, and a cluster uses few different ones, so they are cached. The cache is cleared when it is
- * full.
- */
+/** Parsing exact amounts takes microseconds, and a cluster uses few different ones, so they are cached. The oldest is evicted. */
 const parsedMax = 4_096;
-const parsedMilli = new Map<string, number>();
-const parsedBytes = new Map<string, number>();
+const parsedMilli = new BoundedMap<string, number>('amounts in thousandths', parsedMax);
+const parsedBytes = new BoundedMap<string, number>('amounts in bytes', parsedMax);
 
 function remembered(cache: Map<string, number>, text: string, parse: (text: string) => number): number {
   const known = cache.get(text);
   if (known !== undefined) return known;
-  if (cache.size >= parsedMax) cache.clear();
   const value = parse(text);
   cache.set(text, value);
   return value;

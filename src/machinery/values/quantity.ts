@@ -4,6 +4,7 @@
  *
  * An amount is digits × 10^exponent. Amounts are kept to a billionth and rounded away from zero.
  */
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import { badRequest } from './status.ts';
 
 type Form = 'binary' | 'decimal' | 'exponent';
@@ -69,15 +70,13 @@ function withSuffix(digits: bigint, decimalPlaces: number, letters: string, numb
 }
 
 /** A parse cache: pod amounts are read often, and most pods use the same few. */
-const known = new Map<string, Amount | string>();
-const knownMax = 1_000;
+const known = new BoundedMap<string, Amount | string>('quantities', 1_000);
 
 /** Returns the amount, or the error. */
 function parse(text: string): Amount | string {
   if (text.length > lengthMax) return wrongFormat;
   const before = known.get(text);
   if (before !== undefined) return before;
-  if (known.size === knownMax) known.clear();
   const amount = parseNew(text);
   known.set(text, amount);
   return amount;

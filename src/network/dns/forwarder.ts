@@ -1,7 +1,9 @@
 /** Forwards queries for external names to the host's DNS servers, as raw bytes. */
+
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { codeOf, idOf, isResponse, type Question, readQuestion } from './message.ts';
 
@@ -44,7 +46,7 @@ export class Forwarder {
   /** The socket for new queries to each server. */
   readonly #sources = new Map<string, Source>();
   /** Timeouts since a server's last answer, with their time. See `keysOf`. */
-  readonly #silent = new Map<string, { times: number; atMs: number }>();
+  readonly #silent = new BoundedMap<string, { times: number; atMs: number }>('upstream timeouts', notesMax);
   #waiting = 0;
 
   constructor(options: ForwarderOptions) {
@@ -115,7 +117,6 @@ export class Forwarder {
   }
 
   #note(server: string, name: string, answered: boolean): void {
-    if (this.#silent.size >= notesMax) this.#silent.clear();
     for (const key of keysOf(server, name)) {
       const times = (this.#silent.get(key)?.times ?? 0) + 1;
       if (answered) this.#silent.delete(key);

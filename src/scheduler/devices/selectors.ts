@@ -1,5 +1,7 @@
 /** Evaluates the selectors of classes and requests. The results are kept with the device, which never changes. */
+
 import { CelBudget, CelError, celCosts, compileDeviceSelector, deviceValue, withProgramCache } from '../../cel/index.ts';
+import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import type { OfferedDevice } from '../../machinery/devices/pools.ts';
 import type { Device, DeviceSelector } from '../../machinery/kinds/device-types.ts';
 
@@ -8,7 +10,7 @@ export class SelectorError extends Error {
   override name = 'SelectorError';
 }
 
-/** More than clusters use; beyond this, all are evaluated again. */
+/** More than clusters use; beyond this, the oldest are evaluated again. */
 const resultsMax = 1_000;
 
 const programOf = withProgramCache(compileDeviceSelector);
@@ -20,11 +22,10 @@ export function isSelected(offered: OfferedDevice, selectors: readonly DeviceSel
 }
 
 function evaluated(offered: OfferedDevice, expression: string): boolean {
-  const known = results.get(offered.device) ?? new Map<string, boolean | SelectorError>();
+  const known = results.get(offered.device) ?? new BoundedMap<string, boolean | SelectorError>('selector results', resultsMax);
   results.set(offered.device, known);
   let result = known.get(expression);
   if (result === undefined) {
-    if (known.size >= resultsMax) known.clear();
     result = evaluate(offered, expression);
     known.set(expression, result);
   }

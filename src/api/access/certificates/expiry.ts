@@ -1,4 +1,5 @@
 /** Warns users that their client certificate expires soon. kubectl prints the warning. */
+import { BoundedMap } from '../../../lib/collections/bounded-map.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { fingerprintOf } from '../../../machinery/access/credentials.ts';
 import type { User } from '../../requests/user.ts';
@@ -9,7 +10,7 @@ const reminderMsMax = 30 * day;
 const reminderShare = 0.1;
 /** Minimum interval between warnings from one node. */
 const repeatIntervalMs = 3_600_000;
-/** Maximum number of certificates tracked as warned. Beyond it, all are warned again. */
+/** Maximum number of certificates tracked as warned. Beyond it, the oldest are warned again. */
 const warnedMax = 1_000;
 
 /** Whether a certificate with a total lifetime of `lifeMs` is close enough to expiry for a warning. */
@@ -19,7 +20,7 @@ export const expiresSoon = (lifeMs: number, untilMs: number, nowMs: number) =>
 export class ExpiryNotices {
   readonly #clock: Clock;
   /** Keyed by fingerprint, on the monotonic clock. */
-  readonly #warnedAtMs = new Map<string, number>();
+  readonly #warnedAtMs = new BoundedMap<string, number>('expiry warnings', warnedMax);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,7 +35,6 @@ export class ExpiryNotices {
     const id = fingerprintOf(user) ?? '';
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - (this.#warnedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) < repeatIntervalMs) return undefined;
-    if (this.#warnedAtMs.size >= warnedMax) this.#warnedAtMs.clear();
     this.#warnedAtMs.set(id, nowMs);
     const lastDay = new Date(untilMs).toISOString().slice(0, 10);
     return `the client certificate of ${name} in your kubeconfig expires on ${lastDay}; an administrator can renew it with: kontiki access renew ${name}`;
