@@ -1,9 +1,13 @@
 /** Requests that overflow the caches of one API server, and store nothing. Few large entries cost less than many small ones. */
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { get } from 'node:https';
 import { json } from 'node:stream/consumers';
+import { finished } from 'node:stream/promises';
 import * as assert from 'uvu/assert';
 import { runConcurrently } from '../../../bench/measure.ts';
 import { inDefault, until } from '../../../bench/one-node/waiting.ts';
+import type { labAccess } from '../../../src/cli/lab/api.ts';
 import type { NewObject } from '../../../src/machinery/client/client.ts';
 import type { HttpClient } from '../../../src/machinery/client/http-client.ts';
 import type { CustomResourceDefinition } from '../../../src/machinery/custom/definition.ts';
@@ -38,6 +42,25 @@ export async function fillMetricSeries(client: HttpClient, series: number): Prom
       await ifFound(client.delete(resource, 'missing', inDefault));
     });
     await client.delete(r.customResourceDefinitions, created.metadata.name);
+  }
+}
+
+export async function fillSchemaCaches(client: HttpClient): Promise<void> {
+  await runConcurrently(8, 1_000, async () => {
+    await client.create(r.customResourceDefinitions, definition(['v1'], { [randomUUID()]: { type: 'string' } }), {
+      dryRun: true,
+    });
+  });
+
+  const { paths } = (await json(await client.stream('GET', '/openapi/v3'))) as { paths: object };
+  for (const path of Object.keys(paths)) await finished((await client.stream('GET', `/openapi/v3/${path}`)).resume());
+}
+
+export async function sendAcceptHeaders({ url, ...tls }: ReturnType<typeof labAccess>): Promise<void> {
+  for (const name of uniqueNames(64)) {
+    const headers = { accept: `application/json, application/${name}` };
+    const [response] = await once(get(`${url}/api/v1/namespaces/default`, { ...tls, headers, agent: false }), 'response');
+    await finished(response.resume());
   }
 }
 

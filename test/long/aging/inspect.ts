@@ -1,10 +1,12 @@
 /**
- * `inspect.ts heaps|levels PROGRAM PID`, in a node's network namespace. Prints for each thread its heap and buffers after garbage
- * collection, or the levels of the program's structures.
+ * `inspect.ts heaps|seed|level PROGRAM PID ROLE`, in a node's network namespace. For each thread, prints its heap and buffers after
+ * garbage collection, seeds its structures, or prints their levels.
  */
 import { once } from 'node:events';
 import { until } from '../../support/until.ts';
-import { type Program, type Structure, structures } from './structures.ts';
+import { type Program, type Structure, structuresOf } from './structures.ts';
+
+export type Mode = 'heaps' | 'seed' | 'level';
 
 /** In bytes. */
 export interface Heap {
@@ -88,7 +90,9 @@ function keepInstances(this: object[], classNames: string[]): void {
   Object.assign(globalThis, { agingInstances: Object.groupBy(wanted, nameOf) });
 }
 
-async function levelsOf(inspector: Inspector, wanted: Structure[], sessionId?: string): Promise<unknown> {
+/** Evaluates one expression of each structure on each of its instances. Returns the results by the structure's name. */
+async function visit(inspector: Inspector, structures: Structure[], expression: 'seed' | 'level', sessionId?: string) {
+  const wanted = structures.filter((structure) => structure[expression]);
   const call = (method: string, params: object) => inspector.call(method, params, sessionId);
   const { result } = await call('Runtime.evaluate', { expression: 'Object.prototype' });
   const { objects } = await call('Runtime.queryObjects', { prototypeObjectId: result.objectId });
@@ -99,16 +103,16 @@ async function levelsOf(inspector: Inspector, wanted: Structure[], sessionId?: s
   });
   await call('Runtime.releaseObject', { objectId: objects.objectId });
 
-  const levels: unknown[] = [];
-  for (const { className, level } of wanted) {
-    const fullest = `var most = 0; for (var it of agingInstances.${className} ?? []) most = Math.max(most, ${level}); most`;
-    levels.push(await inspector.evaluate(fullest, sessionId));
+  const results: Record<string, unknown> = {};
+  for (const { name, className, where = 'true', [expression]: code } of wanted) {
+    const each = `var found = []; for (var it of agingInstances.${className} ?? []) if (${where}) found.push(${code}); found`;
+    results[name] = await inspector.evaluate(each, sessionId);
   }
   await inspector.evaluate('it = agingInstances = undefined', sessionId);
-  return levels;
+  return results;
 }
 
-const [mode, program, pid] = process.argv.slice(2);
+const [mode, program, pid, role] = process.argv.slice(2) as [Mode, Program, string, string];
 process.kill(Number(pid), 'SIGUSR1');
 const socket = new WebSocket(await until('the inspector listens', inspectorUrl));
 await once(socket, 'open');
@@ -118,7 +122,7 @@ await inspector.call('NodeWorker.enable', { waitForDebuggerOnStart: false });
 const threads: Record<string, unknown> = {};
 for (const [name, sessionId] of inspector.threads) {
   if (mode === 'heaps') threads[name] = await heapOf(inspector, sessionId);
-  else threads[name] = await levelsOf(inspector, structures[program as Program], sessionId);
+  else threads[name] = await visit(inspector, structuresOf(program, role === 'leader'), mode, sessionId);
 }
 console.log(JSON.stringify(threads));
 

@@ -2,16 +2,22 @@
  * Ages three lived-in nodes of 1 GiB until their bounded structures are full. After that, the heaps, descriptors and disk use of
  * the leader, a follower and their agents must stay flat, while the third node restarts.
  */
+
+import { globSync, mkdirSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import * as assert from 'uvu/assert';
 import { createHelmSecrets, fill, usualSecrets } from '../../../bench/lived-in/fill.ts';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { retentionLimits } from '../../../src/agent/layout/retention.ts';
+import { callDaemon } from '../../../src/cli/client/control-client.ts';
+import { labAccess } from '../../../src/cli/lab/api.ts';
+import { pathsOf } from '../../../src/config/config.ts';
 import { eventsMax } from '../../../src/daemon/leader/event-expiry.ts';
 import { clusterSettings } from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { failureOf } from '../../unit/api/widgets.ts';
-import { fillMetricSeries } from './caches.ts';
+import { fillMetricSeries, fillSchemaCaches, sendAcceptHeaders } from './caches.ts';
+import { fillAccessLog, templatesMax, writeAgedFiles } from './files.ts';
 import { type Sample, seriesOf } from './growth.ts';
 import { nodeConfig, SmallNode } from './small-node.ts';
 import { isAtLimit, type Level } from './structures.ts';
@@ -31,6 +37,7 @@ const terminatedPodsMax = 12_500;
 const largeLogKiB = 4_096;
 
 const lab = new Lab();
+const backup = { to: `${lab.dir}/backups`, onRootDisk: true, keep: 28 };
 const nodes: SmallNode[] = [];
 let upgrades = 0;
 
@@ -58,7 +65,8 @@ async function setUp(): Promise<void> {
   writeImageArchive(`${lab.dir}/image.tar`, busyboxImage(image));
   await lab.dev('image', 'import', `${lab.dir}/image.tar`);
   for (const peer of lab.state.peers) nodes.push(new SmallNode(lab, peer));
-  for (const node of nodes) await node.restart('SIGTERM');
+  for (const node of nodes) await node.restart('SIGTERM', () => writeAgedFiles(node.peer));
+  await administer();
 
   await lab.ask(async (client) => {
     const spec = { history: { maxSizeMiB: historyMiB }, state: { budgetMiB } };
@@ -66,6 +74,23 @@ async function setUp(): Promise<void> {
     await fill(client, 10 * releases);
   }, 1);
   report('the cluster is lived in');
+}
+
+/** Before the state is large, since each backup and undo reads it. */
+async function administer(): Promise<void> {
+  const { leader } = await roles();
+  const { controlSocket } = pathsOf(leader.peer.dataDir);
+  await workloadOn(leader).untilControllersRun();
+
+  mkdirSync(backup.to);
+  await lab.ask((client) => client.patch(clusterSettings, 'cluster', 'merge', { spec: { backup } }));
+  for (let left = scaled(backup.keep + 1); left > 0; left--) {
+    await lab.eventually('a backup', () => callDaemon(controlSocket, 'POST /backup'));
+  }
+
+  for (let left = 4; left > 0; left--) await callDaemon(controlSocket, 'POST /service-account-keys');
+  await workloadOn(leader).undoChanges(101);
+  report('filled the backups, the signing keys and the restore records');
 }
 
 async function age(): Promise<void> {
@@ -77,6 +102,11 @@ async function age(): Promise<void> {
   // A restart empties what is in memory, so this comes last. The third node misses so much that it needs a snapshot.
   const { leader, follower, third } = await roles();
   await third.restart('SIGKILL', async () => {
+    await useFeatures(leader, follower);
+
+    // Before the heaps are large, since the inspector lists all objects.
+    await Promise.all([leader.seed(true), follower.seed(false)]);
+    report(`seeded: the leader uses ${leader.usedMiB} MiB, the follower ${follower.usedMiB} MiB`);
     await fillWithPods(workloadOn(leader), workloadOn(follower));
 
     // These writes also overflow the watch cache, the request window and the Raft log.
@@ -88,10 +118,25 @@ async function age(): Promise<void> {
       await upgradeReleases(node, 2);
       await workloadOn(node).operate(scaled(2_000));
       await node.fillCaches();
+      await sendAcceptHeaders(labAccess({ ...lab.state, port: node.peer.localPort }));
+      await lab.ask(fillSchemaCaches, node.peer.number);
       await lab.ask((client) => fillMetricSeries(client, scaled(5_000)), node.peer.number);
     }
   });
   report('filled the caches and the metric series');
+}
+
+async function useFeatures(leader: SmallNode, follower: SmallNode): Promise<void> {
+  for (const node of [leader, follower]) {
+    await workloadOn(node).startServer();
+    await workloadOn(node).useVolumes(templatesMax + 1);
+    await fillAccessLog(node.peer);
+  }
+  report('filled the volume templates and the access logs');
+
+  await workloadOn(leader).failAllocation(50);
+  await workloadOn(leader).failProvisioning(objectsToFill);
+  report("filled the device selectors, and the controllers' Event recorders");
 }
 
 async function fillWithPods(leader: Workload, follower: Workload): Promise<void> {
@@ -129,6 +174,7 @@ async function storedLevels(): Promise<Level[]> {
 async function checkLevels(): Promise<string[]> {
   const { leader, follower } = await roles();
   const levels = await storedLevels();
+  levels.push({ name: 'backups', share: globSync(`${backup.to}/*.snapshot`).length / backup.keep });
 
   for (const [role, node] of Object.entries({ leader, follower })) {
     const own = [...(await node.levelsInMemory(node === leader)), ...(await node.levelsOnDisk())];
@@ -136,7 +182,7 @@ async function checkLevels(): Promise<string[]> {
   }
 
   for (const level of levels) {
-    console.log(level.name.padEnd(46), `${(100 * level.share).toFixed(1)} %`, isAtLimit(level) ? '' : 'NOT AT ITS LIMIT');
+    console.log(level.name.padEnd(56), `${(100 * level.share).toFixed(1)} %`, isAtLimit(level) ? '' : 'NOT AT ITS LIMIT');
   }
   return levels.filter((level) => !isAtLimit(level)).map(({ name }) => name);
 }

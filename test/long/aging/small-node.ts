@@ -14,9 +14,10 @@ import { readIfExists } from '../../../src/host/linux/durable-file.ts';
 import { services } from '../../../src/machinery/resources/resources.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { fillApiCaches } from './caches.ts';
+import { audit, levelsOfFiles } from './files.ts';
 import type { Sample } from './growth.ts';
-import type { Heap } from './inspect.ts';
-import { type Level, type Program, structures } from './structures.ts';
+import type { Heap, Mode } from './inspect.ts';
+import { isAtLimit, type Level, type Program, structures, structuresOf } from './structures.ts';
 import { Workload } from './workload.ts';
 
 const memoryBytes = 2 ** 30;
@@ -24,7 +25,10 @@ const memoryBytes = 2 ** 30;
 const uncompactedKiBMax = 130 * 1024;
 /** In the node's own network namespace. */
 const upstreamDns = '127.0.0.77';
-export const nodeConfig = { agent: { dns: { hosts: {}, forward: { 'aging.test': [upstreamDns] } } } };
+export const nodeConfig = {
+  audit,
+  agent: { dns: { hosts: {}, forward: { 'aging.test': [upstreamDns] } }, ingress: { accessLog: true, proxyProtocolFrom: [] } },
+};
 const programs = Object.keys(structures) as Program[];
 
 const cgroups = existsSync('/sys/fs/cgroup/cgroup.controllers')
@@ -98,7 +102,7 @@ export class SmallNode {
       }
     }
 
-    for (const directory of ['raft', 'past', 'agent']) {
+    for (const directory of ['raft', 'past', 'agent', 'audit']) {
       sample.diskKiB[directory] = await diskKiB(join(this.peer.dataDir, directory));
     }
 
@@ -110,16 +114,23 @@ export class SmallNode {
     return sample;
   }
 
+  async seed(isLeader: boolean): Promise<void> {
+    for (const program of programs) await this.#inspect('seed', program, isLeader);
+  }
+
+  /** Of each structure, the first instance that is not at its limit, or else the emptiest. */
   async levelsInMemory(isLeader: boolean): Promise<Level[]> {
     // The inspector lists all objects, and that memory is not the node's. The next restart lowers the limit again.
     this.#limitMemory(2 * memoryBytes);
 
     const levels: Level[] = [];
     for (const program of programs) {
-      const threads = Object.values(await this.#inspect<number[]>('levels', program));
-      for (const [index, { name, fullAt, isLeaderOnly }] of structures[program].entries()) {
-        const share = Math.max(...threads.map((shares) => shares[index]!));
-        if (isLeader || !isLeaderOnly) levels.push({ name: `${program} ${name}`, share, fullAt });
+      const threads = Object.values(await this.#inspect<Record<string, number[]>>('level', program, isLeader));
+
+      for (const { name, fullAt } of structuresOf(program, isLeader)) {
+        const shares = threads.flatMap((thread) => thread[name]!).filter((share) => share !== 0);
+        const share = shares.sort((a, b) => a - b).find((share) => !isAtLimit({ name, share, fullAt })) ?? shares[0] ?? 0;
+        levels.push({ name: `${program} ${name}`, share, fullAt });
       }
     }
     return levels;
@@ -136,6 +147,7 @@ export class SmallNode {
       { name: 'logs of deleted pods', share: Math.max(byPods, byBytes) },
       // The history drops large parts at once, so it counts as full once it has dropped one.
       { name: 'history', share: history!.bytes / history!.bytesMax, fullAt: history!.isTruncated ? 0 : 1 },
+      ...levelsOfFiles(this.peer),
     ];
   }
 
@@ -149,9 +161,9 @@ export class SmallNode {
   }
 
   /** Returns a result for each thread. */
-  async #inspect<T>(mode: 'heaps' | 'levels', program: Program): Promise<Record<string, T>> {
+  async #inspect<T>(mode: Mode, program: Program, isLeader = false): Promise<Record<string, T>> {
     const pid = String((await this.pids())[program]);
-    return JSON.parse(await this.#run('inspect.ts', mode, program, pid));
+    return JSON.parse(await this.#run('inspect.ts', mode, program, pid, isLeader ? 'leader' : 'follower'));
   }
 
   #run(script: string, ...args: string[]): Promise<string> {

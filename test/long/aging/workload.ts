@@ -6,6 +6,7 @@ import { createHelmSecrets } from '../../../bench/lived-in/fill.ts';
 import { OperatorLoad } from '../../../bench/lived-in/load.ts';
 import { runConcurrently } from '../../../bench/measure.ts';
 import { inDefault } from '../../../bench/one-node/waiting.ts';
+import { restorationPath } from '../../../src/api/requests/authorization.ts';
 import { labAccess } from '../../../src/cli/lab/api.ts';
 import type { LabPeer } from '../../../src/cli/lab-state/state.ts';
 import type { HttpClient } from '../../../src/machinery/client/http-client.ts';
@@ -22,6 +23,11 @@ const failuresAtOnce = 400;
 function podSpec(nodeName: string, script: string): NonNullable<Pod['spec']> {
   const containers = [{ name: 'main', image, command: ['sh', '-c', script] }];
   return { containers, nodeSelector: { 'kubernetes.io/hostname': nodeName }, terminationGracePeriodSeconds: 0 };
+}
+
+function claim(name: string, storageClassName: string, sizeMiB: number) {
+  const resources = { requests: { storage: `${sizeMiB}Mi` } };
+  return { metadata: { name }, spec: { storageClassName, accessModes: ['ReadWriteOnce' as const], resources } };
 }
 
 /** Its requests go to one node, and its pods run there. */
@@ -86,6 +92,85 @@ export class Workload {
         const { name } = pods[index]!.metadata;
         await client.patch(r.pods, name, 'merge', { status: { phase: 'Failed' } }, { namespace, subresource: 'status' });
       });
+    });
+  }
+
+  /** Each PVC leaves an Event of a controller. */
+  async failProvisioning(count: number): Promise<void> {
+    for (let left = count; left > 0; left -= failuresAtOnce) {
+      await this.#inNamespace(async (client, namespace) => {
+        const batch = Math.min(left, failuresAtOnce);
+        await runConcurrently(32, batch, async (number) => {
+          await client.create(r.persistentVolumeClaims, claim(`data-${number}`, 'missing', 1), { namespace });
+        });
+        await this.#untilEvents(client, namespace, batch);
+      });
+    }
+  }
+
+  /** Pods whose claims have 32 selectors each. Only the last one rejects the device, so the scheduler evaluates all. */
+  failAllocation(count: number): Promise<void> {
+    const driver = 'gpu.example.com';
+    const selector = (_: unknown, index: number) => ({
+      cel: { expression: `device.driver.matches('^aging-${randomUUID()}$') == ${index === 31}` },
+    });
+
+    return this.#inNamespace(async (client, namespace) => {
+      const pool = { name: 'gpu', generation: 1, resourceSliceCount: 1 };
+      const slice = { driver, pool, allNodes: true, devices: [{ name: 'gpu' }] };
+      await client.create(r.resourceSlices, { metadata: { name: 'gpu' }, spec: slice });
+      await client.create(r.deviceClasses, { metadata: { name: 'gpu' }, spec: {} });
+
+      await runConcurrently(4, count, async (number) => {
+        const metadata = { name: `job-${number}`, namespace };
+        const exactly = { deviceClassName: 'gpu', selectors: Array.from({ length: 32 }, selector) };
+        await client.create(r.resourceClaims, { metadata, spec: { devices: { requests: [{ name: 'gpu', exactly }] } } });
+        const resourceClaims = [{ name: 'gpu', resourceClaimName: metadata.name }];
+        await client.create(r.pods, { metadata, spec: { ...podSpec(this.#peer.name, ':'), resourceClaims } });
+      });
+      await this.#untilPods(client, namespace, ({ status }) => Boolean(status?.conditions?.length));
+    });
+  }
+
+  /** Each size leaves a file system template. */
+  useVolumes(sizes: number): Promise<void> {
+    return this.#inNamespace(async (client, namespace) => {
+      const claims = Array.from({ length: sizes }, (_, number) => claim(`data-${number}`, 'local', 64 + 4 * number));
+      for (const one of claims) await client.create(r.persistentVolumeClaims, one, { namespace });
+
+      const volumes = claims.map(({ metadata: { name } }) => ({ name, persistentVolumeClaim: { claimName: name } }));
+      const spec = { ...podSpec(this.#peer.name, ':'), volumes, restartPolicy: 'Never' as const };
+      spec.containers[0]!.volumeMounts = volumes.map(({ name }) => ({ name, mountPath: `/${name}` }));
+      await client.create(r.pods, { metadata: { name: 'db', namespace }, spec });
+      await this.#untilPods(client, namespace, ({ status }) => status?.phase === 'Succeeded');
+    });
+  }
+
+  /** A pod that stays, and whose log is rotated more often than files are kept. Its Ingress starts haproxy on all nodes. */
+  startServer(): Promise<void> {
+    const { name } = this.#peer;
+    const script = 'for i in 1 2 3 4 5 6 7; do busybox yes $(printf %01023d 0) | head -n 10240; sleep 15; done; exec sleep 99999';
+    const backend = { service: { name, port: { number: 80 } } };
+    const rules = [{ host: `${name}.aging.test`, http: { paths: [{ path: '/', pathType: 'Prefix' as const, backend }] } }];
+
+    return this.#ask(async (client) => {
+      const metadata = { name, namespace: 'default', labels: { app: name } };
+      await client.create(r.pods, { metadata, spec: podSpec(name, script) });
+      await client.create(r.services, { metadata, spec: { selector: metadata.labels, ports: [{ port: 80 }] } });
+      await client.create(r.ingresses, { metadata, spec: { rules } });
+    });
+  }
+
+  /** Each undo leaves a record. */
+  undoChanges(count: number): Promise<void> {
+    return this.#ask(async (client) => {
+      const { metadata } = await client.create(r.configMaps, { metadata: { name: 'undone' }, data: { a: 'right' } }, inDefault);
+      const path = `${restorationPath}?of=configmaps/undone&namespace=default&revision=${metadata.resourceVersion}`;
+
+      for (let left = count; left > 0; left--) {
+        await client.patch(r.configMaps, 'undone', 'merge', { data: { a: 'wrong' } }, inDefault);
+        await finished((await client.stream('POST', path, {})).resume());
+      }
     });
   }
 
@@ -179,14 +264,17 @@ export class Workload {
           await client.create(r.pods, { metadata: { generateName: `pod-${number}-`, namespace }, spec });
         });
         await finish(client, namespace);
-
-        // A recorder that falls behind drops Events.
-        await this.#until(
-          'each pod has its Event',
-          async () => (await client.list(r.events, { namespace })).items.length >= batch,
-        );
+        await this.#untilEvents(client, namespace, batch);
       }
     });
+  }
+
+  /** A recorder that falls behind drops Events. */
+  #untilEvents(client: HttpClient, namespace: string, count: number): Promise<void> {
+    return this.#until(
+      'each object has its Event',
+      async () => (await client.list(r.events, { namespace })).items.length >= count,
+    );
   }
 
   #untilPods(client: HttpClient, namespace: string, isDone: (pod: Pod) => boolean): Promise<Pod[]> {
