@@ -42,8 +42,8 @@ const http2Settings = { maxConcurrentStreams: concurrentStreamsMax, maxHeaderLis
 const closeGraceMs = 5_000;
 /** During shutdown, how long a keep-alive client has to send one more request. Its response closes the connection. */
 const lastRequestMs = 100;
-/** Cached certificates for nodes that forward clients: one per node at the maximum cluster size. */
-const certificatesMax = 1_024;
+/** Cached certificates for nodes that forward clients, of 45 KiB each. Beyond it, the oldest is issued again when needed. */
+const certificatesMax = 256;
 
 interface Http2WithHttp1 extends http2.Http2SecureServer {
   keepAliveTimeout: number;

@@ -14,8 +14,8 @@ import { objectController } from '../queue-controller.ts';
 
 /** Minimum delay before resolving a tag again, after the registry was down or the tag moved back. */
 const againMs = 10 * 60_000;
-/** More images than clusters run. Beyond this, the oldest are resolved again. */
-const askedMax = 50_000;
+/** Twice as many images as the store has digests for. Beyond this, the oldest are resolved again. */
+const askedMax = 10_000;
 
 export function tagDigestsController(context: ControllerContext): Controller {
   const { client, clock, pods, options } = context;

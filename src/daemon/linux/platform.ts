@@ -63,7 +63,7 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     openProgram: () => new InstalledBinary(),
     openBinaries: (directory) => new BinaryStore(directory, host.clock),
     createVipAssigner: (logger) => new VipAssigner({ clock: host.alignedClock, logger }),
-    limitHeapGrowth: heapGrowthTuner(),
+    limitHeapGrowth: heapGrowthTuner(usableMemory(host.files, totalmem())),
     releaseMemory: memoryReleaser(),
     clampMss,
     bypassProxy,

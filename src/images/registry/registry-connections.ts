@@ -18,8 +18,8 @@ export interface RegistryTls {
   skipVerify: boolean;
 }
 
-/** Limit on distinct TLS settings. Beyond it, the least recently used connects again. */
-const dispatchersMax = 64;
+/** Limit on distinct TLS settings, which take 1.2 MiB each with a CA. Beyond it, the least recently used connects again. */
+const dispatchersMax = 8;
 const dispatchers = new BoundedMap<string, Dispatcher>('registry connection pools', dispatchersMax);
 
 /** The files are read each time, since certificates are renewed in place. */

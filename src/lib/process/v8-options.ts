@@ -5,8 +5,10 @@
 import { cachedDataVersionTag, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /** A heap may grow by about this much between collections, within the two bounds. A small one would otherwise be marked constantly. */
-const growthBytes = 128 * 2 ** 20;
+const growthBytesMax = 128 * 2 ** 20;
 const growthPercent = { least: 30, most: 200 };
+/** On a small node, it may grow by only this share of the memory. The leader has two large heaps. */
+const growthShareMax = 1 / 32;
 
 /** Each with V8's default. */
 const options = [
@@ -25,7 +27,8 @@ export function setDaemonOptions(): void {
 }
 
 /** The percentage by which a heap of this size may grow. Pure. */
-export function heapGrowthPercent(heapBytes: number): number {
+export function heapGrowthPercent(heapBytes: number, memoryBytes: number): number {
+  const growthBytes = Math.min(growthBytesMax, growthShareMax * memoryBytes);
   return Math.max(growthPercent.least, Math.min(growthPercent.most, Math.round((100 * growthBytes) / heapBytes)));
 }
 
@@ -33,11 +36,11 @@ export function heapGrowthPercent(heapBytes: number): number {
  * Returns a function that the main thread must call every few seconds, so that the heaps of a large cluster do not triple. V8 has
  * one flag for all threads.
  */
-export function heapGrowthTuner(heapBytes = () => getHeapStatistics().used_heap_size): () => void {
+export function heapGrowthTuner(memoryBytes: number, heapBytes = () => getHeapStatistics().used_heap_size): () => void {
   let percent = growthPercent.most;
   return () => {
     const before = percent;
-    percent = heapGrowthPercent(heapBytes());
+    percent = heapGrowthPercent(heapBytes(), memoryBytes);
     // Set even when unchanged, because starting a thread resets it.
     if (Math.min(before, percent) < growthPercent.most) setFlagsFromString(`--heap-growing-percent=${percent}`);
   };

@@ -107,9 +107,9 @@ const api: Structure[] = [
   // It is emptied above 10,000, and the real nodes may still be missing.
   ownedMap('last pod changes of nodes', 'PodsByNode.#changedAt', 9_990, (_, number) => [`worker-${number}`, number]),
   {
-    ...ownedMap('certificates for workers', 'Listeners.#forClients', 1_024),
+    ...ownedMap('certificates for workers', 'Listeners.#forClients', 256),
     where: 'Boolean(it.#certificateFor)',
-    seed: call(seeds.issueCertificates, 'it.#serverNamed.bind(it)', 1_024),
+    seed: call(seeds.issueCertificates, 'it.#serverNamed.bind(it)', 256),
   },
 ];
 

@@ -37,13 +37,13 @@ test('a code cache is created again if another thread has set the options meanwh
 test('a small heap may triple and a large one grow by a third, and compiled code is still loaded without that option', () => {
   const megabytes = [20, 64, 256, 2_000];
   assert.equal(
-    megabytes.map((size) => heapGrowthPercent(size * 2 ** 20)),
+    megabytes.map((size) => heapGrowthPercent(size * 2 ** 20, 2 ** 33)),
     [200, 200, 50, 30],
   );
   setDaemonOptions();
   const [small, usual] = [cachedDataVersionTag(), withoutOptions(cachedDataVersionTag)];
   let heapBytes = 2 ** 30;
-  const keep = heapGrowthTuner(() => heapBytes);
+  const keep = heapGrowthTuner(2 ** 33, () => heapBytes);
   keep();
   const large = cachedDataVersionTag();
   assert.is.not(large, small);
@@ -53,6 +53,10 @@ test('a small heap may triple and a large one grow by a third, and compiled code
   heapBytes = 2 ** 20;
   keep();
   assert.is(cachedDataVersionTag(), small);
+});
+
+test('heaps grow less on a node of 1 GiB', () => {
+  assert.is(heapGrowthPercent(64 * 2 ** 20, 2 ** 30), 50);
 });
 
 test.run();
