@@ -1,4 +1,4 @@
-/** A node of a local cluster whose processes share 1 GiB. Containers have their own cgroups. */
+/** A node of a local cluster whose daemon and agent share 1 GiB. Containers, haproxy and the DNS server are in other cgroups. */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
