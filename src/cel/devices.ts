@@ -23,7 +23,7 @@ const nameType = { ...celTypes.string, maxSize };
 const byDomain = (value: CelType) => mapOf(nameType, mapOf(nameType, value, factsMax), factsMax);
 const deviceType = objectOf('kubernetes.DRADevice', {
   driver: nameType,
-  attributes: byDomain({ ...celTypes.dyn, maxSize }),
+  attributes: byDomain({ ...celTypes.dyn, maxSize, isBoundedAsField: true }),
   capacity: byDomain(celTypes.quantity),
   allowMultipleAllocations: celTypes.bool,
 });

@@ -4,6 +4,8 @@ import type { ListSemantics } from './values.ts';
 export interface SizeBound {
   /** The maximum number of elements, bytes or characters, for cost estimates. Missing: no limit. */
   maxSize?: number;
+  /** For a map's value: `maxSize` also applies to `map.key`. In Kubernetes, that holds only for device attributes. */
+  isBoundedAsField?: boolean;
 }
 
 export interface ScalarType extends SizeBound {

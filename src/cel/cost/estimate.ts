@@ -102,6 +102,8 @@ class Estimator {
         type = type.kind === 'list' ? type.element : type.kind === 'map' ? type.value : undefined;
       } else if (step === '@keys') {
         type = type.kind === 'map' ? type.key : undefined;
+      } else if (type.kind === 'map' && type.value.isBoundedAsField) {
+        type = type.value;
       } else {
         const name: string | undefined = type.kind === 'object' ? fieldNameFor(type, step) : undefined;
         type = name === undefined || type.kind !== 'object' ? undefined : type.fields[name];
