@@ -3,7 +3,7 @@
  * all times, converge once the faults stop, and stay converged.
  */
 import { isFinished } from '../../../../src/controllers/pod-state.ts';
-import type { KubeObject, PodTemplateSpec } from '../../../../src/machinery/kinds/types.ts';
+import type { KubeObject, Pod, PodTemplateSpec } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { isReason, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { Cluster } from '../cluster.ts';
@@ -31,10 +31,11 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
   const isDone = (object: KubeObject) =>
     !cluster.pods().some(({ metadata }) => metadata.deletionTimestamp) && workload.isDone(object, cluster);
   let limits: Limits = { most: 0, leastReady: 0 };
+  let readyWhenHeld: Pod[] | undefined;
   const checkInvariants = () => {
     const object = now();
     if (!object) return;
-    const wanted = workload.limitsOf(object, cluster);
+    const wanted = workload.limitsOf(object, cluster, readyWhenHeld ?? readyOf(cluster));
     const ready = readyOf(cluster).length;
     limits = isDone(object)
       ? wanted
@@ -77,16 +78,21 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
       );
       return client.update(workload.resource, next);
     });
+  const holdPods = () => {
+    readyWhenHeld ??= readyOf(cluster);
+    client.hold(r.pods);
+  };
   const acts: [string, () => unknown][] = [
     ['', change],
     ['', change],
     ['the leader dies', () => (callsToDeath = 1 + choices.int(12))],
     ['the API is away', () => (outageCalls = 1 + choices.int(8))],
-    ['pods are seen late', () => client.hold(r.pods)],
+    ['pods are seen late', holdPods],
     ['the workload is seen late', () => client.hold(workload.resource)],
     ['ReplicaSets are seen late', () => client.hold(r.replicaSets)],
   ];
   const release = () => {
+    readyWhenHeld = undefined;
     for (const resource of [r.pods, workload.resource, r.replicaSets]) client.release(resource);
   };
   const disturb = async () => {

@@ -27,7 +27,8 @@ export interface Workload {
   create(choices: Choices): KubeObject;
   /** What a user changes. */
   change(object: KubeObject, choices: Choices): void;
-  limitsOf(object: KubeObject, cluster: Cluster): Limits;
+  /** `seenReady`: the pods that the controller's watch has shown as ready. */
+  limitsOf(object: KubeObject, cluster: Cluster, seenReady: readonly Pod[]): Limits;
   isDone(object: KubeObject, cluster: Cluster): boolean;
   /** Any current violation besides the limits; the cluster has no other pods. */
   problem?(object: KubeObject, cluster: Cluster, isDisturbed: boolean): string | undefined;
@@ -148,13 +149,14 @@ const daemonSet: Workload = {
   change: ({ spec }: Any, choices) => {
     spec.template.spec.containers[0].image = choices.pick(images);
   },
-  limitsOf: ({ spec }: Any, cluster) => {
+  limitsOf: ({ spec }: Any, cluster, seenReady) => {
     const nodes = nodesOf(cluster);
     const { maxSurge, maxUnavailable } = spec.updateStrategy.rollingUpdate;
     const [surge, missing] = [maxSurge, maxUnavailable].map((value) => amountOf(value, nodes, Math.ceil)) as [number, number];
     // By the API reference of `maxSurge`, an unavailable old pod gets its successor outside the limit.
     const isOld = (pod: Pod) => pod.spec?.containers[0]?.image !== spec.template.spec.containers[0].image;
-    const exempt = surge > 0 ? activeOf(cluster).filter((pod) => isOld(pod) && !isReady(pod)).length : 0;
+    const isSeenReady = (pod: Pod) => seenReady.some(({ metadata }) => metadata.uid === pod.metadata.uid);
+    const exempt = surge > 0 ? activeOf(cluster).filter((pod) => isOld(pod) && !isSeenReady(pod)).length : 0;
     return { most: nodes + surge + exempt, leastReady: nodes - missing };
   },
   isDone: (object: Any, cluster) => {
