@@ -76,7 +76,14 @@ export function rescale(
   if (isRecreate(deployment.spec) || (current && isSaturated(current, limits.replicas))) {
     return active.filter((replicaSet) => replicaSet !== current).map((replicaSet) => ({ replicaSet, replicas: 0 }));
   }
-  return share(deployment, limits, active);
+
+  const allowed = limits.replicas > 0 ? limits.replicas + limits.surge : 0;
+  const toAdd = allowed - sum(active, sizeOf);
+  if (toAdd <= 0) return share(deployment, limits, active, toAdd);
+
+  // Without headroom, the size annotations stay outdated, so the next plan tries again.
+  const headroom = allowed - sum(all, podsOf);
+  return headroom > 0 ? share(deployment, limits, active, headroom) : [];
 }
 
 function isSaturated(current: ReplicaSet, replicas: number): boolean {
@@ -84,9 +91,7 @@ function isSaturated(current: ReplicaSet, replicas: number): boolean {
   return sizeOf(current) === replicas && desiredReplicasOf(current) === replicas && available === replicas;
 }
 
-function share(deployment: Deployment, limits: Limits, active: readonly ReplicaSet[]): Resize[] {
-  const allowed = limits.replicas > 0 ? limits.replicas + limits.surge : 0;
-  const toAdd = allowed - sum(active, sizeOf);
+function share(deployment: Deployment, limits: Limits, active: readonly ReplicaSet[], toAdd: number): Resize[] {
   const aged = active.toSorted(oldestFirst);
   // If two ReplicaSets are equal, the newer one grows first and the older one shrinks first.
   const ordered = (toAdd > 0 ? aged.reverse() : aged).sort((a, b) => sizeOf(b) - sizeOf(a));

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { limitsOf } from '../../../../src/controllers/deployment/limits.ts';
 import { planDeployment } from '../../../../src/controllers/deployment/plan.ts';
-import { shrinkOlds } from '../../../../src/controllers/deployment/scaling.ts';
+import { rescale, shrinkOlds } from '../../../../src/controllers/deployment/scaling.ts';
 import { templateHash } from '../../../../src/controllers/deployment/template.ts';
 import type { Deployment, ReplicaSet } from '../../../../src/machinery/kinds/types.ts';
 import { sameJson } from '../../../../src/machinery/values/same-json.ts';
@@ -68,6 +68,21 @@ test('scaling down in the middle of a rollout takes no pod that maxUnavailable n
   const current = replicaSetOf('new', 3, 'web:1', 2, sized);
   current.status = { ...current.status, replicas: 3, availableReplicas: 0 };
   assert.equal(scaled(deploymentOf(3, 0, '50%'), [old, current]), { old: 2, new: 1 });
+});
+
+test('scaling up in the middle of a rollout counts the pods that a ReplicaSet has yet to delete', () => {
+  const sized = { 'deployment.kubernetes.io/desired-replicas': '3', 'deployment.kubernetes.io/max-replicas': '4' };
+  const old = replicaSetOf('old', 2, 'web:0', 1, sized);
+  const current = replicaSetOf('new', 2, 'web:1', 2, sized);
+  const deployment = deploymentOf(7, 1, 0);
+  const sizes = () => rescale(deployment, limitsOf(deployment), current, [old]).map(({ replicas }) => replicas);
+
+  old.metadata.generation = 2;
+  old.status = { replicas: 3, observedGeneration: 1 };
+  assert.equal(sizes(), []);
+
+  old.status.observedGeneration = 2;
+  assert.equal(sizes(), [4, 3]);
 });
 
 test('a rollback waits for the status of a ReplicaSet that has shrunk and grown again', () => {
