@@ -29,7 +29,7 @@ const pausesMax = 200;
 
 export class Rebalancer {
   readonly #options: RebalancerOptions;
-  /** Keyed by name: how many pauses are left. */
+  /** Keyed by name, in the order of arrival: how many pauses are left. */
   readonly #arrived = new Map<string, number>();
   #wake: () => void = () => {};
 
@@ -38,6 +38,7 @@ export class Rebalancer {
   }
 
   nodeCame(name: string): void {
+    this.#arrived.delete(name);
     this.#arrived.set(name, pausesMax);
     this.#wake();
   }

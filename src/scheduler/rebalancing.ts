@@ -21,7 +21,7 @@ export interface Move {
 export type NextMove = Move | 'unsettled' | undefined;
 
 export interface RebalancingLimits {
-  /** Nodes that have joined or recovered. */
+  /** Nodes that have joined or recovered, in that order. */
   arrived: ReadonlySet<string>;
   /** uids of pods that could not be moved. */
   spared: ReadonlySet<string>;
@@ -41,18 +41,21 @@ const safeToEvict = 'cluster-autoscaler.kubernetes.io/safe-to-evict';
 interface Candidate {
   needs: PodNeeds;
   from: NodeState;
+  targets: readonly NodeState[];
   gain: number;
 }
 
 export function nextMove(cluster: Snapshot, { arrived, spared }: RebalancingLimits): NextMove {
-  const targets = [...arrived].flatMap((name) => cluster.byName.get(name) ?? []);
-  if (targets.length === 0) return undefined;
-  const leastLoad = Math.min(...targets.map(loadOf));
+  const arrivals = [...arrived].flatMap((name) => cluster.byName.get(name) ?? []);
+  if (arrivals.length === 0) return undefined;
   const unsettled = unsettledOwners(cluster);
   const candidates: Candidate[] = [];
   let waits = false;
   for (const from of cluster.nodes) {
-    if (arrived.has(from.name)) continue;
+    // A drain can fill a node that has just arrived. Its pods move only to later arrivals, so never back and forth.
+    const targets = arrivals.slice(arrivals.indexOf(from) + 1);
+    if (targets.length === 0) continue;
+    const leastLoad = Math.min(...targets.map(loadOf));
     for (const needs of from.pods()) {
       const siblings = cluster.placed.ownedBy(needs.owner ?? '');
       if (!siblings || !isMovable(needs, siblings) || spared.has(needs.pod.metadata.uid ?? '')) continue;
@@ -60,12 +63,12 @@ export function nextMove(cluster: Snapshot, { arrived, spared }: RebalancingLimi
       const load = loadOf(from) - leastLoad;
       if (spread < 2 && load < loadGainMin) continue;
       if (unsettled.has(needs.owner ?? '')) waits = true;
-      else candidates.push({ needs, from, gain: spread + load });
+      else candidates.push({ needs, from, targets, gain: spread + load });
     }
   }
   candidates.sort((a, b) => b.gain - a.gain || priorityOf(a.needs.pod) - priorityOf(b.needs.pod));
   for (const candidate of candidates.slice(0, trialsMax)) {
-    const move = tryMove(candidate, cluster, arrived);
+    const move = tryMove(candidate, cluster);
     if (move) return move;
   }
   return waits ? 'unsettled' : undefined;
@@ -102,7 +105,7 @@ function isMovable({ pod }: PodNeeds, siblings: ReadonlyMap<string, number>): bo
 }
 
 /** Asks where the scheduler would put another pod like this one, if this one were gone. */
-function tryMove({ needs, from }: Candidate, cluster: Snapshot, arrived: ReadonlySet<string>): Move | undefined {
+function tryMove({ needs, from, targets }: Candidate, cluster: Snapshot): Move | undefined {
   const { pod, owner = '' } = needs;
   const before = { load: loadOf(from), siblings: cluster.placed.ownedBy(owner)?.get(from.name) ?? 0 };
   from.remove(pod.metadata.uid ?? '');
@@ -111,7 +114,7 @@ function tryMove({ needs, from }: Candidate, cluster: Snapshot, arrived: Readonl
   cluster.placed.change(needs, from.name, 1);
   from.add(pod.metadata.uid ?? '', needs);
   const to = cluster.byName.get(name);
-  if (!to || !arrived.has(name)) return undefined;
+  if (!to || !targets.includes(to)) return undefined;
   const siblings = cluster.placed.ownedBy(owner)?.get(name) ?? 0;
   if (before.siblings - siblings >= 2) {
     const why = `node ${from.name} runs ${before.siblings} pods of the same controller, node ${name} runs ${siblings}`;

@@ -60,6 +60,17 @@ test('who could not be moved is left, and the next one is tried', () => {
   assert.is(move(trio(), ['web1', 'web2']), 'undefined');
 });
 
+test('between nodes that have both arrived, a large pod moves only to the later one', () => {
+  const cache = cacheOf(nodes, [
+    [ready('x1', 'x', asking('3')), 'a'],
+    [ready('x2', 'x', asking('3')), 'b'],
+    [ready('single'), 'a'],
+  ]);
+  const after = (...names: string[]) => nextMove(cache.snapshot(), { arrived: new Set(names), spared: new Set() });
+  assert.type(after('a', 'b', 'new'), 'object');
+  assert.is(after('new', 'a', 'b'), undefined);
+});
+
 test('it ends, with an even cluster', () => {
   const placed = Array.from({ length: 40 }, (_, index): [Pod, string] => [
     ready(`p${index}`, `set${Math.floor(index / 2) % 4}`, asking('150m')),

@@ -96,6 +96,31 @@ test('after a node has returned, pods move there one at a time, as their budget 
     { defaultSpread: [], rebalancing: { enabled: true, pauseSeconds: 10 } },
   ));
 
+test('after all nodes were drained in turn, pods move to the last one', () =>
+  withWholeCluster(
+    async ({ client, clock, pods }) => {
+      const labels = { app: 'web' };
+      const template = { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'web:1' }] } };
+      const spec = { replicas: 6, selector: { matchLabels: labels }, template };
+      await client.create(r.deployments, { metadata: { name: 'web' }, spec } as never, { namespace: 'default' });
+      const on = (node: string) => pods.list('default').filter((pod) => pod.spec?.nodeName === node);
+      const allRun = () => pods.list('default').filter(isReady).length === 6;
+      await clock.until(allRun, 'all run');
+
+      for (const node of ['three', 'one', 'two', 'three']) {
+        await client.patch(r.nodes, node, 'merge', { spec: { unschedulable: true } });
+        for (const { metadata } of on(node)) await client.delete(r.pods, metadata.name, { namespace: 'default' });
+        await clock.until(() => on(node).length === 0 && allRun(), `${node} is drained`);
+        await client.patch(r.nodes, node, 'merge', { spec: { unschedulable: false } });
+      }
+
+      await clock.advance(300_000);
+      assert.equal([on('one').length, on('two').length, on('three').length], [2, 2, 2]);
+    },
+    9,
+    { defaultSpread: [], rebalancing: { enabled: true, pauseSeconds: 30 } },
+  ));
+
 test('nothing is moved to a node that has joined unless that is configured', () =>
   withWholeCluster(
     async ({ client, clock, pods }) => {
