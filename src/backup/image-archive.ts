@@ -11,7 +11,8 @@ import * as shape from '../lib/files/shape.ts';
 import { readWhole } from '../lib/streams/read-all.ts';
 import { oneChunk } from './chunks.ts';
 import { encrypted } from './encryption.ts';
-import { addImageChecksum, imageChecksums } from './image-checksums.ts';
+import { addImageChecksum, imageChecksums, recordedChecksums } from './image-checksums.ts';
+import { ignoreUnreadable } from './points/record-file.ts';
 import { type Measure, measured, sameBytes } from './read-back.ts';
 import type { Send, StagedUpload } from './staged-upload.ts';
 import { backupOf, isOfCluster, shortId } from './state-names.ts';
@@ -56,11 +57,19 @@ export interface ImageSource {
   save(task: ImageTask, signal: AbortSignal): Promise<unknown>;
 }
 
+interface ListedIndex {
+  path: string;
+  savedMs: number;
+  /** A clock was wrong: the node's images have since been in an index with an earlier date. */
+  isSuperseded: boolean;
+}
+
 const indexShape = shape.list(shape.object({ id: shape.string, path: shape.string }));
 const indexKind = 'images';
 const indexBytesMax = 16 << 20;
 const archiveName = /^[0-9a-f]{64}\.image$/;
 const checksumOf = (entry: ArchivedImage) => createHash('sha256').update(JSON.stringify(entry)).digest('hex');
+const supersededMarker = (index: string) => `${index}.superseded`;
 export const imageDirOf = (clusterId: string) => `images/${shortId(clusterId)}`;
 
 export async function saveImages(
@@ -80,11 +89,30 @@ export async function saveImages(
 
   // The index goes first, so that no other node prunes the archives.
   await target.checkWritable();
-  // An index that is dated in the future does not count for today's backups.
-  const last = (await indexesOf(target, clusterId, nodeName)).findLast(({ savedMs }) => savedMs <= nowMs);
+  const indexes = await indexesOf(target, clusterId, nodeName);
   const text = JSON.stringify(index.map((image) => ({ ...image, checksum: checksumOf(image) })));
-  if (text !== (last ? await readText(target, last.path).catch(ignoring('Damaged', 'NoSuchBackup', ...diskErrors)) : '[]'))
+  if (text !== (await currentText(target, indexes, nowMs)))
     await write(target, `${root}/${nodeName}/${timedName(nowMs, shortId(clusterId), indexKind)}`, oneChunk(Buffer.from(text)));
+
+  const steps = attempts();
+  for (const { path, savedMs, isSuperseded } of indexes) {
+    if (savedMs > nowMs && !isSuperseded) await steps.attempt(write(target, supersededMarker(path), oneChunk(Buffer.alloc(0))));
+  }
+
+  let recorded: Map<string, Measure[]> | undefined;
+  let legacy: Set<string> | undefined;
+  /** The checksum of an archive that lacks its checksum file, if the archive can stay. */
+  const adopt = async (path: string, content: () => AsyncIterable<Uint8Array>): Promise<Measure | undefined> => {
+    const stored = await measured(target.read(path)).catch(ignoring('NoSuchBackup', ...diskErrors));
+    recorded ??= await recordedChecksums(target);
+    if (!stored || recorded.get(path)?.some(({ sha256 }) => sha256 === stored.sha256)) return stored;
+    if (!recipient) return stored.sha256 === (await measured(content())).sha256 ? stored : undefined;
+
+    // Two encryptions have only their size in common. That must do after an upgrade, and after an interrupted read-back.
+    legacy ??= await archivesWithoutRecipient(target, indexes);
+    const trustsSize = path === staged?.pending?.name || (legacy.has(path) && !recorded.has(path));
+    return trustsSize && stored.bytes === (await measured(content())).bytes ? stored : undefined;
+  };
 
   let sizes = await sizesIn(target, root);
   const checksums = await imageChecksums(target, root);
@@ -95,11 +123,10 @@ export async function saveImages(
     if (checksums.get(path)?.some(({ bytes }) => bytes === size)) return;
 
     const content = () => (recipient ? encrypted(exported(id), recipient) : exported(id));
-    const adopted = size === undefined ? undefined : await matchingArchive(target, path, content(), recipient);
+    const adopted = size === undefined ? undefined : await adopt(path, content);
     await addImageChecksum(target, path, adopted ?? (await upload(target, path, content, staged)));
   };
 
-  const steps = attempts();
   // The interrupted upload goes first, which frees the staging directory. Another node may have finished it.
   const interrupted = index.find(({ path }) => path === staged?.pending?.name);
   const finishInterrupted = async () => {
@@ -117,12 +144,22 @@ function upload(target: BackupTarget, path: string, content: () => AsyncIterable
   return staged.pending?.name === path ? staged.resume(send) : staged.start({ name: path }, content(), send);
 }
 
-/** Compares a stored archive with a new export. Two encryptions of it have only their size in common. */
-async function matchingArchive(target: BackupTarget, path: string, content: AsyncIterable<Uint8Array>, recipient?: string) {
-  const expected = await measured(content);
-  const stored = await measured(target.read(path)).catch(ignoring('NoSuchBackup', ...diskErrors));
-  const isSame = recipient ? stored?.bytes === expected.bytes : stored?.sha256 === expected.sha256;
-  return isSame ? stored : undefined;
+/** Undefined if the node needs a new index. One that is dated in the future does not count for today's backups. */
+async function currentText(target: BackupTarget, indexes: readonly ListedIndex[], nowMs: number): Promise<string | undefined> {
+  if (indexes.length === 0) return '[]';
+
+  const last = indexes.findLast(({ savedMs }) => savedMs <= nowMs);
+  return last && !last.isSuperseded ? readText(target, last.path).catch(ignoreUnreadable) : undefined;
+}
+
+/** The encrypted ones among them are from an earlier release. */
+async function archivesWithoutRecipient(target: BackupTarget, indexes: readonly ListedIndex[]): Promise<Set<string>> {
+  const paths = new Set<string>();
+  for (const index of indexes) {
+    const images = (await readIndex(target, index.path).catch(ignoreUnreadable)) ?? [];
+    for (const { path, recipient } of images) if (!recipient) paths.add(path);
+  }
+  return paths;
 }
 
 /** Removes the indexes that were replaced before the cluster's oldest backup, and the archives that only they had, except `pinned`. */
@@ -136,21 +173,23 @@ export async function pruneImages(
   if (!oldest) return;
 
   const archives = await target.list(root);
-  const outdated: string[] = [];
-  const needed: string[] = [];
+  const outdated: ListedIndex[] = [];
+  const needed: ListedIndex[] = [];
   for (const nodeName of await target.dirs(root)) {
     const indexes = await indexesOf(target, clusterId, nodeName);
     const first = indexAt(indexes, Date.parse(backupOf(oldest)!.savedAt));
-    for (const [position, { path }] of indexes.entries()) (position >= first || pinned.has(path) ? needed : outdated).push(path);
+    const latest = indexes.findLast(({ isSuperseded }) => !isSuperseded);
+    for (const [position, index] of indexes.entries())
+      (position >= first || index === latest || pinned.has(index.path) ? needed : outdated).push(index);
   }
   if (outdated.length === 0) return;
 
   // An archive that no index names stays, since its index may only be missing.
   const unneeded = new Set<string>();
   for (const index of outdated) {
-    for (const { path } of (await readIndex(target, index).catch(ignoring('Damaged'))) ?? []) unneeded.add(path);
+    for (const { path } of (await readIndex(target, index.path).catch(ignoring('Damaged'))) ?? []) unneeded.add(path);
   }
-  for (const index of needed) for (const { path } of await readIndex(target, index)) unneeded.delete(path);
+  for (const index of needed) for (const { path } of await readIndex(target, index.path)) unneeded.delete(path);
 
   const checksums = await imageChecksums(target, root);
   for (const { name } of archives) {
@@ -159,7 +198,10 @@ export async function pruneImages(
     for (const checksum of checksums.get(path) ?? []) await target.remove(checksum.path);
     await target.remove(path);
   }
-  for (const path of outdated) await target.remove(path);
+  for (const { path, isSuperseded } of outdated) {
+    await target.remove(path);
+    if (isSuperseded) await target.remove(supersededMarker(path));
+  }
 }
 
 /**
@@ -197,20 +239,32 @@ export async function indexesAt(
   recorded: readonly string[] = [],
 ) {
   const indexes = await indexesOf(target, clusterId, nodeName);
-  const first = indexAt(indexes, atMs);
-  const byTime = indexes.slice(first, first + 2);
+  const byTime = indexAndNext(indexes, atMs);
 
   // After a wrong clock, indexes that were written later can have those dates.
   const named = indexes.filter(({ path }) => recorded.includes(path));
   return named.every((index, position) => index === byTime[position]) ? byTime : named;
 }
 
-/** Oldest first. */
-async function indexesOf(target: BackupTarget, clusterId: string, nodeName: string) {
+/** The paths of the indexes for a new point. Superseded ones belong only to the points of their own time. */
+export async function currentIndexes(target: BackupTarget, clusterId: string, nodeName: string, atMs: number): Promise<string[]> {
+  const indexes = (await indexesOf(target, clusterId, nodeName)).filter(({ isSuperseded }) => !isSuperseded);
+  return indexAndNext(indexes, atMs).map(({ path }) => path);
+}
+
+function indexAndNext(indexes: readonly ListedIndex[], atMs: number): ListedIndex[] {
+  const fromThen = indexes.slice(indexAt(indexes, atMs));
+  return fromThen.filter(({ isSuperseded }) => !isSuperseded || fromThen[0]!.isSuperseded).slice(0, 2);
+}
+
+/** Sorted by date. */
+async function indexesOf(target: BackupTarget, clusterId: string, nodeName: string): Promise<ListedIndex[]> {
   const dir = `${imageDirOf(clusterId)}/${nodeName}`;
-  return (await target.list(dir)).flatMap(({ name }) => {
+  const names = new Set((await target.list(dir)).map(({ name }) => name));
+  return [...names].flatMap((name) => {
     const known = readTimedName(name, indexKind);
-    return known ? { path: `${dir}/${name}`, savedMs: Date.parse(known.savedAt) } : [];
+    const isSuperseded = names.has(supersededMarker(name));
+    return known ? { path: `${dir}/${name}`, savedMs: Date.parse(known.savedAt), isSuperseded } : [];
   });
 }
 

@@ -2,10 +2,10 @@
 import { dirname } from 'node:path';
 import { ignoring } from '../../lib/errors.ts';
 import { beginsEncrypted, readable } from '../encryption.ts';
-import { type ArchivedImage, imageDirOf, imagesAt, readIndex } from '../image-archive.ts';
-import { imageChecksums } from '../image-checksums.ts';
+import { type ArchivedImage, currentIndexes, imageDirOf, imagesAt, readIndex } from '../image-archive.ts';
+import { imageChecksums, recordedChecksums } from '../image-checksums.ts';
 import type { NodeImage, RecoveryPoint } from '../points/point.ts';
-import { measured } from '../read-back.ts';
+import { type Measure, measured } from '../read-back.ts';
 import type { BackupTarget } from '../target.ts';
 import { corrupt } from '../volumes/blobs.ts';
 import { type Unusable, whyLeftOut } from './left-out.ts';
@@ -20,6 +20,7 @@ export class ImageChoice {
   readonly #recorded: readonly string[];
   readonly #unsaved: readonly NodeImage[];
   readonly #verdicts = new Map<string, Unusable | undefined>();
+  #recordedChecksums: Map<string, Measure[]> | undefined;
 
   constructor(target: BackupTarget, options: ChoiceOptions, record?: RecoveryPoint) {
     this.#target = target;
@@ -44,7 +45,10 @@ export class ImageChoice {
       const unusable = await this.#check(image.path);
       if (!unusable) continue;
 
-      const newest = await imagesAt(this.#target, clusterId, nodeName, Number.POSITIVE_INFINITY).catch(ignoring('Damaged'));
+      const latest = await currentIndexes(this.#target, clusterId, nodeName, Number.POSITIVE_INFINITY);
+      const newest = await imagesAt(this.#target, clusterId, nodeName, Number.POSITIVE_INFINITY, latest).catch(
+        ignoring('Damaged'),
+      );
       const copy = newest?.find(({ id }) => id === image.id);
       if (copy && !(await this.#check(copy.path))) Object.assign(image, { path: copy.path, recipient: copy.recipient });
       else this.problems.add(`image ${image.id} cannot be restored: ${whyLeftOut({ path: image.path, ...unusable })}`);
@@ -66,8 +70,10 @@ export class ImageChoice {
       return;
     }
 
-    const checksums = (await imageChecksums(target, dirname(path))).get(path);
+    this.#recordedChecksums ??= await recordedChecksums(target);
+    const listed = await imageChecksums(target, dirname(path));
+    const checksums = [...(listed.get(path) ?? []), ...(this.#recordedChecksums.get(path) ?? [])];
     const found = await measured(target.read(path));
-    if (checksums && !checksums.some(({ sha256 }) => sha256 === found.sha256)) throw corrupt(path);
+    if (checksums.length > 0 && !checksums.some(({ sha256 }) => sha256 === found.sha256)) throw corrupt(path);
   }
 }

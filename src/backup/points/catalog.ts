@@ -38,7 +38,7 @@ export async function listPoints(
   return points;
 }
 
-/** A node's next index can have the images that were not yet backed up when the point was recorded. */
+/** A node's next index can have the images that were not yet backed up when the point was recorded. Its damage is a loss. */
 async function withLaterImages(contents: Contents, point: RecoveryPoint): Promise<RecoveryPoint> {
   const { cluster, savedAt, images: recorded, unsavedImages: needed } = point;
   if (!needed) return point;
@@ -48,7 +48,6 @@ async function withLaterImages(contents: Contents, point: RecoveryPoint): Promis
     needed,
     recorded,
   });
-  if (unsaved.length === needed.length) return point;
   return { ...point, images: [...new Set([...recorded, ...paths])], keys: [...point.keys, ...keys], unsavedImages: unsaved };
 }
 

@@ -4,7 +4,7 @@ import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { beginsEncrypted, readable, type Secrets } from '../encryption.ts';
 import { readIndex } from '../image-archive.ts';
-import { imageChecksums } from '../image-checksums.ts';
+import { imageChecksums, recordedChecksums } from '../image-checksums.ts';
 import { type Measure, measured } from '../read-back.ts';
 import { type BackupTarget, diskErrors } from '../target.ts';
 import { Audit, sizesIn } from '../volumes/audit.ts';
@@ -103,14 +103,25 @@ export async function checkImages(target: BackupTarget, files: Set<string>, opti
   const verdicts: Verdicts = new Map();
   for (const path of indexes) verdicts.set(path, await readIndex(target, path).then(() => undefined, verdictOf));
 
+  let recorded: Map<string, Measure[]> | undefined;
   for (const [dir, paths] of Map.groupBy(archives, (path) => dirname(path))) {
     // A checksum is written after its archive. With neither, the upload has not finished.
     const checksums = await imageChecksums(target, dir);
     const sizes = await sizesIn(target, dir);
     for (const path of paths) {
-      const file = { path, size: sizes.get(basename(path)), checksums: checksums.get(path) ?? [] };
-      const wasUploaded = file.size !== undefined || checksums.has(path);
-      verdicts.set(path, wasUploaded ? await checkFile(target, file, options).catch(verdictOf) : 'NoBackup');
+      const size = sizes.get(basename(path));
+      const check = async (known: readonly Measure[]): Promise<Verdict> => {
+        const wasUploaded = size !== undefined || known.length > 0;
+        return wasUploaded ? checkFile(target, { path, size, checksums: known }, options).catch(verdictOf) : 'NoBackup';
+      };
+
+      const listed = checksums.get(path) ?? [];
+      if (listed.length > 0) verdicts.set(path, await check(listed));
+      if (listed.length > 0 && verdicts.get(path) !== 'Damaged') continue;
+
+      recorded ??= await recordedChecksums(target);
+      const lost = recorded.get(path)?.filter((copy) => !listed.some(({ sha256 }) => sha256 === copy.sha256)) ?? [];
+      if (listed.length === 0 || lost.length > 0) verdicts.set(path, await check(lost));
     }
   }
   return verdicts;

@@ -1,6 +1,7 @@
 /** Finds the volume backups, images and keys of recovery points in a target. It caches what it has read. */
+import { dirname } from 'node:path';
 import { beginsEncrypted } from '../encryption.ts';
-import { imageDirOf, imagesAt, indexesAt } from '../image-archive.ts';
+import { currentIndexes, imageDirOf, imagesAt, indexesAt } from '../image-archive.ts';
 import type { BackupTarget } from '../target.ts';
 import { type ClaimName, type ListedVolumeBackup, listVolumeBackups } from '../volumes/catalog.ts';
 import { type BackupOrigin, readManifest } from '../volumes/manifest.ts';
@@ -11,6 +12,7 @@ import { ignoreUnreadable } from './record-file.ts';
 interface ManifestSummary {
   about?: BackupOrigin;
   keys: string[];
+  supersedes?: string[];
 }
 
 interface ImageSelection {
@@ -19,6 +21,8 @@ interface ImageSelection {
   needed?: readonly NodeImage[];
   /** The image files in the point's record. */
   recorded?: readonly string[];
+  /** The point is being recorded. */
+  isNew?: boolean;
 }
 
 export class Contents {
@@ -50,10 +54,23 @@ export class Contents {
   async manifest(path: string): Promise<ManifestSummary> {
     if (!this.#manifests.has(path)) {
       const manifest = await readManifest(this.#target, path).catch(ignoreUnreadable);
-      const recipient = manifest?.format === 2 ? manifest.recipient : undefined;
-      this.#manifests.set(path, { about: manifest?.about, keys: manifest?.encrypted ? [recipient ?? unknownKey] : [] });
+      const { recipient, supersedes } = manifest?.format === 2 ? manifest : {};
+      this.#manifests.set(path, {
+        about: manifest?.about,
+        keys: manifest?.encrypted ? [recipient ?? unknownKey] : [],
+        supersedes,
+      });
     }
     return this.#manifests.get(path)!;
+  }
+
+  /** The paths of the backups that were made before those of the volumes, but have later dates. */
+  async supersededBy(volumes: readonly PointVolume[]): Promise<Set<string>> {
+    const paths = new Set<string>();
+    for (const backup of volumes.flatMap((volume) => volume.backup ?? [])) {
+      for (const name of (await this.manifest(backup)).supersedes ?? []) paths.add(`${dirname(backup)}/${name}`);
+    }
+    return paths;
   }
 
   /** Whether that cluster may have written the backup. Format 1 does not say. */
@@ -81,7 +98,7 @@ export class Contents {
   async images(
     cluster: string,
     savedAt: string,
-    { nodes, needed = [], recorded }: ImageSelection = {},
+    { nodes, needed = [], recorded, isNew }: ImageSelection = {},
   ): Promise<{ paths: string[]; keys: string[]; unsaved: NodeImage[] }> {
     const target = this.#target;
     const atMs = Date.parse(savedAt);
@@ -89,10 +106,10 @@ export class Contents {
 
     for (const node of await target.dirs(imageDirOf(cluster))) {
       if (nodes && !nodes.includes(node)) continue;
-      for (const { path } of await indexesAt(target, cluster, node, atMs, recorded)) paths.add(path);
+      const named = isNew ? await currentIndexes(target, cluster, node, atMs) : recorded;
+      for (const { path } of await indexesAt(target, cluster, node, atMs, named)) paths.add(path);
       // The check of the point reports an unreadable index.
-      for (const { id, path, recipient } of (await imagesAt(target, cluster, node, atMs, recorded).catch(ignoreUnreadable)) ??
-        []) {
+      for (const { id, path, recipient } of (await imagesAt(target, cluster, node, atMs, named).catch(ignoreUnreadable)) ?? []) {
         found.add(`${node}/${id}`);
         paths.add(path);
         for (const key of recipient ? [recipient] : await this.keysOfFile(path)) keys.add(key);

@@ -23,6 +23,13 @@ export interface NodeImage {
   id: string;
 }
 
+export interface ArchiveChecksum {
+  /** The path of an image archive. */
+  archive: string;
+  bytes: number;
+  sha256: string;
+}
+
 export interface RecoveryPoint {
   /** The file name of the state's backup. */
   name: string;
@@ -34,6 +41,8 @@ export interface RecoveryPoint {
   volumes: PointVolume[];
   /** The paths of image indexes and archives. */
   images: string[];
+  /** Of the archives that were uploaded when it was recorded. */
+  imageChecksums?: ArchiveChecksum[];
   /** The images that the cluster had, and that are in none of these indexes. */
   unsavedImages?: NodeImage[];
   imagesExcluded?: true;

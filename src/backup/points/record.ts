@@ -1,5 +1,7 @@
 /** Records the recovery point of a new backup of the state. */
 import { isDeepStrictEqual } from 'node:util';
+import { imageDirOf } from '../image-archive.ts';
+import { imageChecksums } from '../image-checksums.ts';
 import type { Measure } from '../read-back.ts';
 import { backupOf } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
@@ -30,17 +32,26 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
   const { name, state, recipient, nodes, imagesExcluded } = description;
   const { savedAt, id: cluster } = backupOf(name)!;
   const contents = new Contents(target);
-  const images = await contents.images(cluster, savedAt, imagesExcluded ? { nodes: [] } : { nodes, needed: description.images });
+  const selection = imagesExcluded ? { nodes: [] } : { nodes, needed: description.images, isNew: true };
+  const images = await contents.images(cluster, savedAt, selection);
+  const checksums = await imageChecksums(target, imageDirOf(cluster));
+  const copies = images.paths.flatMap(
+    (archive) => checksums.get(archive)?.map(({ bytes, sha256 }) => ({ archive, bytes, sha256 })) ?? [],
+  );
 
   const supported = description.volumes.filter(({ excluded }) => excluded !== 'Unsupported');
-  const currentVolumes = async () =>
-    assignBackups(description.volumes, await new Contents(target).backupsOf(supported), Date.parse(savedAt) + laterMsMax);
+  const superseded = await contents.supersededBy(supported);
+  const currentVolumes = async () => {
+    const listed = (await new Contents(target).backupsOf(supported)).filter(({ path }) => !superseded.has(path));
+    return assignBackups(description.volumes, listed, Date.parse(savedAt) + laterMsMax);
+  };
 
   // A node adds a backup, then reads the records, then prunes. So either it sees this record, or the next listing shows its backup.
   let volumes = await currentVolumes();
   for (let writes = 1; ; writes++) {
     const keys = await contents.keysOf(volumes, recipient ? [recipient, ...images.keys] : images.keys);
     const point: RecoveryPoint = { name, savedAt, cluster, state, volumes, images: images.paths, keys };
+    if (copies.length > 0) point.imageChecksums = copies;
     if (imagesExcluded) point.imagesExcluded = true;
     if (images.unsaved.length > 0) point.unsavedImages = images.unsaved;
     await writeRecord(target, point);

@@ -57,6 +57,7 @@ export class Series {
   #checkpoints!: Checkpoints;
   /** The names of the backups that should exist, listed or not. */
   #expected: string[] = [];
+  #listed: string[] = [];
   #missing: string[] = [];
   #vanished: string[] = [];
   #damaged: ListedVolumeBackup[] = [];
@@ -86,6 +87,7 @@ export class Series {
     this.#blobBytes = await this.#garbage.scan();
 
     const backups = newestFirst(await listSeries(this.#target, this.#options), nowMs);
+    this.#listed = namesOf(backups);
     this.#damaged = await this.#damagedAmong(backups.toReversed(), this.#audit);
     await this.#findMissing(backups, nowMs);
 
@@ -105,7 +107,9 @@ export class Series {
     this.#name = timedName(savedMs, this.#options.ids[0], manifestKind);
     const retained = retainedNames([...this.#expected, this.#name], this.#retention, savedMs);
     const missing = this.#missing.length > 0 ? this.#missing : undefined;
-    const manifest = await this.writer.finish(description, { retained, missing });
+    const later = this.#listed.filter((name) => name > this.#name);
+    const supersedes = later.length > 0 ? later : undefined;
+    const manifest = await this.writer.finish(description, { retained, missing, supersedes });
     await this.#checkpoints.save();
 
     await writeChecked(this.#target, this.#pendingPath(), manifest);
@@ -164,7 +168,7 @@ export class Series {
   }
 
   async #findMissing(backups: readonly ListedVolumeBackup[], nowMs: number): Promise<void> {
-    const listed = namesOf(backups);
+    const listed = this.#listed;
     const { retained = [], missing: reported = [] } = (await firstReadable(this.#target, backups)) ?? {};
     const pruned = markedBackups(this.#garbage.markers, 'pruned');
     const recorded = [...retained, ...(await this.#lastIfMissing())].filter((name) => !pruned.includes(name));

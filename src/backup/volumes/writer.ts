@@ -105,7 +105,10 @@ export class BackupWriter implements VolumeSink {
   }
 
   /** Uploads the rest, and returns the content of the manifest. */
-  async finish({ bytes, about, claim }: BackupDescription, others: Pick<Manifest, 'retained' | 'missing'>): Promise<Buffer> {
+  async finish(
+    { bytes, about, claim }: BackupDescription,
+    others: Pick<Manifest, 'retained' | 'missing' | 'supersedes'>,
+  ): Promise<Buffer> {
     const { encryption } = this.#options;
     await this.flush();
 

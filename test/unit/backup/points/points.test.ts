@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
+import { ImageChoice } from '../../../../src/backup/choice/images.ts';
 import { oneChunk } from '../../../../src/backup/chunks.ts';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
 import { saveImages } from '../../../../src/backup/image-archive.ts';
@@ -80,10 +81,26 @@ function repository(dir: string) {
       writeFileSync(`${dir}/${name}`, 'state');
       return recordPoint(target, { name, state: await measured(target.read(name)), volumes, recipient, images });
     },
-    async saveImage(recipient?: string) {
-      await saveImages(target, { clusterId, nodeName: 'one', recipient, images: [image] }, () => oneChunk(Buffer.alloc(500)), 0);
+    async saveImage(recipient?: string, hour = 0) {
+      await saveImages(
+        target,
+        { clusterId, nodeName: 'one', recipient, images: [image] },
+        () => oneChunk(Buffer.alloc(500)),
+        hour * hourMs,
+      );
       return globSync(`${dir}/images/*/*.image`)[0]!;
     },
+    saveImagesAt(hour: number, ids: string[], recipient?: string) {
+      const images = ids.map((id) => ({ ...image, id }));
+      return saveImages(
+        target,
+        { clusterId, nodeName: 'one', recipient, images },
+        (id) => oneChunk(Buffer.from(id)),
+        hour * hourMs,
+      );
+    },
+    dropChecksums: () => rmSync(`${dir}/image-checksums`, { recursive: true }),
+    indexes: () => globSync(`${dir}/images/*/one/*`).sort(),
     async faults(depth: CheckDepth = 'data') {
       const points = await checkPoints(target, await listPoints(target), { depth });
       return points.map(({ faults }) => faults.map(({ reason, claim, part }) => `${claim ?? part} ${reason}`).join());
@@ -360,10 +377,13 @@ testPoints('the files of the newest point are locked like its state, also if pru
 testPoints('a truncated image archive is uploaded again, and an intact one of an earlier release is adopted', async (repo) => {
   const { recipient } = await newRecoveryKey();
   const archive = await repo.saveImage(recipient);
-  const dropChecksums = () => rmSync(`${repo.dir}/image-checksums`, { recursive: true });
+  const { dropChecksums } = repo;
+  const index = repo.indexes()[0]!;
+  const fieldsOfRelease1 = ['id', 'sizeBytes', 'pinned', 'addedAtMs', 'path'];
+  writeFileSync(index, JSON.stringify(JSON.parse(readFileSync(index, 'utf8')), fieldsOfRelease1));
   const original = readFileSync(archive);
   dropChecksums();
-  assert.ok(original.equals(readFileSync(await repo.saveImage(recipient))));
+  assert.ok(original.equals(readFileSync(await repo.saveImage(recipient, 1))));
 
   await repo.record(1, []);
   for (const hasChecksum of [true, false]) {
@@ -374,5 +394,80 @@ testPoints('a truncated image archive is uploaded again, and an intact one of an
     assert.equal([statSync(archive).size, await repo.faults()], [original.length, ['']]);
   }
 });
+
+for (const ids of [['new'], []]) {
+  testPoints(`after a clock was ahead, points have only the node's ${ids.length} current images and key`, async (repo) => {
+    const [old, { recipient, secret }] = [await newRecoveryKey(), await newRecoveryKey()];
+    await repo.saveImagesAt(50, ['removed'], old.recipient);
+    await repo.saveImagesAt(1, ids, recipient);
+
+    for (const hour of [2, 51]) {
+      const point = await repo.record(hour, [], recipient);
+      const choice = new ImageChoice(repo.target, { secrets: async () => [secret] }, point);
+      const restored = await choice.ofNode(clusterId, 'one', hour * hourMs);
+      assert.equal([point.keys, restored?.map(({ id }) => id), [...choice.problems]], [[recipient], ids, []]);
+    }
+
+    await repo.saveImagesAt(52, ids, recipient);
+    await repo.record(53, []);
+    await repo.maintain(1);
+    assert.equal([repo.indexes().length, await repo.faults()], [1, ['']]);
+  });
+}
+
+testPoints('after a clock was ahead, a restore still finds the archive for a new key', async (repo) => {
+  const [old, { recipient, secret }] = [await newRecoveryKey(), await newRecoveryKey()];
+  for (const hour of [50, 1]) await repo.saveImagesAt(hour, ['web'], old.recipient);
+  const point = await repo.record(2, [], recipient);
+  await repo.saveImagesAt(3, ['web'], recipient);
+
+  const choice = new ImageChoice(repo.target, { secrets: async () => [secret] }, point);
+  assert.is((await choice.ofNode(clusterId, 'one', 2 * hourMs))?.[0]?.recipient, recipient);
+});
+
+testPoints('a point has the last volume backups, not earlier ones that a wrong clock has dated after them', async (repo) => {
+  await repo.backUpPod(5);
+  const [data, wal] = await repo.backUpPod(2);
+  const remembered = [volume('data', { backup: data }), volume('wal', { backup: wal })];
+  await repo.record(6, remembered);
+  await repo.backUpPod(7);
+  await repo.record(8, remembered);
+  assert.equal((await repo.hours()).flat(), [2, 2, 7, 7]);
+});
+
+testPoints('damage to the image index that has completed a point is a loss', async (repo) => {
+  await repo.record(1, [], undefined, [{ node: 'one', id: 'web' }]);
+  await repo.saveImagesAt(2, ['web']);
+  flipLastBit(repo.indexes()[0]!);
+  assert.equal(await repo.faults(), ['image Damaged,image NoBackup']);
+});
+
+testPoints('the loss of its checksum file hides neither damage to an image archive nor its loss', async (repo) => {
+  const archive = await repo.saveImage();
+  const point = await repo.record(1, []);
+  repo.dropChecksums();
+  assert.equal(await repo.faults(), ['']);
+
+  flipLastBit(archive);
+  const choice = new ImageChoice(repo.target, { secrets: async () => [] }, point);
+  await choice.ofNode(clusterId, 'one', hourMs);
+  assert.equal([await repo.faults(), choice.problems.size], [['image Damaged'], 1]);
+  rmSync(archive);
+  assert.equal(await repo.faults('names'), ['image Missing']);
+});
+
+for (const isRecorded of [true, false]) {
+  testPoints(`a corrupt encrypted archive without a checksum file is not adopted (recorded: ${isRecorded})`, async (repo) => {
+    const { recipient, secret } = await newRecoveryKey();
+    const archive = await repo.saveImage(recipient);
+    if (isRecorded) await repo.record(1, []);
+    repo.dropChecksums();
+    flipLastBit(archive);
+
+    await repo.saveImage(recipient);
+    const [point] = await checkPoints(repo.target, [await repo.record(2, [])], { depth: 'data', secrets: async () => [secret] });
+    assert.equal(point?.faults, []);
+  });
+}
 
 test.run();
