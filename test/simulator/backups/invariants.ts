@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { chooseVolumeBackups } from '../../../src/backup/choice/volumes.ts';
+import { imageDirOf } from '../../../src/backup/image-archive.ts';
+import { imageChecksums } from '../../../src/backup/image-checksums.ts';
 import { listPoints } from '../../../src/backup/points/catalog.ts';
 import { checkPoints } from '../../../src/backup/points/check.ts';
 import { type CheckedPoint, isLoss, type RecoveryPoint } from '../../../src/backup/points/point.ts';
+import { readRecord } from '../../../src/backup/points/record-file.ts';
 import { Audit } from '../../../src/backup/volumes/audit.ts';
 import { listVolumeBackups } from '../../../src/backup/volumes/catalog.ts';
 import { type Cluster, dirOf, pods, verifyState } from './cluster.ts';
@@ -13,7 +16,7 @@ import { type Disk, MemoryTarget } from './target.ts';
 
 export class Invariants {
   /** How often a point was complete, and how many points faults have destroyed. */
-  readonly counts = { completePoints: 0, lostPoints: 0 };
+  readonly counts = { completePoints: 0, lostPoints: 0, unrecordedLosses: 0 };
   readonly #cluster: Cluster;
   readonly #disk: Disk;
   readonly #target: MemoryTarget;
@@ -53,7 +56,11 @@ export class Invariants {
       if (!flaw || found?.rebuilt || (!found && !this.#cluster.expected.includes(point.name))) continue;
 
       this.counts.lostPoints++;
-      assert.ok(found?.faults.some(isLoss), `the loss of ${point.name} is not reported: ${flaw}`);
+      if (found?.faults.some(isLoss)) continue;
+
+      // `verify` has asserted that the point is incomplete or unverified, or else restores from other files.
+      assert.ok(found && (await this.#hasLostUnrecorded(point)), `the loss of ${point.name} is not reported: ${flaw}`);
+      this.counts.unrecordedLosses++;
     }
     await this.#findRestorable();
   }
@@ -121,6 +128,17 @@ export class Invariants {
       point.keys,
       keys.slice(-1).map(({ recipient }) => recipient),
       `${lastPoint} needs an old key`,
+    );
+  }
+
+  /** Whether an image index or checksum is absent that the record could not name, since that upload had not ended. */
+  async #hasLostUnrecorded({ name, cluster, images }: RecoveryPoint): Promise<boolean> {
+    const record = (await readRecord(this.#target, name))!;
+    const checksums = await imageChecksums(this.#target, imageDirOf(cluster));
+    return images.some((path) =>
+      path.endsWith('.image')
+        ? !checksums.has(path) && !record.imageChecksums?.some(({ archive }) => archive === path)
+        : !this.#disk.files.has(path) && !record.images.includes(path),
     );
   }
 
