@@ -3,8 +3,6 @@
  * An archive can have several: nodes that upload it at once encrypt it differently. Earlier releases wrote none.
  */
 import { basename, dirname } from 'node:path';
-import type { ArchiveChecksum } from './points/point.ts';
-import { pointNames, readRecord } from './points/record-file.ts';
 import type { Measure } from './read-back.ts';
 import type { BackupTarget } from './target.ts';
 import { writeChecked } from './volumes/blobs.ts';
@@ -25,15 +23,6 @@ export async function imageChecksums(target: BackupTarget, root: string): Promis
     return sha256 ? [{ archive, path: `${dirFor(root)}/${name}`, bytes: Number(bytes), sha256 }] : [];
   });
   return Map.groupBy(found, ({ archive }) => `${root}/${archive}`);
-}
-
-/** The copies in the records of recovery points, for when a checksum file is lost. By the path of the archive. */
-export async function recordedChecksums(target: BackupTarget): Promise<Map<string, Measure[]>> {
-  const copies = new Map<string, ArchiveChecksum>();
-  for (const name of await pointNames(target)) {
-    for (const copy of (await readRecord(target, name))?.imageChecksums ?? []) copies.set(copy.archive + copy.sha256, copy);
-  }
-  return Map.groupBy(copies.values(), ({ archive }) => archive);
 }
 
 export function addImageChecksum(target: BackupTarget, archive: string, { bytes, sha256 }: Measure): Promise<void> {

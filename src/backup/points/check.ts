@@ -4,13 +4,14 @@ import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { beginsEncrypted, readable, type Secrets } from '../encryption.ts';
 import { readIndex } from '../image-archive.ts';
-import { imageChecksums, recordedChecksums } from '../image-checksums.ts';
+import { imageChecksums } from '../image-checksums.ts';
 import { type Measure, measured } from '../read-back.ts';
 import { type BackupTarget, diskErrors } from '../target.ts';
 import { Audit, sizesIn } from '../volumes/audit.ts';
 import { deletionMarker } from './deletions.ts';
 import { groupFaults } from './moments.ts';
 import { type CheckedPoint, claimKey, groupsOf, type PointFault, type RecoveryPoint } from './point.ts';
+import { recordedChecksums } from './record-file.ts';
 
 /** `names` only lists. `sizes` also reads all indexes, and compares the sizes of packs. `data` reads every byte. */
 export type CheckDepth = 'names' | 'sizes' | 'data';

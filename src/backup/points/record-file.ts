@@ -5,7 +5,7 @@ import { parseDisposable } from '../../lib/files/stored-file.ts';
 import { backupOf } from '../state-names.ts';
 import { type BackupTarget, diskErrors } from '../target.ts';
 import { readAll, sha256, writeChecked } from '../volumes/blobs.ts';
-import type { RecoveryPoint } from './point.ts';
+import type { ArchiveChecksum, RecoveryPoint } from './point.ts';
 
 interface RecordFile {
   format: number;
@@ -41,4 +41,13 @@ export async function pointNames(target: BackupTarget): Promise<string[]> {
   const states = (await target.list('')).map(({ name }) => name);
   const recorded = (await target.list(recordsDir)).map(({ name }) => pointNameOf(name));
   return [...new Set([...states, ...recorded])].filter(backupOf).sort();
+}
+
+/** The records' copies of image checksums, for when a checksum file is lost. By the path of the archive. */
+export async function recordedChecksums(target: BackupTarget): Promise<Map<string, ArchiveChecksum[]>> {
+  const copies = new Map<string, ArchiveChecksum>();
+  for (const name of await pointNames(target)) {
+    for (const copy of (await readRecord(target, name))?.imageChecksums ?? []) copies.set(copy.archive + copy.sha256, copy);
+  }
+  return Map.groupBy(copies.values(), ({ archive }) => archive);
 }

@@ -2,7 +2,8 @@
 import { basename } from 'node:path';
 import { oneChunk } from '../../../src/backup/chunks.ts';
 import { encrypted, type RecoveryKey } from '../../../src/backup/encryption.ts';
-import { type ImportedImage, saveImages } from '../../../src/backup/image-archive.ts';
+import type { ImportedImage } from '../../../src/backup/image-archive.ts';
+import { saveImages } from '../../../src/backup/points/image-backups.ts';
 import { maintainPoints } from '../../../src/backup/points/maintain.ts';
 import type { PointVolume } from '../../../src/backup/points/point.ts';
 import { recordPoint } from '../../../src/backup/points/record.ts';

@@ -15,6 +15,10 @@ const ignoreUnreadable = ignoring('Damaged', 'NoSuchBackup', 'WrongKey', 'EIO');
 interface Restored {
   content: string;
   recipient?: string;
+}
+
+interface Attempt {
+  restored?: Restored;
   /** The result holds while these files are unchanged. */
   files: Map<string, Buffer | undefined>;
 }
@@ -22,7 +26,7 @@ interface Restored {
 export class Oracle {
   readonly #cluster: Cluster;
   readonly #disk: Disk;
-  readonly #restored = new Map<string, Restored>();
+  readonly #attempts = new Map<string, Attempt>();
 
   constructor(cluster: Cluster, disk: Disk) {
     this.#cluster = cluster;
@@ -95,18 +99,19 @@ export class Oracle {
   /** Tries each key by itself. */
   async #restore(path: string, read: (target: BackupTarget, secrets: Secrets) => Promise<string>): Promise<Restored | undefined> {
     const disk = this.#disk;
-    const known = this.#restored.get(path);
-    if (known?.files.entries().every(([name, file]) => disk.files.get(name) === file)) return known;
+    const known = this.#attempts.get(path);
+    if (known?.files.entries().every(([name, file]) => disk.files.get(name) === file)) return known.restored;
 
+    const attempt: Attempt = { files: new Map() };
+    const target = new MemoryTarget(disk, (_, name) => attempt.files.set(name, disk.files.get(name)));
     for (const key of [undefined, ...this.#cluster.keys.toReversed()]) {
-      const files: Restored['files'] = new Map();
-      const target = new MemoryTarget(disk, (_, name) => files.set(name, disk.files.get(name)));
       const content = await read(target, async () => (key ? [key.secret] : [])).catch(ignoreUnreadable);
       if (content === undefined) continue;
 
-      this.#restored.set(path, { content, recipient: key?.recipient, files });
-      return this.#restored.get(path);
+      attempt.restored = { content, recipient: key?.recipient };
+      break;
     }
-    return undefined;
+    this.#attempts.set(path, attempt);
+    return attempt.restored;
   }
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { oneChunk } from '../../../src/backup/chunks.ts';
-import { saveImages } from '../../../src/backup/image-archive.ts';
+import { saveImages } from '../../../src/backup/points/image-backups.ts';
 import { maintainPoints } from '../../../src/backup/points/maintain.ts';
 import { measured } from '../../../src/backup/read-back.ts';
 import { expireStaged, type Send, StagedUpload, type StagingOptions } from '../../../src/backup/staged-upload.ts';

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
-import type { ImageTask } from '../../../backup/image-archive.ts';
-import { type ImportedImage, saveImages } from '../../../backup/image-archive.ts';
+import type { ImageTask, ImportedImage } from '../../../backup/image-archive.ts';
+import { saveImages } from '../../../backup/points/image-backups.ts';
 import { StagedUpload } from '../../../backup/staged-upload.ts';
 import { openRepository } from '../../../backup/targets/index.ts';
 import { NodeError } from '../../../lib/node-error.ts';

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import type { ChoiceOptions } from '../../../../src/backup/choice/volumes.ts';
 import { oneChunk } from '../../../../src/backup/chunks.ts';
 import { newRecoveryKey, noSecrets } from '../../../../src/backup/encryption.ts';
-import { saveImages } from '../../../../src/backup/image-archive.ts';
+import { saveImages } from '../../../../src/backup/points/image-backups.ts';
 import { recordPoint } from '../../../../src/backup/points/record.ts';
 import { backupName } from '../../../../src/backup/state-names.ts';
 import { TargetError } from '../../../../src/backup/target.ts';
