@@ -1,5 +1,5 @@
 /** Returns workloads to their earlier revision when the `kontiki compose` command that changed them is gone. */
-import type { Job } from '../../machinery/kinds/kind-types.ts';
+import type { Job, StatefulSet } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/kinds/types.ts';
 import { isConditionTrue } from '../../machinery/objects/conditions.ts';
 import { composeProjectLabel, composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
@@ -18,8 +18,11 @@ import {
   templateDigest,
 } from '../../machinery/workloads/compose-release.ts';
 import {
+  differInClaims,
   jobFrom,
+  type Standby,
   serviceOfStandby,
+  setFrom,
   standbyLabel,
   standbyName,
   standbyOfAnnotation,
@@ -49,10 +52,14 @@ function stopDaemonSet({ metadata, spec }: Workload): void {
   pod.nodeSelector = { ...pod.nodeSelector, [stoppedKey]: 'true' };
 }
 
+const keepsClaims = (set: KubeObject) =>
+  (set as StatefulSet).spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted !== 'Delete';
+
 export function composeRollbackController(context: ControllerContext): Controller {
   const { client, clock, pods } = context;
   const recorder = context.recorder('compose-rollback');
   const jobs = r.jobs as unknown as r.Resource<Workload>;
+  const sets = r.statefulSets as unknown as r.Resource<Workload>;
   const kinds = [...workloadKinds(context), { resource: jobs, informer: context.informer(jobs) }];
   const replicaSets = context.informer(r.replicaSets);
   const revisions = context.informer(r.controllerRevisions);
@@ -81,9 +88,9 @@ export function composeRollbackController(context: ControllerContext): Controlle
     if (state === 'pending') return expire(key, record!, signal);
 
     const original = workload.metadata.annotations?.[standbyOfAnnotation];
-    if (original && ref.resource === jobs && ref.name === standbyName(fallback, original)) {
-      const isDone = state !== 'interrupted' || (await useStandby(workload as Job, original, fallback, signal));
-      if (isDone) await ifFound(deleteObject(client, jobs, workload, { propagationPolicy: 'Background', signal }));
+    if (original && [jobs, sets].includes(ref.resource) && ref.name === standbyName(fallback, original)) {
+      const isDone = state !== 'interrupted' || (await useStandby(ref.resource, workload as Standby, original, fallback, signal));
+      if (isDone) await ifFound(deleteObject(client, ref.resource, workload, { propagationPolicy: 'Background', signal }));
     } else if (state === 'interrupted') await rollBack(ref.resource, workload, fallback, signal);
     else await client.update(ref.resource, withoutFallback(workload), { signal });
   }
@@ -98,7 +105,15 @@ export function composeRollbackController(context: ControllerContext): Controlle
     const ofProject = pods.list(namespace).filter((pod) => projectOf(pod) === projectOf(workload));
     if (servesMigration(workload, fallback.migrations, ofProject)) return;
 
-    const standby = await ifFound(client.get(r.jobs, standbyName(fallback, `${resource.kind}/${name}`), { namespace, signal }));
+    const standbyAmong = (kind: r.Resource<Workload>) =>
+      ifFound(client.get(kind, standbyName(fallback, `${resource.kind}/${name}`), { namespace, signal }));
+    const standbySet = resource === sets ? await standbyAmong(sets) : undefined;
+    if (standbySet && differInClaims(standbySet, workload) && keepsClaims(workload)) {
+      await ifFound(deleteUnchanged(client, sets, workload, { propagationPolicy: 'Background', signal }));
+      return;
+    }
+
+    const standby = standbySet ?? (await standbyAmong(jobs));
     const next = withoutFallback(workload);
     if (resource === jobs) {
       // One that has completed was no server. It stays, which keeps its earlier version from running again.
@@ -116,8 +131,14 @@ export function composeRollbackController(context: ControllerContext): Controlle
     if (template) reportRollback(workload);
   }
 
-  /** Creates a deleted Job again. Returns false while the standby is still needed. */
-  async function useStandby(standby: Job, original: string, fallback: Fallback, signal: AbortSignal): Promise<boolean> {
+  /** Creates a deleted workload of the standby's own kind again. Returns false while the standby is still needed. */
+  async function useStandby(
+    own: r.Resource<Workload>,
+    standby: Standby,
+    original: string,
+    fallback: Fallback,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { namespace } = standby.metadata;
     const [kind, name] = original.split('/');
     const resource = kinds.find((one) => one.resource.kind === kind)?.resource;
@@ -125,14 +146,16 @@ export function composeRollbackController(context: ControllerContext): Controlle
 
     const present = await ifFound(client.get(resource, name, { namespace, signal }));
     if (present) return fallbackOf(present)?.uid !== fallback.uid;
-    if (resource !== jobs) return true;
+    if (resource !== own) return true;
 
-    // The service's other versions may use the same volume or port.
+    // The service's other versions may use the same volume or port. A StatefulSet's pods wait for their names anyway.
     const others = pods.list(namespace).filter((pod) => !isFinished(pod) && projectOf(pod) === projectOf(standby));
-    if (others.some((pod) => pod.metadata.labels?.[composeServiceLabel] === serviceOfStandby(standby))) return false;
+    if (own === jobs && others.some((pod) => pod.metadata.labels?.[composeServiceLabel] === serviceOfStandby(standby)))
+      return false;
 
+    const earlier = own === jobs ? jobFrom(standby as Job, name) : setFrom(standby as StatefulSet, name, fallback);
     // `up` and `down` know their objects by the field manager.
-    reportRollback(await client.patch(r.jobs, name, 'apply', jobFrom(standby, name), { namespace, fieldManager, signal }));
+    reportRollback(await client.patch(own, name, 'apply', earlier, { namespace, fieldManager, signal }));
     return true;
   }
 
@@ -153,7 +176,7 @@ export function composeRollbackController(context: ControllerContext): Controlle
     queue.add(key);
   }
 
-  function earlierTemplate(workload: Workload, fallback: Fallback, standby: Job | undefined): PodTemplateSpec | undefined {
+  function earlierTemplate(workload: Workload, fallback: Fallback, standby: Workload | undefined): PodTemplateSpec | undefined {
     const { namespace, uid } = workload.metadata;
     const present = workload.spec!.template;
     if (!fallback.template || templateDigest(present) === fallback.template) return undefined;

@@ -1,9 +1,9 @@
 /**
- * A standby is a suspended Job with the earlier pod template of a workload (docs/adr/0097-compose-releases.md). The user creates
- * it, so authorization and admission have allowed that user what the cluster restores from it. Pure.
+ * A standby is a suspended Job, or a StatefulSet without replicas, with the earlier version of a workload. The user creates it, so
+ * authorization and admission have allowed that user what the cluster restores from it (docs/adr/0097-compose-releases.md). Pure.
  */
 import { createHash } from 'node:crypto';
-import type { Job } from '../kinds/kind-types.ts';
+import type { Job, StatefulSet } from '../kinds/kind-types.ts';
 import type { KubeObject, Pod, PodTemplateSpec } from '../kinds/types.ts';
 import { composeProjectLabel, composeServiceLabel } from '../pods/anonymous-volumes.ts';
 import { type PermissionUse, permissionUses } from '../pods/compose-permissions.ts';
@@ -15,38 +15,68 @@ export const standbyLabel = 'kontiki.io/compose-standby';
 /** `KIND/NAME`. */
 export const standbyOfAnnotation = 'kontiki.io/compose-standby-of';
 
-/** Names are immutable, so no existing Job can be made into a standby. `workload`: `KIND/NAME`. */
+/** Names are immutable, so no existing workload can be made into a standby. `workload`: `KIND/NAME`. */
 export const standbyName = ({ uid }: Fallback, workload: string): string =>
   `compose-standby-${createHash('sha256').update(`${uid}/${workload}`).digest('hex').slice(0, 32)}`;
 
-export function standbyOf(earlier: KubeObject, fallback: Fallback): Job {
-  const { kind, metadata, spec } = jobCopy(earlier);
-  const workload = `${kind}/${metadata.name}`;
-  const { template } = spec!;
-  if (kind !== 'Job') template.spec = { ...template.spec!, restartPolicy: 'Never' };
+export type Standby = Job | StatefulSet;
 
+const claimTemplatesOf = (workload: KubeObject) => (workload as StatefulSet).spec?.volumeClaimTemplates ?? [];
+
+/** PVC templates are immutable, so only a new StatefulSet can have others. */
+export function differInClaims(a: KubeObject, b: KubeObject): boolean {
+  const claimsOf = (workload: KubeObject) =>
+    claimTemplatesOf(workload).map(({ metadata, spec }) => [metadata?.name, spec?.resources?.requests?.storage]);
+  return !sameJson(claimsOf(a), claimsOf(b));
+}
+
+function standbyMetadata({ kind, metadata }: KubeObject, fallback: Fallback): KubeObject['metadata'] {
+  const workload = `${kind}/${metadata.name}`;
   return {
-    apiVersion: 'batch/v1',
-    kind: 'Job',
-    metadata: {
-      name: standbyName(fallback, workload),
-      labels: { [standbyLabel]: metadata.labels![composeProjectLabel]! },
-      annotations: { ...metadata.annotations, [standbyOfAnnotation]: workload, [fallbackAnnotation]: JSON.stringify(fallback) },
-      ownerReferences: [{ apiVersion: 'v1', kind: 'Secret', name: fallback.record, uid: fallback.uid }],
-    },
-    spec: { ...spec!, suspend: true },
+    name: standbyName(fallback, workload),
+    labels: { [standbyLabel]: metadata.labels![composeProjectLabel]! },
+    annotations: { ...metadata.annotations, [standbyOfAnnotation]: workload, [fallbackAnnotation]: JSON.stringify(fallback) },
+    ownerReferences: [{ apiVersion: 'v1', kind: 'Secret', name: fallback.record, uid: fallback.uid }],
   };
 }
 
-export const serviceOfStandby = ({ spec }: Job): string => spec?.template.metadata?.labels?.[composeServiceLabel] ?? '';
+export function standbyJob(earlier: KubeObject, fallback: Fallback): Job {
+  const { kind, spec } = jobCopy(earlier);
+  const { template } = spec!;
+  if (kind !== 'Job') {
+    // The API refuses a mount without a volume.
+    const claimed = claimTemplatesOf(earlier).map(({ metadata }) => ({ name: metadata!.name!, emptyDir: {} }));
+    template.spec = { ...template.spec!, restartPolicy: 'Never', volumes: [...(template.spec!.volumes ?? []), ...claimed] };
+  }
+
+  return { apiVersion: 'batch/v1', kind: 'Job', metadata: standbyMetadata(earlier, fallback), spec: { ...spec!, suspend: true } };
+}
+
+/** It adopts none of the service's pods or PVCs, since those are matched by the set's name. */
+export function standbySet(earlier: KubeObject, fallback: Fallback): StatefulSet {
+  const spec = { ...(earlier as StatefulSet).spec!, replicas: 0 };
+  return { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: standbyMetadata(earlier, fallback), spec };
+}
+
+export const serviceOfStandby = ({ spec }: Standby): string => spec?.template.metadata?.labels?.[composeServiceLabel] ?? '';
+
+function originalMetadata(standby: Standby, name: string): KubeObject['metadata'] {
+  const { metadata } = standby;
+  const { [standbyOfAnnotation]: _of, [fallbackAnnotation]: _fallback, ...annotations } = metadata.annotations!;
+  const labels = { [composeProjectLabel]: metadata.labels![standbyLabel]!, [composeServiceLabel]: serviceOfStandby(standby) };
+  return { name, labels, annotations };
+}
 
 /** The Job that a standby was made of. */
 export function jobFrom(standby: Job, name: string): Job {
-  const { metadata, spec } = jobCopy(standby);
-  const { [standbyOfAnnotation]: _of, [fallbackAnnotation]: _fallback, ...annotations } = metadata.annotations!;
-  const { suspend: _, ...running } = spec!;
-  const labels = { [composeProjectLabel]: metadata.labels![standbyLabel]!, [composeServiceLabel]: serviceOfStandby(standby) };
-  return { apiVersion: 'batch/v1', kind: 'Job', metadata: { name, labels, annotations }, spec: running };
+  const { suspend: _, ...spec } = jobCopy(standby).spec!;
+  return { apiVersion: 'batch/v1', kind: 'Job', metadata: originalMetadata(standby, name), spec };
+}
+
+/** The StatefulSet that a standby was made of. */
+export function setFrom(standby: StatefulSet, name: string, { replicas = 1 }: Fallback): StatefulSet {
+  const spec = { ...standby.spec!, replicas };
+  return { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: originalMetadata(standby, name), spec };
 }
 
 /** A use of a Compose permission that needs a role, and that none of `others` has. */

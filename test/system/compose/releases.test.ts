@@ -161,6 +161,20 @@ async function killedWithStandbys(): Promise<void> {
   await up(0, '2');
 }
 
+async function killedAfterRecreation(): Promise<void> {
+  const withVolumes = (...anonymous: string[]) =>
+    project('recreated', { store: { healthcheck, volumes: ['files:/data', ...anonymous] } }, { volumes: { files: {} } });
+  const { up, ok, runs } = withVolumes('/cache');
+  await up(0, '1');
+  await ok('exec', 'store', 'sh', '-c', 'echo a > /data/file; echo b > /cache/file');
+
+  const command = withVolumes().start('bad');
+  await runs('store', 'bad').finally(() => command.kill('SIGKILL'));
+  await runs('store', '1');
+  assert.is(await ok('exec', 'store', 'cat', '/data/file', '/cache/file'), 'a\nb');
+  await withVolumes().up(0, '2');
+}
+
 /** `seeded` is healthy only after a call, and `seed` tries only once. */
 async function neededCaller(): Promise<void> {
   const seeded = {
@@ -212,6 +226,7 @@ test('projects survive a crashing version, failed and slow migrations, and inter
     interruptions(),
     interruptedChangeOfKind(),
     killedWithStandbys(),
+    killedAfterRecreation(),
     neededCaller(),
     changedPorts(),
     slowAndUnhealthy(),

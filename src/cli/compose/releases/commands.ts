@@ -1,6 +1,7 @@
 /** `kontiki compose releases` and `rollback`. With a project name they need no files. */
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
 import { ageOf } from '../../../machinery/values/duration.ts';
+import { differInClaims } from '../../../machinery/workloads/compose-standby.ts';
 import { type AccessOptions, type Api, withApi } from '../../client/api-access.ts';
 import { commandFailed, usageError } from '../../terminal/errors.ts';
 import { print, say, textTable, wantsJson } from '../../terminal/output.ts';
@@ -73,9 +74,9 @@ async function prepareRollback({ api, project, limitMs, output }: ReleaseOptions
   await refuseMissingImages(api, replaced, live, limitMs);
 
   async function perform({ guarded, preserve, signal }: Attempt): Promise<void> {
-    for (const next of replaced) {
+    for (const next of objects) {
       const present = counterpart(live.objects, next);
-      if (present) await preserve(present, next);
+      if (present && (replaced.includes(next) || differInClaims(present, next))) await preserve(present, next);
     }
 
     const write: KubeObject[] = [];

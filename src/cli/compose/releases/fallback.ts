@@ -4,12 +4,19 @@ import type { Deployment, KubeObject } from '../../../machinery/kinds/types.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { ifFound, isReason } from '../../../machinery/values/status.ts';
 import { type Fallback, fallbackAnnotation, templateDigest } from '../../../machinery/workloads/compose-release.ts';
-import { addedPermission, serviceOfStandby, standbyLabel, standbyOf } from '../../../machinery/workloads/compose-standby.ts';
+import {
+  addedPermission,
+  differInClaims,
+  serviceOfStandby,
+  standbyJob,
+  standbyLabel,
+  standbySet,
+} from '../../../machinery/workloads/compose-standby.ts';
 import type { Api } from '../../client/api-access.ts';
 import { say } from '../../terminal/output.ts';
 import { freeQuota, ifAllowed } from '../allowance.ts';
 import { isRefusal } from '../outage.ts';
-import { removeAll, serviceOf, servicesIn, templateOf } from '../project-objects.ts';
+import { removeAll, resourceOf, serviceOf, servicesIn, templateOf } from '../project-objects.ts';
 import { hasFinished, isStopped } from '../workload-state.ts';
 import type { ReleaseRecord } from './records.ts';
 import { counterpart, hadCompleted, type Snapshot, withImages } from './snapshot.ts';
@@ -49,30 +56,37 @@ function fallbackOf(workload: KubeObject, snapshot: Snapshot, { secret }: Releas
 interface Pending {
   snapshot: Snapshot;
   record: ReleaseRecord;
-  /** How many Jobs the release adds. Under a quota, they come first. */
-  addedJobs: number;
+  /** The objects that the release adds. Under a quota, they come first. */
+  added: readonly KubeObject[];
 }
 
 /** Does nothing if the workload needs no standby. A refusal is only a warning. */
 export async function createStandby(api: Api, pending: Pending, present: KubeObject, next?: KubeObject): Promise<void> {
-  const { snapshot, record, addedJobs } = pending;
+  const { snapshot, record, added } = pending;
   const earlier = counterpart(snapshot.objects, present);
-  if (!earlier || !(await needsStandby(api, snapshot, earlier, next))) return;
+  if (!earlier) return;
+  const isRecreated = next !== undefined && differInClaims(earlier, next);
+  if (!isRecreated && !(await needsStandbyJob(api, snapshot, earlier, next))) return;
+
+  const standbyOf = isRecreated ? standbySet : standbyJob;
+  const standby: KubeObject = standbyOf(withImages(earlier, snapshot.images), fallbackOf(earlier, snapshot, record));
+  const resource = resourceOf(standby);
 
   const warn = (cause: string) =>
     say(`${serviceOf(earlier)}: the cluster cannot restore it if this command is killed: ${cause}`, process.stderr);
-  if ((await freeQuota(api, r.jobs)) <= addedJobs) return warn('a quota allows no further Job');
+  // A quota may still count a deleted workload when its successor is created.
+  const reserved = [...added, earlier].filter(({ kind }) => kind === standby.kind).length;
+  if ((await freeQuota(api, resource)) <= reserved) return warn(`a quota allows no further ${standby.kind}`);
 
-  const standby = standbyOf(withImages(earlier, snapshot.images), fallbackOf(earlier, snapshot, record));
   try {
-    await api.client.create(r.jobs, standby, { namespace: api.namespace });
+    await api.client.create(resource, standby, { namespace: api.namespace });
   } catch (error) {
     if (isRefusal(error)) warn(errorMessage(error));
     else if (!isReason(error, 'AlreadyExists')) throw error;
   }
 }
 
-async function needsStandby(
+async function needsStandbyJob(
   { client, namespace }: Api,
   snapshot: Snapshot,
   earlier: KubeObject,
@@ -91,6 +105,7 @@ async function needsStandby(
   return needsImageId || addedPermission(templateOf(earlier)!, [templateOf(next)!]) !== undefined;
 }
 
+/** A standby StatefulSet stays, since this command's own rollback would delete the original again. */
 export async function removeStandbys(api: Api, project: string, isOf: (service: string) => boolean): Promise<void> {
   const { items } = await api.client.list(r.jobs, { namespace: api.namespace, labelSelector: `${standbyLabel}=${project}` });
   const standbys = items.filter((job) => isOf(serviceOfStandby(job))).map((object) => ({ resource: r.jobs, object }));

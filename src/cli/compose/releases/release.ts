@@ -228,9 +228,9 @@ async function perform(options: ReleaseOptions, lock: ReleaseLock, change: Chang
     if (templateOf(object)) await lock.renew();
     return fallback ? withFallback(object, fallback, lock.record) : object;
   };
-  const addedJobs = change.objects.filter((object) => object.kind === 'Job' && !counterpart(before.objects, object)).length;
+  const added = change.objects.filter((object) => !counterpart(before.objects, object));
   const preserve = async (present: KubeObject, next?: KubeObject) => {
-    if (fallback) await createStandby(api, { snapshot: fallback, record: lock.record, addedJobs }, present, next);
+    if (fallback) await createStandby(api, { snapshot: fallback, record: lock.record, added }, present, next);
   };
 
   try {

@@ -17,15 +17,18 @@ const task = 'restart: "no"';
 /** These nodes complete every Job's pod that they get. */
 const server = `${task}, deploy: {placement: {constraints: [node.hostname == none]}}`;
 const device = 'devices: [/dev/zero]';
+const named = 'volumes: ["data:/data"]';
+const anonymous = 'volumes: ["data:/data", /cache]';
 const id = `sha256:${'a'.repeat(64)}`;
 
 const workloadOf = (image: string, more: string) =>
-  converted(`name: shop\nservices: {web: {image: ${image}, ${more}}}`).objects.find(templateOf)!;
+  converted(`name: shop\nservices: {web: {image: ${image}, ${more}}}\nvolumes: {data: {}}`).objects.find(templateOf)!;
 
 interface Case {
   from: string;
   /** Omitted: the command is killed before it writes the new version. */
   to?: string;
+  isRecreated?: true;
   recorded?: Partial<Snapshot>;
   meanwhile?(api: Api): Promise<unknown>;
   /** Those of the project's pods in the end. */
@@ -39,6 +42,21 @@ async function renameStandby(api: Api): Promise<void> {
   await apply(api, { ...workloadOf('other', server), metadata: { name: 'other', labels, annotations } }, {});
   await api.client.patch(r.jobs, 'other', 'merge', { spec: { suspend: true } }, here);
 }
+
+const deleteSet = ({ client }: Api) => client.delete(r.statefulSets, 'web', here);
+
+async function volumesOf({ client }: Api) {
+  const { items } = await client.list(r.persistentVolumeClaims, here);
+  return items.flatMap(({ metadata }) => (metadata.deletionTimestamp ? [] : metadata.uid));
+}
+
+function tieClaimsToSet({ client }: Api): Promise<unknown> {
+  const spec = { persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Delete' } };
+  return client.patch(r.statefulSets, 'web', 'merge', { spec }, here);
+}
+
+const gained = { from: named, to: anonymous, isRecreated: true } as const;
+const lost = { from: `scale: 2, ${anonymous}`, to: named, isRecreated: true } as const;
 
 const cases: Record<string, Case> = {
   'a server that is a Job returns': { from: server, to: server, images: ['old'] },
@@ -61,10 +79,16 @@ const cases: Record<string, Case> = {
     meanwhile: (api) => removeStandbys(api, 'shop', () => true),
     images: ['new'],
   },
+  'a StatefulSet returns that has gained an anonymous volume': { ...gained, images: ['old'] },
+  'so does one that has lost it, with its replicas': { ...lost, images: ['old', 'old'] },
+  'so does one that is missing': { ...lost, meanwhile: deleteSet, images: ['old', 'old'] },
+  'a StatefulSet is not deleted if its PVCs would follow': { ...gained, meanwhile: tieClaimsToSet, images: ['new'] },
+  'a device returns beside an anonymous volume': { from: `${device}, ${anonymous}`, to: anonymous, images: ['old'] },
+  'a standby Job gives no right to a StatefulSet': { from: `${device}, ${named}`, to: named, meanwhile: deleteSet, images: [] },
   'a Job of another name is no standby': { from: server, meanwhile: renameStandby, images: [] },
 };
 
-for (const [name, { from, to, recorded, meanwhile, images }] of Object.entries(cases)) {
+for (const [name, { from, to, isRecreated, recorded, meanwhile, images }] of Object.entries(cases)) {
   test(name, () =>
     withWholeCluster(async ({ client, clock }) => {
       const api = { client, ...here } as Api;
@@ -76,8 +100,9 @@ for (const [name, { from, to, recorded, meanwhile, images }] of Object.entries(c
         await client.create(r.secrets, secretOf('shop', { number: 2, state: 'pending', description: '' }, 'cli'), here),
       );
       const next = to === undefined ? undefined : withFallback(workloadOf('new', to), snapshot, record);
-      await createStandby(api, { snapshot, record, addedJobs: 0 }, present, next);
-      if (present.kind === 'Job') await removeAll(api, [asMade(present)]);
+      await createStandby(api, { snapshot, record, added: [] }, present, next);
+      const volumes = await volumesOf(api);
+      if (present.kind === 'Job' || isRecreated) await removeAll(api, [asMade(present)]);
       if (next) await apply(api, next, {});
       await meanwhile?.(api);
       await clock.advance(35_000);
@@ -87,9 +112,11 @@ for (const [name, { from, to, recorded, meanwhile, images }] of Object.entries(c
         pods.map(({ spec }) => spec!.containers[0]!.image),
         images,
       );
-      assert.ok(objects.length >= images.length, 'the next command finds the workload');
-      const jobs = (await client.list(r.jobs, here)).items;
-      assert.not(jobs.some(({ metadata }) => metadata.name.startsWith('compose-standby')));
+      assert.ok(objects.length >= new Set(images).size, 'the next command finds the workload');
+      const left = [...(await client.list(r.jobs, here)).items, ...(await client.list(r.statefulSets, here)).items];
+      assert.not(left.some(({ metadata }) => metadata.name.startsWith('compose-standby')));
+      const kept = await volumesOf(api);
+      for (const uid of volumes) assert.ok(kept.includes(uid), 'no PVC is lost');
     }),
   );
 }
