@@ -21,7 +21,7 @@ Annotations that you set:
     ]
   backup: [PVC, "`true` or `false`: whether it gets [scheduled backups](../user/volume-backups.md)"]
   backup-request: [PVC, each new value requests one backup]
-  needs-caller: [Compose service, "whether it must be [reachable](../user/compose.md#names-and-traffic) to become healthy"]
+  needs-caller: ["Compose service, Service", "whether it must be [reachable](../user/compose.md#names-and-traffic) to become healthy"]
   bind-mounts:
     [
       "Pod; a label in Compose files",
@@ -109,6 +109,7 @@ Annotations that Kontiki sets on workloads:
   dns-scope: [Pod, "its Compose project's names take precedence in DNS"]
   trial-seconds: [Service, "with `prefer-ready`: how long the first version is withheld, to see if it needs a caller"]
   first-ready: [Service, "with `prefer-ready`: a pod has been ready; `after-trial` if only once it was reachable"]
+  health-gate: [Service, "with `prefer-ready`: the cluster has the default `compose-health-gate`"]
   withhold-updates: [Service, "with `prefer-ready`: a new version is no endpoint until it is ready"]
   prefer-ready: [Service, "its unready pods get [traffic](../user/compose.md#names-and-traffic) as a last resort"]
   virtual-ip: [Service, the Service whose cluster IP its names resolve to]

@@ -18,7 +18,14 @@ import { keyOf, labelled, serviceOf, workloadKinds } from './project-objects.ts'
 import { type Unpublished, unpublished } from './published-ports.ts';
 import { failingContainers, failuresOf, isReady, isStuck, onlyCrashesRemain, type Progress, progressOf } from './readiness.ts';
 import { downServices, healthyServices, isDue, isRenewed, isReplacing, Uptimes } from './stages.ts';
-import { exposureWarnings, runningTrials, unreachableServices, withholdingHints } from './withholding.ts';
+import {
+  adoptionWarnings,
+  exposureWarnings,
+  gatedServices,
+  runningTrials,
+  unreachableServices,
+  withholdingHints,
+} from './withholding.ts';
 
 type Wanted = Pick<Converted, 'project' | 'objects' | 'awaitedServices'> & Partial<Pick<Converted, 'healthTimings'>>;
 
@@ -55,7 +62,9 @@ export async function awaitRollout(api: Api, wanted: Wanted, applied: Applied, w
   if (state.progress.length + state.ports.length > 0) await report(api, state, waiting.output);
   if (state.unwritten.length > 0)
     throw new CliError('NotReady', `the dependencies of ${state.unwritten.map(serviceOf).join(', ')} are not met`);
-  if (applied.staged) for (const warning of exposureWarnings(state.services)) say(warning, process.stderr);
+
+  const warnings = [...adoptionWarnings(state.services), ...exposureWarnings(state.services)];
+  if (applied.staged) for (const warning of warnings) say(warning, process.stderr);
 }
 
 /** Throws CliError unless the ports of these Services are published. */
@@ -142,8 +151,10 @@ async function waitReady(
     if (now >= end + trialMs + (areReady ? settlingMsMax : 0)) return;
     if (onlyCrashesRemain(progress, newPods, running.size > 0 ? 1 : 0)) return;
 
+    // Without the gate, a slow service has until the timeout. A check may also need a service that is still on trial.
+    const judged = running.size > 0 ? [] : gatedServices(services).filter((name) => wereHealthy.includes(name));
     const stuck = [
-      ...downServices(progress, pods, unhealthy).filter((name) => wereHealthy.includes(name)),
+      ...downServices(progress, pods, unhealthy).filter((name) => judged.includes(name)),
       ...own.filter(isStuck).map(({ metadata }) => metadata.uid ?? ''),
       ...ports.filter(({ problem }) => problem).map(({ name }) => name),
     ];

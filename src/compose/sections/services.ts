@@ -11,7 +11,7 @@ import {
 } from '../../machinery/network/compose-services.ts';
 import { dnsAliasesAnnotation, preferLocalAnnotation } from '../../machinery/pods/compose-options.ts';
 import { wordOf } from '../value.ts';
-import { withholdingOf } from './callers.ts';
+import { declaredNeedOf, withholdingOf } from './callers.ts';
 import { healthSource, healthTestOf } from './health.ts';
 import type { Aliases } from './networks.ts';
 import { forwardedPorts, type Published, publishing } from './ports.ts';
@@ -28,6 +28,7 @@ export function nameServicesOf(scope: Scope, ports: readonly Published[], aliase
   const virtualIp = hasVirtualIp(scope) ? virtualIpService(objectNameOf(scope)) : undefined;
   const common = {
     ...preferReady,
+    ...declaredNeedOf(scope),
     ...(virtualIp && { [virtualIpAnnotation]: virtualIp.metadata.name, ...withholdingOf(scope, workload) }),
   };
 
@@ -52,7 +53,11 @@ export function nameServicesOf(scope: Scope, ports: readonly Published[], aliase
 /** Docker publishes ports regardless of health. Only the file's health check of a pod's only service closes them. */
 export function publishedServicesOf(scope: Scope, ports: readonly Published[], sharesPod: boolean): Service[] {
   const health = healthSource(scope);
-  const annotations = { [preferLocalAnnotation]: 'true', ...((sharesPod || health !== 'file') && preferReady) };
+  const annotations = {
+    [preferLocalAnnotation]: 'true',
+    ...declaredNeedOf(scope),
+    ...((sharesPod || health !== 'file') && preferReady),
+  };
   const forEarlierReleases = (sharesPod || health === 'image') && { publishNotReadyAddresses: true };
 
   return Object.entries(publishing(ports)).map(([suffix, spec]) =>

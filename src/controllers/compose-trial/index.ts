@@ -1,4 +1,7 @@
-/** Records on a Compose Service that it has been ready, and whether it needed a caller (docs/adr/0098-compose-virtual-ips.md). */
+/**
+ * Records on a Compose Service that it has the health gate, that it has been ready, and whether it needed a caller
+ * (docs/adr/0098-compose-virtual-ips.md).
+ */
 import { keyOf } from '../../machinery/client/informer.ts';
 import { candidatesByLabels } from '../../machinery/client/label-index.ts';
 import type { Pod, Service } from '../../machinery/kinds/types.ts';
@@ -8,6 +11,7 @@ import {
   firstReadyAnnotation,
   firstReadyOf,
   hasBeenReady,
+  healthGateAnnotation,
   prefersReady,
   trialMsOf,
 } from '../../machinery/network/compose-services.ts';
@@ -28,12 +32,16 @@ const hasStarted = ({ metadata, status }: Pod) =>
 
 export function composeTrialController(context: ControllerContext): Controller {
   const { client, clock, pods, services } = context;
+  const isAdopted = !context.options.pendingDefaults?.includes('compose-health-gate');
+  const lacksGate = (service: Service) =>
+    isAdopted && prefersReady(service) && service.metadata.annotations?.[healthGateAnnotation] !== 'true';
+
   /** By Service key. A new leader starts each trial again. */
   const trials = new Map<string, { podUid: string | undefined; sinceMs: number }>();
   const controller = objectController(context, r.services, {
     name: 'compose-trial',
     concurrency: 2,
-    wants: isUndecided,
+    wants: (service) => lacksGate(service) || isUndecided(service),
     reconcile,
   });
   const { queue } = controller;
@@ -46,12 +54,16 @@ export function composeTrialController(context: ControllerContext): Controller {
   });
 
   async function reconcile(service: Service, signal: AbortSignal): Promise<void> {
+    if (lacksGate(service)) return annotate(service, { [healthGateAnnotation]: 'true' }, signal);
     if (!isUndecided(service)) return;
-    const observed = observe(service);
-    if (observed === firstReadyOf(service)) return;
 
+    const observed = observe(service);
+    if (observed !== firstReadyOf(service)) await annotate(service, { [firstReadyAnnotation]: observed ?? null }, signal);
+  }
+
+  async function annotate(service: Service, annotations: object, signal: AbortSignal): Promise<void> {
     const { name, namespace, resourceVersion } = service.metadata;
-    const metadata = { resourceVersion, annotations: { [firstReadyAnnotation]: observed ?? null } };
+    const metadata = { resourceVersion, annotations };
     await client.patch(r.services, name, 'merge', { metadata }, { namespace, signal });
   }
 

@@ -149,6 +149,8 @@ export const privilegedInputs = anyOf(
   objects(networkAttachmentDefinitions, () => true),
 );
 
+export const composeWorkloads = workloads(isComposePod);
+
 export const usingComposePermissions = workloads((pod) => permissionUses(pod).some(({ exceedsSpec }) => exceedsSpec));
 
 export const withBindMounts: Finder = async (survey) => {

@@ -132,6 +132,12 @@ export const changedDefaults = {
     // It changes no object that the cluster has.
     affected: async () => [],
   },
+  'compose-health-gate': {
+    release: '1.1.0',
+    change: 'a new version of a Compose service gets no traffic until it is healthy, and fails early if its checks keep failing',
+    fix: 'give a service that must be called to become healthy the label kontiki.io/needs-caller: "true", and a slow one a start_period',
+    affected: find.composeWorkloads,
+  },
   'firewall-rules': {
     release: '1.0.0',
     change: "a host's firewall closes ClusterIPs and pod IPs to other hosts, and its deny rules apply to NodePorts",

@@ -17,7 +17,9 @@ export const withholdUpdatesAnnotation = 'kontiki.io/withhold-updates';
 export const trialSecondsAnnotation = 'kontiki.io/trial-seconds';
 /** A `FirstReady`, which the compose-trial controller writes. */
 export const firstReadyAnnotation = 'kontiki.io/first-ready';
-/** In a Compose file, in place of the trial: whether the service must be reachable to become healthy. */
+/** The compose-trial controller sets it to `true` in a cluster that has the default `compose-health-gate`. */
+export const healthGateAnnotation = 'kontiki.io/health-gate';
+/** In a Compose file, in place of the trial: whether the service must be reachable to become healthy. Also on its Services. */
 export const needsCallerLabel = 'kontiki.io/needs-caller';
 
 /** `after-trial`: ready only once it was reachable. `waiting:UID`: that pod has outlasted its trial, and is not ready yet. */
@@ -28,6 +30,10 @@ export const uptimeMsMin = 5_000;
 
 export const prefersReady = ({ metadata }: Service): boolean => metadata.annotations?.[preferReadyAnnotation] === 'true';
 
+/** Without the gate, a pod is withheld only where that cannot fail a file that release 1.0 has deployed. */
+export const hasHealthGate = ({ metadata: { annotations } }: Service): boolean =>
+  annotations?.[healthGateAnnotation] === 'true' || annotations?.[needsCallerLabel] === 'false';
+
 export const firstReadyOf = ({ metadata }: Service) => metadata.annotations?.[firstReadyAnnotation] as FirstReady | undefined;
 export const hasBeenReady = (service: Service): boolean => ['true', 'after-trial'].includes(firstReadyOf(service) ?? '');
 
@@ -35,15 +41,16 @@ export const hasBeenReady = (service: Service): boolean => ['true', 'after-trial
 const trialSecondsMax = 120;
 
 /** 0: it has no trial. */
-export function trialMsOf({ metadata }: Service): number {
-  const seconds = Number(metadata.annotations?.[trialSecondsAnnotation]);
-  return seconds > 0 ? Math.min(seconds, trialSecondsMax) * 1_000 : 0;
+export function trialMsOf(service: Service): number {
+  const seconds = Number(service.metadata.annotations?.[trialSecondsAnnotation]);
+  return seconds > 0 && hasHealthGate(service) ? Math.min(seconds, trialSecondsMax) * 1_000 : 0;
 }
 
 export const isOnTrial = (service: Service): boolean => trialMsOf(service) > 0 && !firstReadyOf(service);
 
 /** Whether a version that has never been ready is unreachable by name, even if no other version runs. */
 export function withholdsNewVersions(service: Service): boolean {
+  if (!hasHealthGate(service)) return false;
   if (trialMsOf(service) > 0) return isOnTrial(service) || firstReadyOf(service) === 'true';
   return service.metadata.annotations?.[withholdUpdatesAnnotation] === 'true' && hasBeenReady(service);
 }

@@ -7,6 +7,8 @@ import { pathsOf } from '../../../src/config/paths.ts';
 import { succeeds } from '../../../src/lib/async/promises.ts';
 import type { DefaultName } from '../../../src/machinery/defaults/table.ts';
 import type { Container, Pod } from '../../../src/machinery/kinds/types.ts';
+import { preferReadyAnnotation, trialSecondsAnnotation } from '../../../src/machinery/network/compose-services.ts';
+import { serviceNameLabel } from '../../../src/machinery/network/slice-labels.ts';
 import { controlPlaneLabel } from '../../../src/machinery/nodes/node-role.ts';
 import { bindRecordName } from '../../../src/machinery/pods/bind-mounts.ts';
 import { pods } from '../../../src/machinery/resources/resources.ts';
@@ -118,6 +120,22 @@ const cases: Record<Exclude<DefaultName, 'kernel-settings' | 'pod-encryption'>, 
       data: { web: `${nodeName}\n${path}` },
     });
     return (await apply(lab, pod, '--dry-run=server', '-o', 'jsonpath={.spec.affinity}')).includes(nodeName);
+  },
+
+  'compose-health-gate': async ({ lab, nodeName }) => {
+    const selector = { trial: `${podCount}` };
+    const container = { command: ['sleep', '999'], readinessProbe: { tcpSocket: { port: 1 } } };
+    const pod = podOf(container, { nodeName, terminationGracePeriodSeconds: 1 }, selector);
+    const { name } = pod.metadata;
+    const annotations = { [preferReadyAnnotation]: 'true', [trialSecondsAnnotation]: '120' };
+    const spec = { clusterIP: 'None', publishNotReadyAddresses: true, selector };
+    await apply(lab, { apiVersion: 'v1', kind: 'Service', metadata: { name, annotations }, spec });
+    await apply(lab, pod);
+
+    const words = ['get', 'endpointslices', '-l', `${serviceNameLabel}=${name}`, '-o=jsonpath={..ready}'];
+    const ready = await lab.eventually('an endpoint', async () => /true|false/.exec(await lab.ok(words))?.[0]);
+    await lab.ok(['delete', 'pod,service', name]);
+    return ready === 'false';
   },
 
   'csi-secret-namespace': refusesSecretNamespace,

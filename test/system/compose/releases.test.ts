@@ -188,6 +188,18 @@ async function neededCaller(): Promise<void> {
   await up(0, '2');
 }
 
+/** The check of each asks the other, and their old pods stop first. */
+async function mutualChecks(): Promise<void> {
+  const asking = (other: string) => ({
+    command: 'busybox httpd -f -p 80 -h /',
+    healthcheck: { test: `busybox wget -qO- ${other}/version`, interval: '2s', timeout: '5s' },
+    deploy: { update_config: { order: 'stop-first' } },
+  });
+  const { up } = project('mutual', { left: asking('right'), right: asking('left') });
+  await up(0, '1');
+  await up(0, '2');
+}
+
 async function changedPorts(): Promise<void> {
   const withPorts = (name: string, ...ports: string[]) => project('ports', { [name]: { healthcheck, ports } });
   const published = async (name: string) => {
@@ -228,6 +240,7 @@ test('projects survive a crashing version, failed and slow migrations, and inter
     killedWithStandbys(),
     killedAfterRecreation(),
     neededCaller(),
+    mutualChecks(),
     changedPorts(),
     slowAndUnhealthy(),
   ]);

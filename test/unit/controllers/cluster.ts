@@ -7,6 +7,7 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { Informer } from '../../../src/machinery/client/informer.ts';
 import { SharedInformerCaches } from '../../../src/machinery/client/shared-informer-caches.ts';
 import { isEstablished } from '../../../src/machinery/custom/definition.ts';
+import type { PendingDefaults } from '../../../src/machinery/defaults/table.ts';
 import { type Decision, decisionKey, type RecordDecision } from '../../../src/machinery/diagnosis/decisions.ts';
 import type { PersistentVolume, PodMetrics, ResourceUsage } from '../../../src/machinery/kinds/kind-types.ts';
 import type { Deployment, Node, Pod, Service } from '../../../src/machinery/kinds/types.ts';
@@ -86,6 +87,8 @@ export class Cluster {
   /** Decisions by object, such as `pods/default/web`. */
   readonly decisions = new Map<string, Decision[]>();
   apiAddresses: ApiAddress[] = [];
+  /** A change takes effect with `changeLeader`. */
+  pendingDefaults: PendingDefaults = [];
   /** Images whose pods never become ready. */
   readonly brokenImages = new Set<string>();
   /** The exit code of a pod that ends right after it starts. Undefined: it keeps running. */
@@ -128,10 +131,11 @@ export class Cluster {
     const extensionMetrics: Cluster['extensionMetrics'] = (asked) => this.extensionMetrics(asked);
     const apiAddresses = () => this.apiAddresses;
     const options = { namespacedResources, ownableResources, apiAddresses, isMember, extensionMetrics, disabled, ...drivers };
-    const controllers = { ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16', options: options as never };
+    const controllers = { ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16' };
     this.#startControllers = (signal) => {
       const caches = new SharedInformerCaches();
-      this.#ended.push(startControllers({ ...controllers, caches }, signal));
+      const current = { ...options, pendingDefaults: this.pendingDefaults };
+      this.#ended.push(startControllers({ ...controllers, options: current as never, caches }, signal));
       if (scheduler) this.#ended.push(startScheduler({ ...common, caches }, signal));
     };
     this.changeLeader();

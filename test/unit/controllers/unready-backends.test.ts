@@ -4,6 +4,7 @@ import { resourceOf, templateOf } from '../../../src/cli/compose/project-objects
 import type { Service } from '../../../src/machinery/kinds/types.ts';
 import { serviceNameLabel } from '../../../src/machinery/network/slice-labels.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
+import { Zone } from '../../../src/network/dns/zone.ts';
 import { frontendsOf } from '../../../src/network/services/frontends.ts';
 import { test } from '../../support/uvu.ts';
 import { converted, objectOf } from '../compose/project-of.ts';
@@ -13,8 +14,14 @@ const namespace = 'default';
 const project = (image: string, more: string, others = '') =>
   converted(`services: {web: {image: ${image}, ports: ["80:80"], ${more}}, ${others}}`);
 
-async function withProject(image: string, more: string, run: (cluster: Cluster) => Promise<void>, others = ''): Promise<void> {
-  const cluster = await new Cluster().start();
+async function withProject(
+  image: string,
+  more: string,
+  run: (cluster: Cluster) => Promise<void>,
+  others = '',
+  cluster = new Cluster(),
+): Promise<void> {
+  await cluster.start();
   cluster.brokenImages.add('broken').add('other');
   try {
     for (const name of ['one', 'two', 'three']) await cluster.addNode(name);
@@ -152,6 +159,74 @@ test('a first version that never became ready does not count as needing a caller
     await update(cluster, 'good');
     await update(cluster, 'other');
     assert.equal(served(cluster), ['', '']);
+  }));
+
+for (const [caller, isExposed] of [
+  ['command: "wget http://web:80/"', true],
+  ['environment: [HOST=web]', true],
+  ['command: "ls /web/files"', false],
+  ['command: "wget web", restart: on-failure', false],
+  ['command: "wget web", depends_on: [web]', false],
+] as const) {
+  const run = async (cluster: Cluster) => assert.is(served(cluster)[0], isExposed ? 'broken' : '');
+  test(`a service has ${isExposed ? 'no' : 'a'} trial beside one with ${caller}`, () =>
+    withProject('broken', checked, run, `seed: {image: seed, ${caller}}`));
+}
+
+function withUpgraded(image: string, more: string, run: (cluster: Cluster) => Promise<void>): Promise<void> {
+  const cluster = new Cluster();
+  cluster.pendingDefaults = ['compose-health-gate'];
+  return withProject(image, more, run, proxy, cluster);
+}
+
+/** The images that a client reaches if it resolves the name now. */
+function resolved(cluster: Cluster): string {
+  const zone = new Zone('local');
+  for (const service of cluster.client.all(r.services)) {
+    const slices = cluster.client
+      .all(r.endpointSlices)
+      .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === service.metadata.name);
+    zone.set(service, slices);
+  }
+
+  const ips = zone.resolve('web.default.svc.local', 'A')!.answers.map((answer) => 'data' in answer && answer.data);
+  const pods = ips.map((ip) => cluster.pods().find(({ status }) => status?.podIP === ip));
+  return pods
+    .map((pod) => pod?.spec?.containers[0]?.image ?? served(cluster)[0])
+    .sort()
+    .join();
+}
+
+const rolling = 'healthcheck: {test: check}';
+const asking = 'labels: [kontiki.io/needs-caller=false]';
+
+for (const [more, before, adopted] of [
+  [rolling, 'broken,good', 'good'],
+  [`${rolling}, deploy: {endpoint_mode: dnsrr}`, 'broken,good', 'good'],
+  [checked, 'broken', ''],
+  [stopFirst, 'broken', ''],
+  ['restart: always', 'good', 'good'],
+  [`${rolling}, ${asking}`, 'good', 'good'],
+  [`${rolling}, ${asking}, deploy: {endpoint_mode: dnsrr}`, 'good', 'good'],
+  [`${checked}, ${asking}`, '', ''],
+] as const) {
+  test(`an update in an upgraded cluster, before and after adoption, with ${more}`, () =>
+    withUpgraded('good', more, async (cluster) => {
+      await update(cluster, 'broken');
+      assert.is(resolved(cluster), before);
+      assert.not.match(served(cluster)[1]!, 'broken');
+
+      cluster.pendingDefaults = [];
+      cluster.changeLeader();
+      await cluster.clock.advance(1_000);
+      assert.is(resolved(cluster), adopted);
+    }));
+}
+
+test('an upgraded cluster holds no trial, so dependents start at once', () =>
+  withUpgraded('broken', checked, async (cluster) => {
+    assert.is(resolved(cluster), 'broken');
+    assert.is(podOf(cluster, 'proxy')!.status!.phase, 'Running');
   }));
 
 test.run();

@@ -3,7 +3,7 @@
 import { isVersioned } from '../../../compose/pod-content.ts';
 import type { Job } from '../../../machinery/kinds/kind-types.ts';
 import type { Deployment, KubeObject, Pod } from '../../../machinery/kinds/types.ts';
-import { firstReadyAnnotation } from '../../../machinery/network/compose-services.ts';
+import { firstReadyAnnotation, healthGateAnnotation } from '../../../machinery/network/compose-services.ts';
 import { isConditionTrue } from '../../../machinery/objects/conditions.ts';
 import { type Awaited, awaitedText, startAfter } from '../../../machinery/pods/start-after.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
@@ -45,6 +45,7 @@ export const controllerAnnotations = [
   'kontiki.io/compose-started',
   'kontiki.io/configuration-seen',
   firstReadyAnnotation,
+  healthGateAnnotation,
 ];
 const transientAnnotations = [fallbackAnnotation, ...controllerAnnotations];
 

@@ -2,7 +2,11 @@
 
 import * as assert from 'uvu/assert';
 import type { Pod } from '../../../../src/machinery/kinds/types.ts';
-import { firstReadyAnnotation, trialSecondsAnnotation } from '../../../../src/machinery/network/compose-services.ts';
+import {
+  firstReadyAnnotation,
+  healthGateAnnotation,
+  trialSecondsAnnotation,
+} from '../../../../src/machinery/network/compose-services.ts';
 import { awaitedBy, startAfter } from '../../../../src/machinery/pods/start-after.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { test } from '../../../support/uvu.ts';
@@ -55,7 +59,7 @@ test('an unready dependency counts as started only after its trial', () =>
   withWholeCluster(async ({ client, clock, pods }) => {
     const placed = () =>
       pods.list(namespace).filter(({ metadata, spec }) => metadata.labels?.app === 'web' && spec?.nodeName).length;
-    const metadata = { name: 'db', annotations: { [trialSecondsAnnotation]: '30' } };
+    const metadata = { name: 'db', annotations: { [trialSecondsAnnotation]: '30', [healthGateAnnotation]: 'true' } };
     await client.create(r.services, { metadata, spec: { clusterIP: 'None' } }, { namespace });
     await client.create(r.deployments, workload('db') as never, { namespace });
     await clock.advance(1_000);

@@ -55,6 +55,7 @@ const examples: Record<
   'host-console': cronJob({ volumeMounts: [{ name: 'dev' }] }, { volumes: [{ name: 'dev', hostPath: { path: '/dev' } }] }),
   'privileged-inputs': { kind: 'NetworkAttachmentDefinition', metadata },
   'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
+  'compose-health-gate': cronJob({}, {}, compose),
   'compose-bind-mounts': cronJob({ volumeMounts: [{ name: 'data' }] }, { volumes }, compose),
   'csi-secret-namespace': { kind: 'StorageClass', metadata, parameters },
   'retained-snapshots': { kind: 'PersistentVolume', metadata, spec: { claimRef: { kind: 'VolumeSnapshot', uid: 'deleted' } } },
