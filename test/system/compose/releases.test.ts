@@ -242,12 +242,14 @@ test('projects survive a crashing version, failed and slow migrations, and inter
     neededCaller(),
     mutualChecks(),
     changedPorts(),
-    slowAndUnhealthy(),
   ]);
   const failures = results.flatMap((result) =>
     result.status === 'rejected' ? `${result.reason.stack}\n${result.reason.details}` : [],
   );
   assert.is(failures.length, 0, failures.join('\n'));
 });
+
+// Its container must start within a short --timeout, so it has the node to itself.
+test('an unhealthy version fails early, and a slow one gets its start period', slowAndUnhealthy);
 
 test.run();
