@@ -21,7 +21,8 @@ Annotations that you set:
     ]
   backup: [PVC, "`true` or `false`: whether it gets [scheduled backups](../user/volume-backups.md)"]
   backup-request: [PVC, each new value requests one backup]
-  needs-caller: ["Compose service, Service", "whether it must be [reachable](../user/compose.md#names-and-traffic) to become healthy"]
+  needs-caller:
+    ["Compose service, Service", "whether it must be [reachable](../user/compose.md#names-and-traffic) to become healthy"]
   bind-mounts:
     [
       "Pod; a label in Compose files",
@@ -94,7 +95,8 @@ Annotations that Kontiki sets on workloads:
   compose-content: [Pod, "changes with the content that Compose copies into the cluster, which causes a rollout"]
   compose-directory: [Compose objects, the directory from which they were deployed]
   compose-docker-build: [workload, "its image is built from the files that Docker reads, also by Podman and Buildah"]
-  compose-standby: ["Job, StatefulSet", "the Compose project whose unfinished release keeps an earlier version in this idle workload"]
+  compose-standby:
+    ["Job, StatefulSet", "the Compose project whose unfinished release keeps an earlier version in this idle workload"]
   compose-standby-of: ["Job, StatefulSet", the workload of that version]
   compose-fallback: [workload, the revision to return to if its Compose release is interrupted]
   compose-release-holder: [Secret, the command that works on a Compose release]
