@@ -35,6 +35,8 @@ export const replacedCode = 75;
 const usual = { startsMax: 2, worksSeconds: 120, confirmedSeconds: 420 };
 /** The first start unpacks 270 MB. */
 const unpackTimeoutMs = 5 * 60_000;
+/** A host without udev may lack /dev/stdin. */
+const standardInput = '/proc/self/fd/0';
 
 interface Trial {
   order: string;
@@ -131,8 +133,8 @@ export class InstalledBinary {
   /** The settings have the keys of a configuration file. They contain secrets, so they are not written to disk. */
   async settingsRefusal(suffix: '.next' | '.old', settings: object, signal?: AbortSignal): Promise<string | undefined> {
     const program = `${this.#binaryPath()}${suffix}`;
-    const refusal = await configRefusal({ program, file: '/dev/stdin', input: JSON.stringify(settings) }, signal);
-    return refusal?.replace('/dev/stdin', 'ClusterSettings');
+    const refusal = await configRefusal({ program, file: standardInput, input: JSON.stringify(settings) }, signal);
+    return refusal?.replace(standardInput, 'ClusterSettings');
   }
 
   /** `next` must be complete. It runs at the next start. */

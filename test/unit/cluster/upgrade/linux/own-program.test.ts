@@ -89,6 +89,11 @@ for (const [what, works] of [
   });
 }
 
+test('a binary can read the settings on a host without the links in /dev', async () => {
+  const { program } = node('case $3 in /dev/*) exit 2 ;; esac; echo "$3 $(cat "$3")" >&2; exit 1');
+  assert.is(await program('old').settingsRefusal('.next', { a: 1 }), 'ClusterSettings {"a":1}');
+});
+
 test('a program of apt, of a container or of no service has another owner', () => {
   const variables = { KONTIKI_FILE: '/usr/local/bin/kontiki.next', KONTIKI_BUILD: 'b', KONTIKI_SERVICE: 'systemd' };
   const ownerOf = (env: object, url = 'file:///x') => new InstalledBinary(env as NodeJS.ProcessEnv, url).facts.owner;
