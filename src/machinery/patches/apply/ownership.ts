@@ -168,8 +168,10 @@ const specLengthMax = 16_384;
 /** Fields of specs, in order, by their text. Controllers create many objects from one template. */
 const fieldsOfSpecs = new ByteCache<string, { shape: WeakRef<StructShape>; fields: FieldSet }>(cachedBytesMax);
 
-function trackCreation(after: object, { form: { shape }, owner, now, inScope }: WriteFacts): readonly ManagedEntry[] {
-  const { spec, ...others } = ownable(after, inScope);
+function trackCreation(after: object, facts: WriteFacts): readonly ManagedEntry[] {
+  const { owner, now, inScope } = facts;
+  const { shape } = facts.form;
+  const { spec, ...others } = withoutUnowned(ownable(after, inScope), facts);
   const fields = { ...fieldsOfNew(others, shape), ...(spec === undefined ? {} : fieldsOfSpec(spec, shape)) };
   if (isEmpty(fields)) return [];
   // Nested fields are already sorted.

@@ -28,6 +28,7 @@ class Cluster {
   object: Loose | undefined;
   entries: readonly ManagedEntry[] = [];
   now = 0;
+  unownedStatus: string | undefined;
   readonly #form;
   readonly #forms: Forms;
 
@@ -45,6 +46,7 @@ class Cluster {
       owner: { manager, operation, apiVersion: 'apps/v1', subresource },
       now,
       inScope,
+      unownedStatus: this.unownedStatus,
     };
   }
 
@@ -229,6 +231,14 @@ test('what was written before there was a record belongs to before-first-apply',
   assert.equal(it.conflicts('a', spec({ replicas: 2 })), ['before-first-apply .spec.replicas']);
   it.apply('a', spec({ replicas: 1 }));
   assert.equal(it.owned('before-first-apply'), ['.spec.paused', '.spec.replicas']);
+});
+
+test('before-first-apply does not get a status field that nobody can own', () => {
+  const it = new Cluster();
+  it.unownedStatus = 'conditions';
+  it.object = { status: { conditions: [{ type: 'A', status: 'True' }] } };
+  it.apply('a', { status: { conditions: [{ type: 'B', status: 'True' }] } }, { subresource: 'status' });
+  assert.equal(it.entries, []);
 });
 
 test('the oldest of more than ten updaters are put together', () => {
