@@ -216,6 +216,18 @@ const diverging: Entry[] = [
     /^HorizontalPodAutoscaler \w+: missing owner .* \.metadata\.annotations(\.autoscaling\S+\/current-metrics)?$/,
     ({ story }) => some(story.slice(-1), (names) => names.at(-1) === 'currentCPUUtilizationPercentage'),
   ],
+  [
+    'the template generation of extensions/v1beta1 is an annotation like any other',
+    /^DaemonSet \S+: status 20. instead of (400|422) /,
+    (finding) =>
+      finding.answers[1].body.message.includes('strconv.ParseInt') &&
+      sent(/^deprecated\.daemonset\.template\.generation$/)(finding),
+  ],
+  [
+    'with OnDelete, a missing limit of the rolling update stays missing',
+    /^DaemonSet \S+: (object|missing owner) .*\.rollingUpdate\.max(Unavailable|Surge)(: missing instead of 0)?$/,
+    ({ answers }) => answers[1].body.spec.updateStrategy.type === 'OnDelete',
+  ],
   ['volumes can move', /^PersistentVolume .*status 200 instead of 422 nodeAffinity: Invalid value/],
   [
     'a pod has a phase also in the writes after its status was cleared',

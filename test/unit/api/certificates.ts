@@ -6,7 +6,8 @@ import * as x509 from '@peculiar/x509';
 /** Passed to each call: other libraries in the process may set a default provider that rejects these keys. */
 const crypto = webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0];
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
-const validMs = 3_600_000;
+/** A long test must end before the API warns about the expiry. */
+const validMs = 12 * 3_600_000;
 
 export interface Identity {
   cert: string;
