@@ -121,8 +121,8 @@ export const backupGuards: GuardedFile[] = [
       ['an image is removed although a backup needs it', 'unneeded.delete(path);', ';'],
       [
         'an unreadable index counts as empty',
-        'of await readIndex(target, index))',
-        'of await readIndex(target, index).catch(() => []))',
+        'of await readIndex(target, index.path))',
+        'of await readIndex(target, index.path).catch(() => []))',
       ],
     ],
   ),
