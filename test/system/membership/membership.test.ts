@@ -93,7 +93,11 @@ test('four nodes make three voters and a worker, and every peer reports the same
   assert.match(await ok(2, 'member', 'list'), /^NAME +ROLE +HEALTH/);
   const listed = JSON.parse(await ok(2, 'member', 'list', '-o', 'json')) as MemberView[];
   assert.equal(votersOf(listed), votersOf(found));
-  const rows = JSON.parse(await lab.kontiki('dev', 'status', '-o', 'json')) as PeerRow[];
+  // A daemon that needs over a second to answer is shown without a role.
+  const rows = await lab.eventually('a role for each peer', async () => {
+    const shown = JSON.parse(await lab.kontiki('dev', 'status', '-o', 'json')) as PeerRow[];
+    return shown.every(({ role }) => role) ? shown : undefined;
+  });
   assert.equal(
     rows.map(({ name, role, alive }) => [name, role === 'client', alive]),
     found.map(({ name, role }) => [name, role === 'client', true]),
