@@ -28,8 +28,8 @@ export const checklist: readonly Step[] = [
   { name: 'signing-key', command: 'bash scripts/release/sign.sh --check', alwaysRuns: true },
   { name: 'workflows', command: 'bash scripts/release/actionlint.sh' },
   // Once named, the smoke suite fails on a host that cannot run a cluster, instead of being skipped.
-  { name: 'test', command: 'npm run test -- unit smoke' },
-  { name: 'system', command: 'npm run test:system' },
+  { name: 'test', command: 'HISTORY_SEED=$SEED RESTORE_SEED=$SEED npm run test -- unit smoke' },
+  { name: 'system', command: 'CHAOS_SEED=$SEED COMPOSE_SEED=$SEED POWER_SEED=$SEED SOPS_SEED=$SEED npm run test:system' },
   { name: 'kubectl-versions', command: 'KUBECTL=all npm run test:system -- conformance' },
   { name: 'crash', command: `CRASH_SEED=$SEED ${long('crash')}` },
   { name: 'volume-sharing', command: long('volume-sharing') },
@@ -123,5 +123,5 @@ export const checklist: readonly Step[] = [
 const latestRelease = upgrades.findLast((name) => /^[\da-f]+$/.test(name));
 const patchSteps = ['lock', 'signing-key', 'test', 'system', `upgrade-${latestRelease}`, 'packages', 'sources', 'sign'];
 
-/** For a release with only new bundled programs or a small fix. It must stay within two hours, and uses no new seed. */
+/** For a release with only new bundled programs or a small fix. It must stay within two hours. */
 export const patchChecklist: readonly Step[] = checklist.filter(({ name }) => patchSteps.includes(name));

@@ -26,6 +26,11 @@ test('each checklist starts with the lock, tests an upgrade, and ends with signe
   }
 });
 
+test("both tiers of the short checklist use the release's seed", () => {
+  const seeded = patchChecklist.filter(({ command }) => command.includes('_SEED=$SEED')).map(({ name }) => name);
+  assert.equal(seeded, ['test', 'system']);
+});
+
 test('each step runs an npm script or a file that exists', () => {
   const [scripts, files] = [named(/npm run (\S+)/g), named(/ ((?:scripts|test)\/\S+)/g)];
   assert.is(scripts.length + named(/^bash (\S+)/g).length, checklist.length);
