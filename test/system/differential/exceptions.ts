@@ -282,6 +282,15 @@ const diverging: Entry[] = [
     ({ story }) => some(story.slice(-1), (names, value) => value === null && /^(name|uid|type)$/.test(names.at(-1) ?? '')),
   ],
   [
+    'an applied port whose protocol is null is the TCP port, also for ownership',
+    /apply\S*: (extra|missing) owner .*\.ports\[\w+=\d+,protocol=("TCP"|null)\]/,
+    ({ story }) => some(story.filter(isApply), (names, value) => names.at(-1) === 'protocol' && value === null),
+  ],
+  [
+    'Kubernetes cannot merge a nested object into embedded JSON',
+    /strategic\S*: status 200 instead of 500 unable to find api field in struct RawExtension /,
+  ],
+  [
     'Kubernetes lets an integer overflow',
     /strategic\S*: status 422 instead of 200 .*:2147483648\b.*cannot convert int64 to int32/,
   ],
