@@ -27,9 +27,12 @@ export const checklist: readonly Step[] = [
   { name: 'lock', command: 'npm run lock -- --check', alwaysRuns: true },
   { name: 'signing-key', command: 'bash scripts/release/sign.sh --check', alwaysRuns: true },
   { name: 'workflows', command: 'bash scripts/release/actionlint.sh' },
-  // Once named, the smoke suite fails on a host that cannot run a cluster, instead of being skipped.
-  { name: 'test', command: 'HISTORY_SEED=$SEED RESTORE_SEED=$SEED npm run test -- unit smoke' },
-  { name: 'system', command: 'CHAOS_SEED=$SEED COMPOSE_SEED=$SEED POWER_SEED=$SEED SOPS_SEED=$SEED npm run test:system' },
+  // This skips the smoke test on a host that cannot run a cluster, but the next step fails there.
+  { name: 'test', command: 'HISTORY_SEED=$SEED npm run test' },
+  {
+    name: 'system',
+    command: 'CHAOS_SEED=$SEED COMPOSE_SEED=$SEED POWER_SEED=$SEED RESTORE_SEED=$SEED SOPS_SEED=$SEED npm run test:system',
+  },
   { name: 'kubectl-versions', command: 'KUBECTL=all npm run test:system -- conformance' },
   { name: 'crash', command: `CRASH_SEED=$SEED ${long('crash')}` },
   { name: 'volume-sharing', command: long('volume-sharing') },
