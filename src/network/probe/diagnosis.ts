@@ -140,10 +140,14 @@ function bySymptoms(broken: readonly Path[], { routes, isUnrouted, tunnelPorts, 
   if (lost.length > 0 && lost.every(({ onlyLarge }) => onlyLarge))
     return guess('PathMTUTooSmall', 'small packets pass, so the path has a smaller MTU and does not report it (MTU black hole)');
   if (isUnrouted) return guess('RouteMissing', 'the kernel does not route them; check the sysctl rp_filter, and ip rule');
+
+  const unexplained = guess('PacketsLost', 'no firewall rule or route of this node explains it');
   const devices = broken.map(({ ip, peer }) => (peer ? routes.get(ip)?.dev : undefined));
-  if (broken.some(({ peer }) => !peer) || !devices.every(isOurs))
-    return guess('PacketsLost', 'no firewall rule or route of this node explains it');
+  if (broken.some(({ peer }) => !peer) || !devices.every(isOurs)) return unexplained;
   if (wireguardProblem) return guess('PacketsLost', wireguardProblem);
+  // The routes have moved to a tunnel during the trace, so the losses say nothing about it.
+  if (tunnelPorts.length === 0) return unexplained;
+
   const port = tunnelPorts.join(' or ');
   return guess(
     'TunnelPortBlocked',

@@ -43,6 +43,7 @@ const cases: [name: string, broken: Path[], state: Partial<KernelState>, expecte
   ['bridge down', [local], { links: [eth0, { ...bridge, flags: [] }, tunnel] }, 'DeviceDown proof'],
   ['tunnel missing', [remote], { links: [eth0, bridge], routes: byDefault }, 'DeviceDown proof'],
   ['an unused tunnel missing', [remote], { links: [eth0, bridge], routes: direct }, 'PacketsLost none'],
+  ['the route moved to the tunnel during the trace', [remote], { tunnelPorts: [] }, 'PacketsLost none'],
   ['route missing', [remote], { routes: byDefault }, 'RouteMissing proof'],
   ['blackhole route', [remote], { routes: routes({ [remote.ip]: { error: 'Invalid argument' } }) }, 'RouteMissing proof'],
   [
