@@ -1,11 +1,12 @@
 /**
  * `npm run test:long -- network-faults [--seed S] [--rounds N] [--routes auto|tunnel] [FAULT…]`, as root: breaks one part of a
- * random node's network in each round. Traffic must recover within 5 s, or the node must report the right cause within 15 s.
+ * random node's network in each round. Within 15 s, traffic must recover or the node must report the right cause. A repair of
+ * Kontiki's own devices, routes and rules may take only 5 s.
  */
 import { parseArgs } from 'node:util';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { faultNamed, faults } from '../../system/network-probe/faults.ts';
-import { nodeNumbers, World } from '../../system/network-probe/world.ts';
+import { type Fault, faultNamed, faults } from '../../system/network-probe/faults.ts';
+import { nodeNumbers, type Result, World } from '../../system/network-probe/world.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -22,12 +23,21 @@ if (!Number.isInteger(seed) || !(rounds > 0) || (routes !== 'auto' && routes !==
   process.exit(2);
 }
 
-const limitsMs = { repaired: 5_000, reported: 15_000 };
+const repairLimitMs = 5_000;
+const reportLimitMs = 15_000;
 const random = seededRandom(seed);
 const named = positionals.map(faultNamed);
 const times = { repaired: [] as number[], reported: [] as number[] };
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 let failures = 0;
+
+function flawOf({ causes, undo }: Fault, { afterMs, marked }: Result): string {
+  if (marked && !causes.some((cause) => cause === marked.reason)) return 'WRONG CAUSE ';
+
+  // Another program's rule stays, but traffic can get around it: the next check of direct routes ends the use of a blocked tunnel.
+  const isRepair = !marked && undo === undefined;
+  return afterMs > (isRepair ? repairLimitMs : reportLimitMs) ? 'TOO LATE ' : '';
+}
 
 console.log(`seed ${seed}, podRoutes ${routes}`);
 const world = new World();
@@ -38,11 +48,11 @@ try {
     const victim = nodeNumbers[random.int(nodeNumbers.length)]!;
     const othersMarked = () => nodeNumbers.reduce((sum, number) => sum + (number === victim ? 0 : world.markings(number)), 0);
     const markedBefore = othersMarked();
-    const { afterMs, marked } = await world.break(fault, victim, 60_000);
+    const result = await world.break(fault, victim, 60_000);
+    const { afterMs, marked } = result;
     const kind = marked ? 'reported' : 'repaired';
     times[kind].push(afterMs);
-    const isWrong = marked && !fault.causes.some((cause) => cause === marked.reason);
-    const flaw = isWrong ? 'WRONG CAUSE ' : afterMs > limitsMs[kind] ? 'TOO LATE ' : '';
+    const flaw = flawOf(fault, result);
     if (flaw) failures++;
     const detail = marked ? `: ${marked.reason}: ${marked.message}` : '';
     console.log(`${round + 1}. ${fault.name} on peer-${victim}: ${flaw}${kind} after ${seconds(afterMs)}${detail}`);
