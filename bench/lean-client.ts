@@ -31,7 +31,8 @@ export class LeanClient {
   }
 
   async #send(method: string, path: string, object: object): Promise<void> {
-    const connection = this.#free.pop();
+    // In turn, since kube-apiserver closes a connection that has sent nothing for half a minute.
+    const connection = this.#free.shift();
     assert(connection, 'more requests at a time than connections');
     await connection.send(method, path, object);
     this.#free.push(connection);
