@@ -181,6 +181,10 @@ const diverging: Entry[] = [
     /missing owner .*\.lifecycle(\.stopSignal)?$/,
     sent(/^stopSignal$/),
   ],
+  [
+    'both drop the configSource of a Node, but give other parts of it a manager',
+    /^Node apply: (missing owner \(.*\)|extra conflict) \.spec\.configSource\./,
+  ],
   ['the file of a variable needs a relative path', /422 instead of 20. \S*fileKeyRef.path: .* must be a relative path/],
   [
     'a fraction of a second is dropped before it counts as a change',
