@@ -1,7 +1,7 @@
 /**
  * `bash scripts/bench.sh starts`: the CPU time of commands, of bootstrapping a cluster until its node is ready, and of the next
  * start until the daemon responds. Medians of `--rounds N`. A node started before the first round fills the code cache. The first
- * row is wall time, compared with kind's, whose source is in docs/contributing/performance.md.
+ * row is wall time, compared with kind's from https://github.com/kubernetes-sigs/kind/issues/2893.
  */
 import { parseArgs } from 'node:util';
 import { pidOf } from '../src/cli/lab-state/state.ts';
