@@ -83,7 +83,7 @@ async function planApply(
   const live = options.external ? goForm(bare, resolved.version.schema) : bare;
   const facts = { ...writeFacts(context, target, options, 'Apply'), form: formsOf(resolved.kind).of(apiVersionOf(resolved)) };
   const { object, entries } = applyTo(live, stored, config, { ...facts, force: options.force ?? false });
-  const next = decodeInput(resolved, copyJson(object), options, 'patch');
+  const next = decodeApplied(resolved, object, options);
   const { uid, resourceVersion } = config.metadata;
   if (uid) next.metadata.uid = uid;
   if (resourceVersion) next.metadata.resourceVersion = resourceVersion;
@@ -133,9 +133,18 @@ function configured(context: WriteContext, target: NamedTarget, config: KubeObje
   const { shape } = formsOf(resolved.kind).of(owner.apiVersion);
   const fields = fieldsOf(ownable(config, inScope), shape);
   const entries = isEmpty(fields) ? [] : [makeEntry(owner, fields, now)];
-  const object = decodeInput(resolved, copyJson(config), options, 'patch');
+  const object = decodeApplied(resolved, config, options);
   checkIdentity(target, object);
   return { object, entries };
+}
+
+/**
+ * A custom resource may still have unknown fields here, below a schema that preserves them. Kubernetes prunes these even in a strict
+ * apply, so they only cause a warning.
+ */
+function decodeApplied(resolved: ResolvedKind, object: object, options: WriteOptions): KubeObject {
+  const onlyWarns = resolved.version.decode !== undefined && options.fieldValidation === 'Strict';
+  return decodeInput(resolved, copyJson(object), onlyWarns ? { ...options, fieldValidation: 'Warn' } : options, 'patch');
 }
 
 /** StatusError 400 when the body does not configure this object. */

@@ -446,6 +446,21 @@ test('owns and is owned, and goes with its namespace', async ({ it }) => {
   assert.is(it.store.get('/registry/example.com/things/room/inside'), undefined);
 });
 
+test('a strict apply only warns of a field that is pruned below a schema that preserves unknown ones', async ({ it }) => {
+  const known = { type: 'object', properties: { size: { type: 'integer' } } };
+  const spec = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true, properties: { known } };
+  await establish(it, definition({ versions: [version('v1', {}, spec)] }));
+  const body = JSON.stringify(thing('a', { spec: { known: { size: 1, color: 'red' } } }));
+  const headers = { 'content-type': 'application/apply-patch+yaml' };
+
+  for (const code of [201, 200]) {
+    const answer = await it.request(`${things}/a?fieldManager=one&fieldValidation=Strict`, { method: 'PATCH', headers, body });
+    assert.is(answer.code, code);
+    assert.match(String(answer.headers.warning), 'spec.known.color');
+  }
+  assert.equal((await ask(it, 'GET', `${things}/a`)).spec, { known: { size: 1 } });
+});
+
 test('lists of a schema decide what appliers own', async ({ it }) => {
   const ports = {
     type: 'array',
