@@ -145,6 +145,10 @@ const harmless: Entry[] = [
   ['an empty list stays a list', /: object \S+: \[\] instead of null$/],
   ['Kontiki warns about what it ignores', /^CSIDriver .*extra warning .*: has no effect here/],
   [
+    'Kubernetes prunes silently in an apply, below a schema that preserves unknown fields',
+    /^Shape apply: extra warning .*unknown field \S*spec\.partlyOpen\.known\./,
+  ],
+  [
     'a remnant of extensions/v1beta1',
     /^DaemonSet \S+ ((object|missing owner) .*deprecated\.daemonset\.template\.generation|\w+ owner .*\) \.metadata\.annotations$)/,
   ],
@@ -286,6 +290,15 @@ const diverging: Entry[] = [
     ({ story }) => some(story.slice(-1), (names, value) => value === null && /^(name|uid|type)$/.test(names.at(-1) ?? '')),
   ],
   [
+    'an applied list item needs its key, also where the kind does not',
+    /^ServiceAccount apply: status 500 instead of 20. .*\.secrets: .*omits all key fields/,
+    sent(/^name$/, (name) => name === null),
+  ],
+  [
+    'the variables of a policy need names of their own',
+    /^ValidatingAdmissionPolicy .*status 422 instead of 20. spec\.variables\[\]\.name: Duplicate value/,
+  ],
+  [
     'an applied port whose protocol is null is the TCP port, also for ownership',
     /apply\S*: (extra|missing) owner .*\.ports\[\w+=\d+,protocol=("TCP"|null)\]/,
     ({ story }) => some(story.filter(isApply), (names, value) => names.at(-1) === 'protocol' && value === null),
@@ -357,7 +370,7 @@ const diverging: Entry[] = [
   ],
   [
     'a list item without its key makes Kubernetes forget all owners, and fail later patches of the list',
-    /: (extra managedFields$|status \d+ instead of 500 .*(does not contain declared merge key|omits all key fields))/,
+    /: (extra managedFields$|extra owner .* \.secrets$|status \d+ instead of 500 .*(does not contain declared merge key|omits all key fields))/,
     hasItemWithoutKey,
   ],
 ];
