@@ -429,4 +429,15 @@ test('a node that cannot confirm its lease removes nothing, although the lease h
   assert.equal([saved.length, pruned], [1, []]);
 });
 
+test('a node whose lease another has taken removes nothing, although it can still read the records', async () => {
+  const { clock, store, busy, saved, pruned, news, stop } = await cluster({ everyMs: hour, takesMs: 1_000 });
+  await clock.until(() => busy.size > 0, 'the first backup is begun');
+  const takeover = { from: (await news()).turn, to: { nodeName: 'four', id: 'taken', beat: 0 } };
+  assert.ok(await new StoredBackupRecords(store).moveTurn(takeover, new AbortController().signal));
+
+  await clock.advance(5_000);
+  await stop();
+  assert.equal([saved.length, pruned], [1, []]);
+});
+
 test.run();
