@@ -15,6 +15,7 @@ import { configMaps } from '../../src/machinery/resources/resources.ts';
 import { isReason } from '../../src/machinery/values/status.ts';
 import type { MemberView } from '../../src/rpc/messages/membership.ts';
 import { withoutPrograms } from './kubectl.ts';
+import { removedOnInterrupt } from './lab-interrupt.ts';
 import { type LogLine, readLog, requireRemovalReport } from './log-lines.ts';
 import { untilWith } from './until.ts';
 
@@ -69,7 +70,7 @@ function kubectlDir(): string {
 export const kubectlVersions = ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32', '1.33'];
 
 export class Lab {
-  readonly dir = mkdtempSync(join(tmpdir(), 'ktk-'));
+  readonly dir = removedOnInterrupt(mkdtempSync(join(tmpdir(), 'ktk-')));
   #kubectlDir: string | undefined;
   /** With this environment `kontiki` can change the cluster from a worker, too. */
   readonly asAdministrator = { KUBECONFIG: join(this.dir, 'kubeconfig') };

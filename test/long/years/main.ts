@@ -65,7 +65,6 @@ const lab = new Lab();
 const versions = new Map([version, '0.1.1'].map((one) => [one, copyAsVersion(one, join(lab.dir, `version-${one}`))]));
 const owner = new Owner(lab, nodes, versions);
 let current = 0;
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void lab.down().finally(() => process.exit(1)));
 try {
   console.log(`seed ${seed}, ${chosen.length} events`);
   await owner.begin(diskMiB);
