@@ -18,14 +18,14 @@ test('the two tiers are disjoint, and together are all', () => {
   assert.equal(names('unit'), ['lint', 'unit/agent', 'unit/lib']);
 });
 
-test('the cluster simulator is in tier 2, except for one seed and the cost budget; so are the backup simulation and a part of the Raft simulation', () => {
+test('the simulations are in tier 2, except for one seed of the cluster simulator and the cost budget', () => {
   const simulations = (...args: string[]) => {
     const selected = select(args, suites).suites.map(({ name }) => name);
     return selected.filter((name) => name.startsWith('simulator')).sort();
   };
 
-  assert.equal(simulations(), ['simulator', 'simulator/costs', 'simulator/raft', 'simulator/volumes']);
-  assert.equal(simulations('--system'), ['simulator/backups', 'simulator/cluster', 'simulator/raft']);
+  assert.equal(simulations(), ['simulator', 'simulator/costs']);
+  assert.equal(simulations('--system'), ['simulator/backups', 'simulator/cluster', 'simulator/raft', 'simulator/volumes']);
   assert.equal(simulations('all'), [
     'simulator',
     'simulator/backups',
