@@ -29,6 +29,12 @@ async function firstIdOf(pod: Pod): Promise<number> {
   return record!.firstUserId!;
 }
 
+/** Waits until the agent has released the pod's ids, which it does after the API has answered. */
+async function remove(pod: Pod): Promise<void> {
+  await lab.deletePod(pod.metadata.name!);
+  await until('the pod has gone', async () => !(await readRecord(podPaths(lab.dataDir, pod.metadata.uid!).state)));
+}
+
 test('root in such a pod is unprivileged on the host, and still owns its files and volumes', async () => {
   const host = mkdtempSync(join(tmpdir(), 'kontiki-own-users-'));
   writeFileSync(join(host, 'page'), 'of the node');
@@ -105,7 +111,7 @@ test('execs, hooks and probes can open their streams by name', async () => {
 
   await lab.podUntil('streams', 'to be ready', ({ containerStatuses }) => containerStatuses?.[0]?.ready);
   assert.is(await run('streams', script), 'opened\n');
-  await lab.deletePod('streams');
+  await remove(await lab.running('streams'));
 });
 
 test('two pods have no id in common; a pod keeps its ids when the agent comes back, and gives them back', async () => {
@@ -123,8 +129,7 @@ test('two pods have no id in common; a pod keeps its ids when the agent comes ba
   assert.is(await run('first', 'sed "s/ \\+/ /g" /proc/self/uid_map'), ` 0 ${ids[0]} 65536\n`);
   await lab.createPod('third', { hostUsers: false, containers });
   assert.not.ok(ids.includes(await firstIdOf(await lab.running('third'))));
-  await lab.deletePod('first');
-  await until('the pod has gone', () => readRecord(podPaths(lab.dataDir, first.metadata.uid!).state).then((record) => !record));
+  await remove(first);
   await lab.createPod('fourth', { hostUsers: false, containers });
   assert.is(await firstIdOf(await lab.running('fourth')), ids[0]);
 });
