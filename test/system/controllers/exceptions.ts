@@ -70,6 +70,11 @@ const knownLines: KnownLines[] = [
       one(context, 'Deployment')?.spec.strategy.type === 'Recreate' &&
       all(context, 'ReplicaSet').every(({ spec }) => spec.replicas === 0),
   },
+  {
+    row: '`currentHealthy` of a PodDisruptionBudget with the reason `SyncFailed`',
+    ...onBothSides(/^PodDisruptionBudget web currentHealthy=/),
+    onlyIf: (context) => one(context, 'PodDisruptionBudget')?.status.conditions?.[0]?.reason === 'SyncFailed',
+  },
 ];
 
 const divergences: Divergence[] = [
@@ -126,6 +131,18 @@ const divergences: Divergence[] = [
       const tainted = all(context, 'Node').filter(({ spec }) => spec.taints?.length > 0);
       const deleted = kubernetes.filter((line) => line.includes(' Terminating '));
       return deleted.some((line) => tainted.some(({ metadata }) => line.includes(metadata.name)));
+    },
+  },
+  {
+    row: 'terminating daemon pod on a node with an untolerated `NoSchedule` taint',
+    kontiki: /^(Pod web \S+-n\d v\d Ready Terminating |deleted web \S+-n\d v\d$)/,
+    kubernetes: /^Pod web \S+-n\d v\d Ready of-DaemonSet$/,
+    onlyIf: (context, { kontiki }) => {
+      const tainted = all(context, 'Node').filter(({ spec }) => spec.taints?.length > 0);
+      const terminating = all(context, 'Pod').filter(({ metadata }) => metadata.deletionTimestamp);
+      return tainted.some(({ metadata: { name } }) => {
+        return terminating.some(({ spec }) => spec.nodeName === name) && !kontiki.some((line) => line.includes(name));
+      });
     },
   },
   {

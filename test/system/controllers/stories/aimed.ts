@@ -105,6 +105,13 @@ export const aimedStories: Record<string, Tell> = {
     await story.roll('DaemonSet', 'v2');
     await advance(story, 1);
   },
+  async 'daemonset-terminating-on-tainted-node'(story) {
+    await start(story, 2, 'DaemonSet');
+    await story.ready();
+    await story.pods('delete', /-n1 /);
+    await story.patch('Node', `${story.id}-n1`, { spec: { taints: [{ key: 'special', effect: 'NoSchedule' }] } });
+    await story.roll('DaemonSet', 'v2');
+  },
   async 'daemonset-finalizer-118587'(story) {
     await start(story, 1, 'DaemonSet', {}, { finalizers: ['example.com/hold'] });
     await story.ready();
