@@ -16,6 +16,7 @@ import { systemClock } from '../../../src/lib/time/clock.ts';
 import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import * as declared from '../../../src/machinery/metrics/declarations.ts';
 import { deviceOf } from '../../../src/network/pod/pod-links.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import { undeclaredSeries } from '../../support/undeclared-metrics.ts';
 import { test } from '../../support/uvu.ts';
 import { getText } from './support/agent-client.ts';
@@ -180,7 +181,8 @@ test('a slow directory scan is not awaited, and is reported once it finishes', a
 
 test('directories are scanned on a node that had no pods at first', async () => {
   const disk = { measure: async (dirs: readonly string[]) => new Map(dirs.map((dir) => [dir, 1])) };
-  const stats = new DiskStats({ disk, clock: systemClock, logger: silentLogger, signal: new AbortController().signal });
+  // With a real clock, the pause after the first scan could delay the second.
+  const stats = new DiskStats({ disk, clock: new ManualClock(), logger: silentLogger, signal: new AbortController().signal });
   assert.is((await stats.counts([])).size, 0);
   assert.is((await stats.counts(['/a'])).get('/a')?.usedBytes, 1);
 });
