@@ -44,12 +44,13 @@ remove_unused() {
   done
 }
 extract() {
-  mkdir -m 755 "$new" && archive | gzip -d | tar -xf - -C "$new" || return
-  [ ! -d "$new/tools" ] || sh "$new/tools/settle" "$new" "$1/@NAME@" || return
-  [ ! -e "$new/programs/helm.xz" ] ||
-    "$new"/tools/lib/ld-linux-* --library-path "$new/tools/lib" "$new/tools/bin/xz" -d "$new/programs/helm.xz" || return
+  tree=$new/@NAME@
+  mkdir -m 755 "$new" "$tree" && archive | gzip -d | tar -xf - -C "$tree" || return
+  [ ! -d "$tree/tools" ] || sh "$tree/tools/settle" "$tree" "$1/@NAME@" || return
+  [ ! -e "$tree/programs/helm.xz" ] ||
+    "$tree"/tools/lib/ld-linux-* --library-path "$tree/tools/lib" "$tree/tools/bin/xz" -d "$tree/programs/helm.xz" || return
   # The content must be on disk before the name that declares it complete.
-  flush "$new"
+  flush "$tree"
 }
 # Concurrent first starts all unpack, and one wins: not every host has a locking tool.
 unpack() {
@@ -63,14 +64,12 @@ unpack() {
     *'No space left'* | *'quota exceeded'* | *'Wrote only'*) fail "unpacking needs 400 MB of free space in $1; free some, or set KONTIKI_CACHE" ;;
     *) fail "cannot unpack 400 MB into $1: $(echo "$errors" | head -n 1)" ;;
   esac
-  if ! whole "$1"; then
-    # Processes that run from a damaged directory keep what is left of it.
-    [ ! -e "$1/@NAME@" ] || mv "$1/@NAME@" "$1/@NAME@.damaged.$$"
-    mv "$new" "$1/@NAME@"
-    flush "$1"
-  fi
-  # If another start has just won, mv has put this copy inside its directory.
-  rm -rf "$new" "$1/@NAME@/${new##*/}"
+  # Processes that run from a damaged directory keep what is left of it.
+  if [ -e "$1/@NAME@" ] && ! whole "$1"; then mv "$1/@NAME@" "$1/@NAME@.damaged.$$"; fi
+  # This fails if another start has won. With the build's directory as its target, mv would put this copy inside it.
+  errors=$(mv "$new/@NAME@" "$1" 2>&1) || whole "$1" || fail "cannot unpack into $1: $errors"
+  flush "$1"
+  rm -rf "$new"
   trap - EXIT HUP INT TERM
 }
 

@@ -156,7 +156,11 @@ await countChecks(30, async (dir, signal, say) => {
     await check('the one file runs where the package is gone', async () => {
       last.give('packages/amd64/kontiki');
       await last.run('systemd-run --unit alone --property KillMode=process --property Delegate=yes ./kontiki up');
-      await last.run('until ./kontiki image list; do sleep 0.2; done; ./kontiki image import image.tar');
+      await last.run(`until ./kontiki image list 2>/dev/null; do
+          systemctl --quiet is-active alone || { journalctl --no-pager -u alone -o cat; exit 1; }
+          sleep 0.2
+        done
+        ./kontiki image import image.tar`);
     });
   } finally {
     await hostPool.close();

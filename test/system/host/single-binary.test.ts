@@ -28,9 +28,9 @@ test.before.each(() => {
 });
 test.after.each(() => rmSync(root, { recursive: true }));
 
-for (const [tools, start] of [
-  ['GNU', 'sh'],
-  ['busybox', 'env PATH="$PWD/busybox" sh'],
+for (const [tools, start, mv] of [
+  ['GNU', 'sh', '/bin/mv'],
+  ['busybox', 'env PATH="$PWD/busybox" sh', 'busybox/mv'],
 ]) {
   /** The lines that `script` prints. In it `start FILE` runs a binary. Its mounts end with it. */
   const run = (script: string): string[] => {
@@ -54,6 +54,19 @@ for (const [tools, start] of [
         find disk/cache -type f -exec touch -d @0 {} +; start v1; ls disk/cache | wc -l`);
       assert.equal(lines, ['1', '1', '1']);
     }
+  });
+
+  test(`${tools}: the loser of two first starts leaves the winner's files alone`, () => {
+    // The other start wins right before the rename. A third start would take a build with extra files for damaged, and delete it.
+    const racingMv = `#!/bin/sh
+      exec >race; PATH=\${PATH#*:}; sh v1; before=$(find disk/cache/1-???????????? | wc -l)
+      ${mv} "$@"; status=$?
+      echo $(($(find disk/cache/1-???????????? | wc -l) - before)); exit $status`;
+    mkdirSync(join(root, 'racing'));
+    writeFileSync(join(root, 'racing/mv'), racingMv, { mode: 0o755 });
+
+    const [loser, winner, extraFiles, builds] = run('PATH=$PWD/racing:$PATH sh v1; cat race; ls disk/cache | wc -l');
+    assert.equal({ winner, extraFiles, loser, builds }, { winner: '1', extraFiles: '0', loser: '1', builds: '1' });
   });
 
   test(`${tools}: a full disk gets one line and is left as it was`, () => {
