@@ -73,6 +73,13 @@ export class Contents {
     return paths;
   }
 
+  /** Whether the group has backups whose manifests name all earlier ones with later dates. Any other later date is then newer. */
+  async knowsSuperseded(group: readonly PointVolume[]): Promise<boolean> {
+    const backups = group.flatMap((volume) => volume.backup ?? []);
+    for (const backup of backups) if (!(await this.manifest(backup)).supersedes) return false;
+    return backups.length > 0;
+  }
+
   /** Whether that cluster may have written the backup. Format 1 does not say. */
   async mayBeOf(cluster: string, path: string): Promise<boolean> {
     return (await this.manifest(path)).about?.clusterId?.startsWith(cluster) ?? true;

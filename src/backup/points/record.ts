@@ -7,7 +7,7 @@ import { backupOf } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
 import { Contents } from './contents.ts';
 import { assignBackups } from './moments.ts';
-import type { NodeImage, PointVolume, RecoveryPoint } from './point.ts';
+import { groupsOf, type NodeImage, type PointVolume, type RecoveryPoint } from './point.ts';
 import { writeRecord } from './record-file.ts';
 
 export interface PointDescription {
@@ -43,7 +43,13 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
   const superseded = await contents.supersededBy(supported);
   const currentVolumes = async () => {
     const listed = (await new Contents(target).backupsOf(supported)).filter(({ path }) => !superseded.has(path));
-    return assignBackups(description.volumes, listed, Date.parse(savedAt) + laterMsMax);
+    const assigned: PointVolume[] = [];
+    for (const group of groupsOf(description.volumes)) {
+      // A newer backup counts whatever its date, since its node may be pruning the one that the cluster remembers.
+      const untilMs = (await contents.knowsSuperseded(group)) ? Number.POSITIVE_INFINITY : Date.parse(savedAt) + laterMsMax;
+      assigned.push(...assignBackups(group, listed, untilMs));
+    }
+    return assigned;
   };
 
   // A node adds a backup, then reads the records, then prunes. So either it sees this record, or the next listing shows its backup.

@@ -48,7 +48,7 @@ export interface Manifest {
   retained?: string[];
   /** Those of them whose manifests were missing, which this backup or an earlier one has reported. */
   missing?: string[];
-  /** The names of earlier backups with later dates: a clock is or was wrong. */
+  /** The names of earlier backups with later dates: a clock is or was wrong. Release 1.0 did not record them. */
   supersedes?: string[];
   /** The public key that it is encrypted for. Release 1.0 did not record it. */
   recipient?: string;

@@ -41,9 +41,9 @@ export class Invariants {
       assert.ok(!flaw, `the tasks have destroyed ${point.name}: ${flaw}`);
     }
 
-    const hadPoint = this.#restorable.length > 0;
+    const last = this.#restorable.at(-1);
     await this.#findRestorable();
-    assert.ok(!hadPoint || this.#restorable.length > 0, 'the last complete point is gone');
+    assert.ok(!last || this.#restorable.length > 0, `the last complete point is gone: ${last?.name}`);
   }
 
   /** Each point that the fault has destroyed is reported. */

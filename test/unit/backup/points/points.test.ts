@@ -435,6 +435,21 @@ testPoints('a point has the last volume backups, not earlier ones that a wrong c
   assert.equal((await repo.hours()).flat(), [2, 2, 7, 7]);
 });
 
+testPoints('a point has the new backups of a node whose clock is ahead, which may be pruning the previous ones', async (repo) => {
+  const [data, wal] = await repo.backUpPod(1);
+  await repo.backUpPod(50);
+  await repo.record(2, [volume('data', { backup: data }), volume('wal', { backup: wal })]);
+  assert.equal(await repo.hours(), [[50, 50]]);
+});
+
+testPoints('a backup that is dated in the future does not replace one whose manifest cannot say which is older', async (repo) => {
+  await repo.backUpPod(50);
+  const [data, wal] = await repo.backUpPod(1);
+  for (const manifest of [data, wal]) flipLastBit(`${repo.dir}/${manifest}`);
+  await repo.record(2, [volume('data', { backup: data }), volume('wal', { backup: wal })]);
+  assert.equal(await repo.hours(), [[1, 1]]);
+});
+
 testPoints('damage to the image index that has completed a point is a loss', async (repo) => {
   await repo.record(1, [], undefined, [{ node: 'one', id: 'web' }]);
   await repo.saveImagesAt(2, ['web']);
