@@ -5,7 +5,7 @@ import { currentIndexes, imageDirOf, imagesAt, indexesAt } from '../image-archiv
 import type { BackupTarget } from '../target.ts';
 import { type ClaimName, type ListedVolumeBackup, listVolumeBackups } from '../volumes/catalog.ts';
 import { type BackupOrigin, readManifest } from '../volumes/manifest.ts';
-import { assignBackups, groupFaults } from './moments.ts';
+import { assignBackups, groupFaults, momentOf } from './moments.ts';
 import { claimKey, type NodeImage, type PointVolume, unknownKey } from './point.ts';
 import { ignoreUnreadable } from './record-file.ts';
 
@@ -13,6 +13,7 @@ interface ManifestSummary {
   about?: BackupOrigin;
   keys: string[];
   supersedes?: string[];
+  follows?: string;
 }
 
 interface ImageSelection {
@@ -54,11 +55,12 @@ export class Contents {
   async manifest(path: string): Promise<ManifestSummary> {
     if (!this.#manifests.has(path)) {
       const manifest = await readManifest(this.#target, path).catch(ignoreUnreadable);
-      const { recipient, supersedes } = manifest?.format === 2 ? manifest : {};
+      const { recipient, supersedes, follows } = manifest?.format === 2 ? manifest : {};
       this.#manifests.set(path, {
         about: manifest?.about,
         keys: manifest?.encrypted ? [recipient ?? unknownKey] : [],
         supersedes,
+        follows,
       });
     }
     return this.#manifests.get(path)!;
@@ -73,11 +75,19 @@ export class Contents {
     return paths;
   }
 
-  /** Whether the group has backups whose manifests name all earlier ones with later dates. Any other later date is then newer. */
-  async knowsSuperseded(group: readonly PointVolume[]): Promise<boolean> {
-    const backups = group.flatMap((volume) => volume.backup ?? []);
-    for (const backup of backups) if (!(await this.manifest(backup)).supersedes) return false;
-    return backups.length > 0;
+  /** The latest date among the backups that say they were made after those of the group, but at least `untilMs`. */
+  async lastSuccessorMs(group: readonly PointVolume[], untilMs: number): Promise<number> {
+    let lastMs = untilMs;
+    for (const volume of group) {
+      if (!volume.backup) continue;
+      const later = (await this.backupsOf([volume])).filter(({ path }) => momentOf(path) > lastMs);
+      for (const { path } of later) {
+        // Names have whole seconds.
+        const followsMs = Math.floor(Date.parse((await this.manifest(path)).follows ?? '') / 1_000) * 1_000;
+        if (followsMs === momentOf(volume.backup)) lastMs = Math.max(lastMs, momentOf(path));
+      }
+    }
+    return lastMs;
   }
 
   /** Whether that cluster may have written the backup. Format 1 does not say. */

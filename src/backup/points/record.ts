@@ -42,11 +42,12 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
   const supported = description.volumes.filter(({ excluded }) => excluded !== 'Unsupported');
   const superseded = await contents.supersededBy(supported);
   const currentVolumes = async () => {
-    const listed = (await new Contents(target).backupsOf(supported)).filter(({ path }) => !superseded.has(path));
+    const current = new Contents(target);
+    const listed = (await current.backupsOf(supported)).filter(({ path }) => !superseded.has(path));
     const assigned: PointVolume[] = [];
     for (const group of groupsOf(description.volumes)) {
-      // A newer backup counts whatever its date, since its node may be pruning the one that the cluster remembers.
-      const untilMs = (await contents.knowsSuperseded(group)) ? Number.POSITIVE_INFINITY : Date.parse(savedAt) + laterMsMax;
+      // A successor counts whatever its date, since its node may prune the backup that the cluster remembers.
+      const untilMs = await current.lastSuccessorMs(group, Date.parse(savedAt) + laterMsMax);
       assigned.push(...assignBackups(group, listed, untilMs));
     }
     return assigned;

@@ -48,8 +48,10 @@ export interface Manifest {
   retained?: string[];
   /** Those of them whose manifests were missing, which this backup or an earlier one has reported. */
   missing?: string[];
-  /** The names of earlier backups with later dates: a clock is or was wrong. Release 1.0 did not record them. */
+  /** The names of earlier backups with later dates: a clock is or was wrong. */
   supersedes?: string[];
+  /** The time of the backup that the cluster remembered as the last one. So this one is newer, whatever the clocks said. */
+  follows?: string;
   /** The public key that it is encrypted for. Release 1.0 did not record it. */
   recipient?: string;
   claim?: SavedClaim;

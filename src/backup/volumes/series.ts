@@ -107,8 +107,10 @@ export class Series {
     this.#name = timedName(savedMs, this.#options.ids[0], manifestKind);
     const retained = retainedNames([...this.#expected, this.#name], this.#retention, savedMs);
     const missing = this.#missing.length > 0 ? this.#missing : undefined;
-    const supersedes = this.#listed.filter((name) => name > this.#name);
-    const manifest = await this.writer.finish(description, { retained, missing, supersedes });
+    const later = this.#listed.filter((name) => name > this.#name);
+    const supersedes = later.length > 0 ? later : undefined;
+    const follows = this.#options.lastSavedAt;
+    const manifest = await this.writer.finish(description, { retained, missing, supersedes, follows });
     await this.#checkpoints.save();
 
     await writeChecked(this.#target, this.#pendingPath(), manifest);

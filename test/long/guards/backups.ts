@@ -109,8 +109,7 @@ export const backupGuards: GuardedFile[] = [
     ['unit/backup/points/points'],
     [
       ['a record names a backup that is being pruned', 'isDeepStrictEqual(volumes, point.volumes)', 'true'],
-      ['a record skips the new backup of a node whose clock is ahead', 'await contents.knowsSuperseded(group)', 'false'],
-      ['a record takes a misdated backup that may be older', 'await contents.knowsSuperseded(group)', 'true'],
+      ['a record skips the new backup of a node whose clock is ahead', 'lastSuccessorMs(group,', 'lastSuccessorMs([],'],
     ],
   ),
   guarded(

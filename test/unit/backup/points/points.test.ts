@@ -435,18 +435,27 @@ testPoints('a point has the last volume backups, not earlier ones that a wrong c
   assert.equal((await repo.hours()).flat(), [2, 2, 7, 7]);
 });
 
-testPoints('a point has the new backups of a node whose clock is ahead, which may be pruning the previous ones', async (repo) => {
-  const [data, wal] = await repo.backUpPod(1);
+for (const keep of [2, 1]) {
+  testPoints(`a point has the new backups of a node whose clock is ahead (keep: ${keep})`, async (repo) => {
+    const [data, wal] = await repo.backUpPod(1);
+    await repo.backUpPod(50, { keep, lastSavedAt: new Date(hourMs + 300).toISOString() });
+    await repo.record(2, [volume('data', { backup: data }), volume('wal', { backup: wal })]);
+    assert.equal(await repo.hours(), [[50, 50]]);
+  });
+}
+
+testPoints('an older backup that is dated in the future does not hide the loss of the last one', async (repo) => {
   await repo.backUpPod(50);
+  const [data, wal] = await repo.backUpPod(1);
+  for (const manifest of [data, wal]) rmSync(`${repo.dir}/${manifest}`);
   await repo.record(2, [volume('data', { backup: data }), volume('wal', { backup: wal })]);
-  assert.equal(await repo.hours(), [[50, 50]]);
+  assert.equal(await repo.hours(), [[1, 1]]);
 });
 
-testPoints('a backup that is dated in the future does not replace one whose manifest cannot say which is older', async (repo) => {
-  await repo.backUpPod(50);
-  const [data, wal] = await repo.backUpPod(1);
-  for (const manifest of [data, wal]) flipLastBit(`${repo.dir}/${manifest}`);
-  await repo.record(2, [volume('data', { backup: data }), volume('wal', { backup: wal })]);
+testPoints('a rebuilt point has one moment of a pod whose first backup with another PVC has failed halfway', async (repo) => {
+  await repo.backUpPod(1);
+  await repo.backUp(2, 'data', { about: { clusterId, groupClaims: 'data,logs,wal' } });
+  writeFileSync(`${repo.dir}/${nameAt(3)}`, 'state');
   assert.equal(await repo.hours(), [[1, 1]]);
 });
 
