@@ -73,7 +73,10 @@ async function rebuilt(contents: Contents, name: string, listed: readonly Listed
     const { namespace, claim, series, path } = backup;
     if (!(await contents.mayBeOf(cluster, path))) continue;
     const claims = (await contents.manifest(path)).about?.groupClaims?.split(',') ?? [claim];
-    byClaim.set(claimKey(backup), { namespace, claim, series: [[series]], group: `${namespace}/${claims.sort()}` });
+    const group = `${namespace}/${claims.sort()}`;
+    byClaim.set(claimKey(backup), { namespace, claim, series: [[series]], group });
+    // The first backup after a pod's PVCs have changed may have failed between their manifests.
+    for (const other of claims.flatMap((each) => byClaim.get(claimKey({ namespace, claim: each })) ?? [])) other.group = group;
   }
 
   const volumes = assignBackups([...byClaim.values()], listed, Date.parse(savedAt));
