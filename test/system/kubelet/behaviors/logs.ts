@@ -12,8 +12,11 @@ const shipper = shellPod(
   { volumes: [{ name: 'logs', hostPath: { path: '/var/log/pods' } }] },
 );
 
-const inLogDir = ({ node }: User, pod: string, script: string) =>
-  node.kubectl('exec', 'shipper', '--', 'sh', '-c', `cd /logs/default_${pod}_*/main && ${script}`);
+/** The kubelet keeps the directory of an earlier pod with the same name for a while. */
+async function inLogDir({ node }: User, pod: string, script: string): Promise<string> {
+  const uid = await node.kubectl('get', 'pod', pod, '--output=jsonpath={.metadata.uid}');
+  return node.kubectl('exec', 'shipper', '--', 'sh', '-c', `cd /logs/default_${pod}_${uid}/main && ${script}`);
+}
 
 /** Joins the partial records of each stream. Where a line is split depends on timing. */
 async function shipped(user: User, pod: string): Promise<string[]> {
