@@ -19,6 +19,7 @@ import {
   configBytesMax,
   type Descriptor,
   digestOf,
+  indexEntriesMax,
   isIndex,
   listOf,
   manifestBytesMax,
@@ -41,9 +42,10 @@ export interface ArchivedImage extends ParsedConfig {
 type EntryLocation = { offsetBytes: number; lengthBytes: number } | { link: string };
 
 const entriesMax = 100_000;
-const imagesMax = 100;
 /** An archive that needs more reads of manifests is refused. */
 const documentsMax = 5_000;
+/** The configs of all images are in memory together. */
+const documentBytesMax = 256 * 1024 * 1024;
 /** An import whose xz or bzip2 archive takes longer fails. */
 const decompressMs = 30 * 60_000;
 
@@ -148,6 +150,7 @@ class Archive {
   readonly #locations: Map<string, EntryLocation>;
   readonly #runnable: Platform[];
   #documents = 0;
+  #documentBytes = 0;
 
   constructor(handle: FileHandle, locations: Map<string, EntryLocation>, runnable: Platform[]) {
     this.#runnable = runnable;
@@ -179,8 +182,9 @@ class Archive {
     const bytes = await this.#read('manifest.json', manifestBytesMax);
     const list = String(bytes).trim() === 'null' ? [] : parseJson(bytes, 'manifest.json', refuse);
     if (!Array.isArray(list)) throw refuse('manifest.json is not a list');
+    checkImageCount(list);
     const images: ArchivedImage[] = [];
-    for (const entry of list.slice(0, imagesMax)) {
+    for (const entry of list) {
       const { Config: config, RepoTags: tags, Layers: listed } = entry as Record<string, unknown>;
       const layers = listOf(listed);
       if (typeof config !== 'string' || !layers) throw refuse('manifest.json has no config or no layers');
@@ -195,8 +199,9 @@ class Archive {
     if (!this.#locations.has('index.json')) throw refuse('it has neither a manifest.json (Docker) nor an index.json (OCI)');
     const document = parseJson(await this.#read('index.json', manifestBytesMax), 'index.json', refuse);
     if (!isIndex(document)) throw refuse('index.json lists no manifests');
+    checkImageCount(document.manifests as unknown[]);
     const images = new Map<string, ArchivedImage>();
-    const entries = runnableEntries(parseIndex(await this.#savedPart(document), refuse), this.#runnable).slice(0, imagesMax);
+    const entries = runnableEntries(parseIndex(await this.#savedPart(document), refuse), this.#runnable);
     for (const entry of entries) {
       const image = await this.#ociImage(entry);
       const name = nameOf(entry);
@@ -251,6 +256,8 @@ class Archive {
   async #read(name: string, bytesMax: number): Promise<Buffer> {
     const { offsetBytes, lengthBytes } = this.#locate(name);
     if (lengthBytes > bytesMax) throw refuse(`${name} is too large`);
+    this.#documentBytes += lengthBytes;
+    if (this.#documentBytes > documentBytesMax) throw refuse('its manifests and configs are too large; split it');
     return bytesAt(this.#handle, offsetBytes, lengthBytes);
   }
 
@@ -288,4 +295,9 @@ function runnableEntries(entries: readonly Descriptor[], runnable: readonly Plat
     if (!best && platforms.size > 0) throw refuse(`${name}: ${noMatch(runnable, platforms)}`, wrongPlatform);
     return named.filter(({ platform }) => platform === undefined || platform === best);
   });
+}
+
+/** `parseIndex` would leave out the rest. */
+function checkImageCount(entries: readonly unknown[]): void {
+  if (entries.length > indexEntriesMax) throw refuse(`it has more than ${indexEntriesMax} images; split it`);
 }

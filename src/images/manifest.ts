@@ -54,7 +54,7 @@ export const manifestTypes = [
  * Limits on the entries of an index, the nesting of indexes, and all documents together. Further entries are ignored; with deeper or more
  * documents the image is refused.
  */
-const entriesMax = 1_000;
+export const indexEntriesMax = 1_000;
 const indexDepthMax = 4;
 const documentsMax = 50;
 const digestPattern = /^sha256:[a-f0-9]{64}$/;
@@ -77,7 +77,7 @@ export function isIndex(document: JsonObject): boolean {
 
 /** The entries of an index or manifest list, without those whose digest algorithm is not supported. */
 export function parseIndex(document: JsonObject, refuse: Refuse): Descriptor[] {
-  const entries = (document.manifests as unknown[]).slice(0, entriesMax);
+  const entries = (document.manifests as unknown[]).slice(0, indexEntriesMax);
   return entries.filter((entry) => !hasForeignDigest(entry)).map((entry) => parseDescriptor(entry, refuse));
 }
 

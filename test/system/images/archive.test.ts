@@ -92,6 +92,26 @@ test('layers whose zstd begins with a frame to skip, and images without a layer'
   assert.equal([found?.id, found?.config.env, found?.layers], [bare.id, ['A=b'], []]);
 });
 
+test('every image of a large archive is imported, and too many are refused', async () => {
+  const tags = Array.from({ length: 101 }, (_, index) => `app:${index}`);
+  const imported = async () => new Set((await store.importArchive(archive(), never)).flatMap(({ references }) => references));
+
+  dockerArchive(
+    archive(),
+    tags.map((tag) => ({ image: built, tags: [tag] })),
+  );
+  assert.is((await imported()).size, 101);
+
+  ociArchive((add) => tags.map((tag) => ({ ...add.image(other), ...named(`other-${tag}`) })));
+  assert.is((await imported()).size, 101);
+
+  const entry = { Config: 'config', RepoTags: [], Layers: [] };
+  pack(archive(), { 'manifest.json': JSON.stringify(Array(1_001).fill(entry)), config: built.config });
+  assert.match(await refusal(), /more than 1000 images/);
+  ociArchive((add) => Array(1_001).fill(add.image(built)));
+  assert.match(await refusal(), /more than 1000 images/);
+});
+
 test('a layer in a directory whose name is cut after its slash, and an error that names the file', async () => {
   const [content] = built.layers as [Buffer];
   const layerPath = `${'n'.repeat(97)}/layer.tar`;
