@@ -7,8 +7,10 @@ import { zstdCompressSync } from 'node:zlib';
 import * as assert from 'uvu/assert';
 import type { Executor } from '../../../src/host/executor.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
+import { readArchive } from '../../../src/images/archive.ts';
 import { ImageError } from '../../../src/images/errors.ts';
 import { createImageStore } from '../../../src/images/image-store.ts';
+import { configBytesMax } from '../../../src/images/manifest.ts';
 import { platformOf, platformsFor } from '../../../src/images/platform.ts';
 import type { ImageStore } from '../../../src/images/types.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
@@ -110,6 +112,21 @@ test('every image of a large archive is imported, and too many are refused', asy
   assert.match(await refusal(), /more than 1000 images/);
   ociArchive((add) => Array(1_001).fill(add.image(built)));
   assert.match(await refusal(), /more than 1000 images/);
+});
+
+test('an archive whose configs together exceed the memory limit is refused', async () => {
+  const rootfs = { type: 'layers', diff_ids: [] };
+  const config = JSON.stringify({ ...amd64, rootfs }).padEnd(configBytesMax);
+  const write = (images: number) => {
+    const entries = Array.from({ length: images }, (_, index) => ({ Config: 'config', RepoTags: [`app:${index}`], Layers: [] }));
+    return pack(archive(), { 'manifest.json': JSON.stringify(entries), config });
+  };
+
+  assert.is((await readArchive(write(31))).length, 31);
+
+  write(32);
+  assert.match(await refusal(), /manifests and configs are too large/);
+  assert.equal(await store.list(), []);
 });
 
 test('a layer in a directory whose name is cut after its slash, and an error that names the file', async () => {
