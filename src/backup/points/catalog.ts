@@ -64,12 +64,9 @@ async function completed(contents: Contents, point: RecoveryPoint): Promise<Reco
 async function rebuilt(contents: Contents, name: string, listed: readonly ListedVolumeBackup[]): Promise<RecoveryPoint> {
   const { savedAt, id: cluster } = backupOf(name)!;
   const earlier = listed.filter((backup) => backup.savedAt <= savedAt);
-  const lastOfSeries = new Map(earlier.map((backup) => [`${claimKey(backup)}/${backup.series}`, backup]));
-  // This fills the cache.
-  await forEachConcurrently(lastOfSeries.values(), claimsAtOnce, ({ path }) => contents.manifest(path));
 
   const byClaim = new Map<string, PointVolume>();
-  for (const backup of [...lastOfSeries.values()].sort((a, b) => a.savedAt.localeCompare(b.savedAt))) {
+  for (const backup of await lastBackups(contents, earlier)) {
     const { namespace, claim, series, path } = backup;
     if (!(await contents.mayBeOf(cluster, path))) continue;
     const claims = (await contents.manifest(path)).about?.groupClaims?.split(',') ?? [claim];
@@ -83,4 +80,21 @@ async function rebuilt(contents: Contents, name: string, listed: readonly Listed
   const images = await contents.images(cluster, savedAt);
   const keys = await contents.keysOf(volumes, [...images.keys, ...(await contents.keysOfFile(name))]);
   return { name, savedAt, cluster, volumes, images: images.paths, keys, rebuilt: true };
+}
+
+/** The last backup of each series, oldest first. */
+async function lastBackups(contents: Contents, listed: readonly ListedVolumeBackup[]): Promise<ListedVolumeBackup[]> {
+  const lastMoments = new Set(lastOfEachSeries(listed).map(({ savedAt }) => savedAt));
+  const recent = listed.filter(({ savedAt }) => lastMoments.has(savedAt)).map(({ path }) => path);
+  // This fills the cache.
+  await forEachConcurrently(recent, claimsAtOnce, (path) => contents.manifest(path));
+
+  // A backup that a wrong clock has dated after a newer one may name the PVCs that its pod had before.
+  const superseded = await contents.supersededBy(recent);
+  const last = lastOfEachSeries(listed.filter(({ path }) => !superseded.has(path)));
+  return last.sort((a, b) => a.savedAt.localeCompare(b.savedAt));
+}
+
+function lastOfEachSeries(listed: readonly ListedVolumeBackup[]): ListedVolumeBackup[] {
+  return [...new Map(listed.map((backup) => [`${claimKey(backup)}/${backup.series}`, backup])).values()];
 }

@@ -66,10 +66,10 @@ export class Contents {
     return this.#manifests.get(path)!;
   }
 
-  /** The paths of the backups that were made before those of the volumes, but have later dates. */
-  async supersededBy(volumes: readonly PointVolume[]): Promise<Set<string>> {
+  /** The paths of the backups that were made before these, but have later dates. */
+  async supersededBy(backups: readonly string[]): Promise<Set<string>> {
     const paths = new Set<string>();
-    for (const backup of volumes.flatMap((volume) => volume.backup ?? [])) {
+    for (const backup of backups) {
       for (const name of (await this.manifest(backup)).supersedes ?? []) paths.add(`${dirname(backup)}/${name}`);
     }
     return paths;

@@ -40,7 +40,7 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
   );
 
   const supported = description.volumes.filter(({ excluded }) => excluded !== 'Unsupported');
-  const superseded = await contents.supersededBy(supported);
+  const superseded = await contents.supersededBy(supported.flatMap(({ backup }) => backup ?? []));
   const currentVolumes = async () => {
     const current = new Contents(target);
     const listed = (await current.backupsOf(supported)).filter(({ path }) => !superseded.has(path));

@@ -459,6 +459,14 @@ testPoints('a rebuilt point has one moment of a pod whose first backup with anot
   assert.equal(await repo.hours(), [[1, 1]]);
 });
 
+testPoints('a rebuilt point has one moment of a pod that got another PVC after a misdated backup', async (repo) => {
+  await repo.backUpPod(50);
+  const about = { clusterId, groupClaims: 'data,logs,wal' };
+  for (const claim of ['data', 'logs', 'wal']) await repo.backUp(2, claim, { about });
+  writeFileSync(`${repo.dir}/${nameAt(60)}`, 'state');
+  assert.equal(await repo.hours(), [[2, 2, 2]]);
+});
+
 testPoints('damage to the image index that has completed a point is a loss', async (repo) => {
   await repo.record(1, [], undefined, [{ node: 'one', id: 'web' }]);
   await repo.saveImagesAt(2, ['web']);
