@@ -71,6 +71,12 @@ const knownLines: KnownLines[] = [
       all(context, 'ReplicaSet').every(({ spec }) => spec.replicas === 0),
   },
   {
+    row: 'reason of `Progressing` once a new ReplicaSet has a pod',
+    kontiki: /^Deployment web Progressing=True\/ReplicaSetUpdated$/,
+    kubernetes: /^Deployment web Progressing=True\/NewReplicaSetCreated$/,
+    onlyIf: (context) => one(context, 'Deployment')?.status.updatedReplicas > 0,
+  },
+  {
     row: '`currentHealthy` of a PodDisruptionBudget with the reason `SyncFailed`',
     ...onBothSides(/^PodDisruptionBudget web currentHealthy=/),
     onlyIf: (context) => one(context, 'PodDisruptionBudget')?.status.conditions?.[0]?.reason === 'SyncFailed',
