@@ -74,21 +74,21 @@ export function randomProject(random: Random): RandomProject {
     entrypoint: () => pick([command(), [], '']),
     ports: () =>
       of(list('80|81:80|82:80/udp|:83:83|0:84|127.0.0.1:85:85|[::1]:86:86|10.0.0.1::87|90-91:92-93|94-96:97|§{NONE:-}:443:443')),
-    volumes: () => [
-      ...of(
+    volumes: () => {
+      const short = of(
         list(
           'data:/a|data:/b:ro|./dir:/a/|./a.conf:/c|./a.conf:/d:ro|/e|~/x:/f:rslave|/mnt:/g:ro,rshared|old:/h:nocopy|/srv/§{COMPOSE_PROJECT_NAME}:/i|bound:/j|§PWD/x:/k',
         ),
-      ),
-      ...(chance(0.3)
-        ? [
-            pick([
-              { type: 'tmpfs', target: '/b' },
-              { type: 'bind', source: '../up', target: '/c', read_only: true },
-            ]),
-          ]
-        : []),
-    ],
+      );
+      if (!chance(0.3)) return short;
+
+      const long = pick([
+        { type: 'tmpfs', target: '/b' },
+        { type: 'bind', source: '../up', target: '/c', read_only: true },
+      ]);
+      // Compose skips a long entry that an earlier file has too, so a short one with its target would win. See known-issues.md.
+      return [...short.filter((one) => one.split(':')[1] !== long.target), long];
+    },
     secrets: () => [pick(['key', { source: 'key', target: 'other', mode: pick([unquoted('0440'), '0400', unquoted('0o600')]) }])],
     configs: () => [pick(['site', { source: 'site', target: '/etc/site' }])],
     networks: () => pick([of(['front', 'proxy', 'default']), { front: { aliases: of(['db.internal', 'my_alias', 'sql']) } }]),

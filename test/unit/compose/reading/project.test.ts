@@ -83,6 +83,15 @@ test('a service extends another one, also of another file, whose paths count fro
   assert.throws(() => converted('services: {a: {extends: b}}'), /compose.yaml:1: cannot extend the service b/);
 });
 
+test('the last of several services that extend each other wins, even if it repeats the first', () => {
+  const found = converted(`services:
+  root: {image: a, environment: [A=1], volumes: ["/srv/1:/data"]}
+  base: {extends: root, environment: [A=2], volumes: ["/srv/2:/data"]}
+  web: {extends: base, environment: [A=1], volumes: ["/srv/1:/data"]}`);
+  const { volumes } = objectOf<Deployment>(found, 'Deployment/web').spec!.template.spec!;
+  assert.equal([envOf(found), volumes?.map(({ hostPath }) => hostPath?.path)], [{ A: '1' }, ['/srv/1']]);
+});
+
 test('included files bring their services and variables', () => {
   const files = { 'db/compose.yaml': 'services: {db: {image: "db:$TAG"}}', 'db/.env': 'TAG=5' };
   const found = converted('include: [db/compose.yaml]\nservices: {web: {image: a}}', { files });
