@@ -236,8 +236,8 @@ test('a start that an agent did not live to finish is made again, and is no rest
 });
 
 test('a pod without a readable record starts again with its emptyDir and log; those of a deleted one are removed', async () => {
-  const volumeMounts = [{ name: 'work', mountPath: '/work' }];
-  const containers = [{ ...shell('echo run; echo run >> /work/runs; exec sleep 1000'), volumeMounts }];
+  const volumeMounts = [{ name: 'work', mountPath: '/shared' }];
+  const containers = [{ ...shell('echo run; echo run >> /shared/runs; exec sleep 1000'), volumeMounts }];
   const start = async (name: string) => {
     // The lab's pod network has no sweep that would free the deleted pod's address.
     await lab.createPod(name, { hostNetwork: name !== 'torn', containers, volumes: [{ name: 'work', emptyDir: {} }] });
